@@ -37,6 +37,8 @@ use crate::types::settings::{Fleet, Node};
 const BLOCKING_THREADS: usize = 8 + crate::daemon::MAX_LOOKUPS;
 /// How long the shutdown waits for a running write of the configuration file.
 const LAST_WRITE_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long the shutdown waits until the last failovers are in the history. Its database may be down.
+const HISTORY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long the shutdown of a fleet's member waits until the member has released its Leases. Other members
 /// can then continue its failovers.
@@ -249,13 +251,16 @@ async fn serve_until_shutdown(
 }
 
 async fn last_write(driver: &Driver) {
-    let written = async {
-        while driver.saving() {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    };
     // After a timeout the old file stays: the new one replaces it only when it is complete.
-    let _ = tokio::time::timeout(LAST_WRITE_TIMEOUT, written).await;
+    wait_while(LAST_WRITE_TIMEOUT, || driver.saving()).await;
+    wait_while(HISTORY_TIMEOUT, || driver.unsaved_failovers() > 0).await;
+}
+
+async fn wait_while(limit: Duration, condition: impl Fn() -> bool) {
+    let end = tokio::time::Instant::now() + limit;
+    while condition() && tokio::time::Instant::now() < end {
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
 }
 
 fn reload_links(general: &General, driver: &Driver) {

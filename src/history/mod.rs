@@ -19,8 +19,11 @@ use crate::types::history::FailoverRecord;
 const MOST_WAITING: usize = 1000;
 /// Messages that may wait for the event loop.
 const MOST_NEWS: usize = 4;
-/// Name resolution and TLS need the most.
+/// The thread's stack in bytes. Name resolution and TLS need the most of it.
 const STACK: usize = 1024 * 1024;
+/// Records that arrive within this time share one transaction. When many groups fail over at once, the engine
+/// needs the CPU and the disk.
+const BATCH_DELAY: Duration = Duration::from_millis(500);
 /// The pause after the first error. Each further one is twice as long.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
@@ -49,7 +52,7 @@ pub enum News {
     Problem(String),
 }
 
-/// The way to the thread.
+/// The handle of the thread that saves failovers.
 #[derive(Clone, Debug)]
 pub struct History(Arc<Queue>);
 
@@ -77,11 +80,7 @@ impl History {
         let history = Self(Arc::default());
         let queue = history.0.clone();
         let database = Database::new(place, me)?;
-        let work = move || {
-            // Nothing waits for this thread. When many groups fail over at once, the engine needs the CPU.
-            let _ = rustix::process::nice(19);
-            keep(&database, &queue, &news);
-        };
+        let work = move || keep(&database, &queue, &news);
         std::thread::Builder::new().name("history".to_owned()).stack_size(STACK).spawn(work)?;
         Ok((history, receiver))
     }
@@ -141,7 +140,7 @@ impl Waiting {
 
 /// Runs until the process ends.
 fn keep(database: &Database, queue: &Queue, news: &mpsc::Sender<News>) {
-    // If the event loop has ended, nobody needs the news.
+    // Sending fails only after the event loop has ended.
     let tell = |one| drop(news.blocking_send(one));
     let (mut is_loaded, mut pause, mut last_error) = (false, FIRST_PAUSE, None);
     loop {
@@ -153,6 +152,7 @@ fn keep(database: &Database, queue: &Queue, news: &mpsc::Sender<News>) {
                 }
                 pause = FIRST_PAUSE;
                 queue.wait();
+                std::thread::sleep(BATCH_DELAY);
             }
             Err(error) => {
                 // The same error is reported once.

@@ -73,8 +73,14 @@ impl Driver {
             simulate_failure_flags: machine.simulate_failure_flags().into(),
             clients: self.server.get().map_or_else(ClientStats::default, |server| server.client_stats()),
             ready: self.ready(),
-            history_waiting: self.visitors.store.get().map_or(0, History::waiting),
+            history_waiting: self.unsaved_failovers(),
         }
+    }
+
+    /// The number of failovers that wait for the history's database.
+    #[must_use]
+    pub fn unsaved_failovers(&self) -> usize {
+        self.visitors.store.get().map_or(0, History::waiting)
     }
 
     /// Explains groups.

@@ -245,7 +245,8 @@ fn keeps_failovers(kind: Kind) {
     follower.save(record(2, "10.0.0.9:26379", &full[..1]));
     eventually("all is saved", || leader.waiting() + follower.waiting() == 0);
     if kind != Kind::Sqlite {
-        assert!(problem(&mut first_news).contains("can be used again"));
+        // A server that is starting may answer with other errors first.
+        while !problem(&mut first_news).contains("can be used again") {}
     }
     let by = |leader| [record(1, leader, &full), record(2, leader, &full)];
     assert_eq!(loaded(database.place(""), "a"), by(FailoverRecord::OWN));
@@ -262,7 +263,8 @@ fn keeps_failovers(kind: Kind) {
         let ca = format!("?sslrootcert={}", database.certs.ca().display());
         assert_eq!(loaded(database.place(&ca), "a").len(), 3);
         let (_history, mut news) = start(database.place("?sslmode=require"), "a");
-        assert!(problem(&mut news).contains("certificate"));
+        let text = problem(&mut news);
+        assert!(text.contains("certificate"), "{text}");
         let HistoryPlace::Server(url) = database.place("") else { panic!() };
         let [mut login, mut missing] = [url.with_password().clone(), url.with_password().clone()];
         login.set_password(Some("wrong-secret")).unwrap();
