@@ -63,7 +63,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} is in TILT and takes no part in decisions"
+          summary: "{{ $labels.instance }} is in TILT: it declares no node down and starts no failover"
           runbook_url: https://github.com/vedette-dev/vedette/blob/main/docs/alerts.md#vedettetilt
 
       - alert: VedetteFailover

@@ -13,13 +13,13 @@ serverImage: ""
 # true: process only the RedisGroups of the release's namespace. The operator then has a Role and no ClusterRole.
 oneNamespace: false
 
-# Whether the release contains the definition of RedisGroup, which all namespaces share. "helm uninstall" keeps it.
+# Whether the release contains the CRD of RedisGroup, which all namespaces share. "helm uninstall" keeps it.
 definition: true
 
 # A PodMonitor and alert rules for the instances of all RedisGroups. Needs the Prometheus operator.
 monitoring: false
 
-# A second operator waits for the Lease of the first.
+# Only the Lease holder reconciles. Additional replicas are on standby.
 replicas: 1
 
 resources:

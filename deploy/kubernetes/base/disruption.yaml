@@ -1,4 +1,4 @@
-# Evicts at most one member at a time, so that a majority keeps running.
+# Allows the eviction of only one member at a time, so that a majority keeps running.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -5,7 +5,7 @@ metadata:
   labels:
     app.kubernetes.io/name: vedette-operator
 spec:
-  # A second one waits for the Lease of the first.
+  # Only the Lease holder reconciles. Additional replicas are on standby.
   replicas: 1
   selector:
     matchLabels:

@@ -6,7 +6,7 @@ metadata:
   labels:
     {{- include "vedette-operator.labels" . | nindent 4 }}
 spec:
-  # A second one waits for the Lease of the first.
+  # Only the Lease holder reconciles. Additional replicas are on standby.
   replicas: {{ .Values.replicas }}
   selector:
     matchLabels:

@@ -1,5 +1,5 @@
 {{- if .Values.podDisruptionBudget.enabled }}
-# Evicts at most one member at a time, so that a majority keeps running.
+# Allows the eviction of only one member at a time, so that a majority keeps running.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -1,4 +1,4 @@
-# A fleet with all optional components, without data nodes.
+# A fleet with all optional components except single-node, without data nodes.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: redis
