@@ -1,4 +1,4 @@
-//! Sends a message by HTTP after each failover that this daemon led, so that nobody has to watch a page.
+//! Sends a message by HTTP after each failover that this daemon led.
 //!
 //! Each receiver has a task of its own. The event loop only puts records into a bounded queue, and never waits.
 
@@ -25,13 +25,13 @@ use crate::types::history::FailoverRecord;
 
 /// Records that may wait for a receiver. Further ones are dropped.
 const MOST_WAITING: usize = 1000;
-/// Failovers that end within this time are one message, because a lost host has one cause for all.
-const JOINED: Duration = Duration::from_secs(1);
+/// Failovers that end within this time share one message, because a lost host causes many at once.
+const BATCH_DELAY: Duration = Duration::from_secs(1);
 /// Failovers that a message names. It counts the others.
 const MOST_NAMED: usize = 10;
 /// Timeout of one attempt.
-const ATTEMPT: Duration = Duration::from_secs(10);
-/// Attempts are repeated for this time, first after a second, then after twice the time before.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Delivery is retried for this time, with exponential back-off that starts at one second.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(600);
 const LONGEST_WAIT: Duration = Duration::from_secs(60);
 /// Where Alertmanager receives alerts.
@@ -61,14 +61,14 @@ impl Notifier {
     /// Announces a failover that has ended.
     pub fn send(&self, record: &FailoverRecord) {
         for queue in &self.0 {
-            // A full queue means that the receiver has been gone for long. The log has said so.
+            // A full queue means that the receiver has been failing for a long time, which is already logged.
             let _ = queue.try_send(record.clone());
         }
     }
 }
 
 /// One receiver's task.
-struct Courier {
+struct DeliveryTask {
     receiver: MessageReceiver,
     log: Telemetry,
     /// The last logged error. None after a success.
@@ -76,42 +76,42 @@ struct Courier {
 }
 
 async fn run(receiver: MessageReceiver, mut records: mpsc::Receiver<FailoverRecord>, log: Telemetry) {
-    let mut courier = Courier { receiver, log, last_error: None };
-    if let Err(error) = read_url(&courier.receiver).await {
-        courier.failed(error, "Correct this before a failover; the file is read again for each message");
+    let mut task = DeliveryTask { receiver, log, last_error: None };
+    if let Err(error) = read_url(&task.receiver).await {
+        task.failed(error, "Correct this before a failover; the file is read again for each message");
     }
-    // The last outage of each group without a new primary. Its later attempts are no news.
+    // The start of the outage, for each group whose last failover failed. An outage is reported only once.
     let mut failed: BTreeMap<String, u64> = BTreeMap::new();
     while let Some(first) = records.recv().await {
-        sleep(JOINED).await;
-        let mut news = vec![first];
+        sleep(BATCH_DELAY).await;
+        let mut batch = vec![first];
         while let Ok(next) = records.try_recv() {
-            news.push(next);
+            batch.push(next);
         }
-        news.retain(|record| {
+        batch.retain(|record| {
             if record.is_switched() {
                 failed.remove(&record.group);
                 return true;
             }
             let is_first = failed.insert(record.group.clone(), record.started_at) != Some(record.started_at);
             // An alert ends unless it is sent again.
-            is_first || courier.receiver.form == MessageForm::Alertmanager
+            is_first || task.receiver.form == MessageForm::Alertmanager
         });
-        if !news.is_empty() {
-            courier.deliver(&news).await;
+        if !batch.is_empty() {
+            task.deliver(&batch).await;
         }
     }
 }
 
-impl Courier {
-    async fn deliver(&mut self, news: &[FailoverRecord]) {
+impl DeliveryTask {
+    async fn deliver(&mut self, batch: &[FailoverRecord]) {
         let (begin, mut wait) = (Instant::now(), Duration::from_secs(1));
-        while let Err(error) = self.post(news).await {
+        while let Err(error) = self.post(batch).await {
             if begin.elapsed() + wait > GIVE_UP_AFTER {
                 self.last_error = None;
                 return self.failed(error, "The message is dropped");
             }
-            self.failed(error, "It is sent again for ten minutes");
+            self.failed(error, "Delivery is retried for ten minutes");
             sleep(wait).await;
             wait = (wait * 2).min(LONGEST_WAIT);
         }
@@ -128,9 +128,9 @@ impl Courier {
         self.last_error = Some(error);
     }
 
-    async fn post(&self, news: &[FailoverRecord]) -> Result<(), String> {
+    async fn post(&self, batch: &[FailoverRecord]) -> Result<(), String> {
         let url = read_url(&self.receiver).await?;
-        let body = Full::new(Bytes::from(message(self.receiver.form, news)));
+        let body = Full::new(Bytes::from(message(self.receiver.form, batch)));
         let request = Request::post(&url).header(header::CONTENT_TYPE, "application/json").body(body);
         let request = request.map_err(|error| format!("the URL is invalid: {error}"))?;
         let builder = Client::builder(TokioExecutor::new());
@@ -144,7 +144,7 @@ impl Courier {
     }
 }
 
-/// The receiver's URL. The file is read for each attempt, so that a mistake in it can be mended.
+/// The receiver's URL. The file is read for each attempt, so that a correction needs no restart.
 async fn read_url(receiver: &MessageReceiver) -> Result<Uri, String> {
     let text = tokio::fs::read_to_string(&receiver.file).await.map_err(|error| error.to_string())?;
     let mut text = text.trim().to_owned();
@@ -163,8 +163,8 @@ async fn send<C>(client: &Client<C, Full<Bytes>>, request: Request<Full<Bytes>>)
 where
     C: Connect + Clone + Send + Sync + 'static,
 {
-    let answer = timeout(ATTEMPT, client.request(request)).await;
-    let answer = answer.map_err(|_| format!("no answer within {} s", ATTEMPT.as_secs()))?;
+    let answer = timeout(ATTEMPT_TIMEOUT, client.request(request)).await;
+    let answer = answer.map_err(|_| format!("no answer within {} s", ATTEMPT_TIMEOUT.as_secs()))?;
     let status = answer.map_err(|error| cause(&error))?.status();
     if status.is_success() { Ok(()) } else { Err(format!("the answer is {status}")) }
 }
@@ -178,24 +178,24 @@ fn cause(error: &dyn std::error::Error) -> String {
     inner.to_string()
 }
 
-fn message(form: MessageForm, news: &[FailoverRecord]) -> String {
-    let mut lines: Vec<String> = news.iter().take(MOST_NAMED).map(FailoverRecord::summary).collect();
-    if news.len() > MOST_NAMED {
-        lines.push(format!("and {} more groups", news.len() - MOST_NAMED));
+fn message(form: MessageForm, batch: &[FailoverRecord]) -> String {
+    let mut lines: Vec<String> = batch.iter().take(MOST_NAMED).map(FailoverRecord::summary).collect();
+    if batch.len() > MOST_NAMED {
+        lines.push(format!("and {} more groups", batch.len() - MOST_NAMED));
     }
     let text = lines.join("\n");
     match form {
-        MessageForm::Json => json!({ "text": text, "failovers": news }),
+        MessageForm::Json => json!({ "text": text, "failovers": batch }),
         MessageForm::Slack => json!({ "text": text }),
         MessageForm::Alertmanager => {
-            news.iter().flat_map(|record| alerts(record, Timestamp::now())).collect()
+            batch.iter().flat_map(|record| alerts(record, Timestamp::now())).collect()
         }
     }
     .to_string()
 }
 
-/// The alerts about a failover. They have the names and runbooks of those in deploy/alerts.yml. A new primary ends
-/// the alert that there was none.
+/// The alerts about a failover. They have the names and runbooks of those in deploy/alerts.yml. A new primary
+/// resolves `VedetteFailoverFailed`.
 fn alerts(record: &FailoverRecord, now: Timestamp) -> Vec<Value> {
     let alert = |name: &str, severity: &str, ends_at: Timestamp| {
         let started_at =

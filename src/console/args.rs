@@ -55,7 +55,7 @@ pub enum Output {
 pub struct StatusArgs {
     /// Show this group with all its nodes and daemons.
     pub group: Option<String>,
-    /// List all groups, also those in order.
+    /// List all groups, including the healthy ones.
     #[arg(long)]
     pub all: bool,
     /// Form of the output.
@@ -84,7 +84,7 @@ pub struct WatchArgs {
 pub struct ExplainArgs {
     /// The group.
     pub group: String,
-    /// What if this were lost together with the primary: host:ADDRESS, node:ADDRESS:PORT or
+    /// Show what happens if this fails together with the primary: host:ADDRESS, node:ADDRESS:PORT or
     /// daemon:ADDRESS:PORT.
     #[arg(long, value_name = "WHAT")]
     pub without: Option<String>,
@@ -108,8 +108,8 @@ pub struct DoctorArgs {
     /// File with that user's password. [default: the environment variable REDISCLI_AUTH]
     #[arg(long, value_name = "FILE", requires = "node_user")]
     pub node_pass_file: Option<PathBuf>,
-    /// Check the Pods, too, by kubectl with these options, such as '-n redis'. 'kubectl vedette doctor' does it by
-    /// itself.
+    /// Also check the Pods: run kubectl with these options, such as '-n redis'. 'kubectl vedette doctor' always
+    /// checks them.
     #[arg(long, value_name = "OPTIONS", allow_hyphen_values = true)]
     pub kubectl: Option<String>,
     /// Form of the output.
@@ -144,16 +144,16 @@ pub struct SwitchoverArgs {
     /// Promote this replica instead of the best one.
     #[arg(long, value_name = "HOST:PORT")]
     pub to: Option<String>,
-    /// Why, for log and history.
+    /// Reason for the switchover, recorded in the log and the history.
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     pub reason: String,
     /// Promote the replica even if it lacks writes or has priority 0. The writes that it lacks are lost.
     #[arg(long, requires = "to")]
     pub accept_loss: bool,
-    /// Ask nothing.
+    /// Don't ask for confirmation.
     #[arg(short, long)]
     pub yes: bool,
-    /// Longest time to wait for the end.
+    /// How long to wait for the switchover to finish.
     #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=3600))]
     pub timeout: u64,
     /// Which daemon to ask.

@@ -1,5 +1,5 @@
-//! Checks of a group's Pods: `kubectl vedette doctor`. kubectl reads the objects with the rights of the person who
-//! asks, so the daemon needs none.
+//! Checks of a group's Pods: `kubectl vedette doctor`. kubectl reads the objects with the caller's rights, so the
+//! daemon needs none.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
@@ -12,7 +12,7 @@ use crate::types::explanation::{Explanation, Finding, Severity};
 
 const ZONE: &str = "topology.kubernetes.io/zone";
 
-/// The objects that matter.
+/// The Kubernetes objects that the checks read.
 struct Objects {
     pods: Vec<Value>,
     budgets: Vec<Value>,
@@ -110,7 +110,7 @@ fn examine(group: &str, data: &[&str], daemons: &[&str], objects: &Objects) -> V
         same_node.and_then(|(node, pods)| {
             advice(
                 "kubernetes-nodes",
-                "One lost node takes two members",
+                "Two members run on the same node",
                 format!("{pods} run on {node}."),
                 spread,
             )
@@ -118,23 +118,23 @@ fn examine(group: &str, data: &[&str], daemons: &[&str], objects: &Objects) -> V
         own_zones.first().filter(|_| in_one && own_zones.len() == 1).and_then(|zone| {
             advice(
                 "kubernetes-zones",
-                "One lost zone takes all data nodes",
+                "All data nodes run in one zone",
                 format!("All run in {zone}."),
                 spread,
             )
         }),
         without_budget.next().and_then(|pods| {
             let why = format!(
-                "No PodDisruptionBudget keeps {} and its siblings from leaving together.",
+                "No PodDisruptionBudget limits the evictions of {} and its peers to one at a time.",
                 name(pods[0])
             );
             let remedy = "Create one for these Pods, with maxUnavailable: 1.";
-            advice("kubernetes-drain", "A drain may take two members at once", why, remedy)
+            advice("kubernetes-drain", "A drain may evict two members at once", why, remedy)
         }),
         without_hook.and_then(|pod| {
             let why = format!("{} has no preStop hook that runs 'vedette leave'.", name(pod));
             let remedy = "Add the hook: docs/kubernetes.md shows it.";
-            advice("kubernetes-leave", "A deleted primary is missed before it is replaced", why, remedy)
+            advice("kubernetes-leave", "Deleting the primary's Pod causes an outage", why, remedy)
         }),
     ]
 }

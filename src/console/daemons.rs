@@ -1,4 +1,4 @@
-//! What only a comparison of the daemons shows: `vedette doctor` asks each one that it can reach.
+//! Checks that compare the daemons. `vedette doctor` queries each daemon that it can reach.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,15 +8,15 @@ use super::source::Source;
 use crate::agent::options::address;
 use crate::types::explanation::{Activity, Checkup, Explanation, Facts, Finding, Severity, daemon_cli_at};
 
-/// Most other daemons that are asked.
-const MOST: usize = 32;
+/// Limit for the number of other daemons to query.
+const MOST_DAEMONS: usize = 32;
 
 /// Compares the view of one daemon with those of the others. Adds what it finds.
 pub(super) async fn compare(own: &mut [Explanation], reach: &Reach) -> Result<(), Failure> {
     let others = own.iter().flat_map(|explanation| explanation.facts.daemons.iter().skip(1));
     let others: BTreeSet<String> =
         others.filter(|daemon| !daemon.down).map(|daemon| daemon.address.clone()).collect();
-    for at in others.iter().take(MOST) {
+    for at in others.iter().take(MOST_DAEMONS) {
         let place = address(at).map_err(|error| Failure::Usage(format!("'{at}': {error}")))?;
         let mut source = Source::new(&Reach { at: Some(place), ..reach.clone() })?;
         // Its address may be valid only inside of the cluster. Then its view is not checked.
@@ -76,9 +76,11 @@ fn primary(own: &Facts, other: &Facts, at: &str) -> Option<Finding> {
     if mine == theirs || !is_quiet {
         return None;
     }
-    let why =
-        format!("This one names {mine} (epoch {}), {at} names {theirs} (epoch {}).", own.epoch, other.epoch);
-    let remedy = "The lower epoch is out of date: check that this daemon reaches the data nodes.";
+    let why = format!(
+        "This daemon reports {mine} (epoch {}), {at} reports {theirs} (epoch {}).",
+        own.epoch, other.epoch
+    );
+    let remedy = "The daemon with the lower epoch is out of date: check that it reaches the data nodes.";
     Some(finding(own, "agreement", Severity::Fails, "The daemons disagree about the primary", why, remedy))
 }
 
@@ -102,7 +104,7 @@ fn version(own: &Facts, other: &Facts, at: &str) -> Option<Finding> {
     if mine == theirs || mine.is_empty() || theirs.is_empty() {
         return None;
     }
-    let why = format!("This one is {mine}, {at} is {theirs}.");
+    let why = format!("This daemon runs {mine}, {at} runs {theirs}.");
     let remedy = "Finish the update: all daemons should have one version.";
     Some(finding(
         own,

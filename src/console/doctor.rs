@@ -6,7 +6,7 @@ use super::table::Page;
 use super::{Exit, Failure, cluster, daemons, nodes};
 use crate::types::explanation::{Checkup, Finding, Severity, Tone};
 
-/// The plugin of kubectl passes its options on in this environment variable.
+/// The kubectl plugin passes its options in this environment variable.
 pub(super) const KUBECTL: &str = "VEDETTE_KUBECTL";
 
 pub(super) async fn run(args: &DoctorArgs, page: &mut Page) -> Result<Exit, Failure> {

@@ -1,4 +1,4 @@
-//! `vedette explain`: who would be promoted and why, why a replica would not, and what helps.
+//! `vedette explain`: which replica would be promoted and why, why the others would not, and what helps.
 
 use super::args::{ExplainArgs, Output};
 use super::source::Source;
@@ -51,7 +51,7 @@ fn print(explanation: &Explanation, page: &mut Page) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Why a replica is promoted at its place, or why not at all.
+/// Why a replica has its rank in the order of promotion, or why it can't be promoted.
 fn reason(explanation: &Explanation, replica: &Replica, number: usize) -> String {
     let since = |since: u64| span(explanation.facts.now.saturating_sub(since));
     let Some(obstacle) = &replica.obstacle else {
@@ -64,7 +64,7 @@ fn reason(explanation: &Explanation, replica: &Replica, number: usize) -> String
             None => return place.to_owned(),
             Some(Preference::Followed) => "the old primary follows it already",
             Some(Preference::Role) => "it is a replica, the next one is not",
-            Some(Preference::Data) => "it has its data, the next one has not",
+            Some(Preference::Data) => "it has its data, the next one doesn't",
             Some(Preference::Priority) => "its priority number is lower",
             Some(Preference::Offset) => "same priority, more data",
             Some(Preference::RunId) => "same priority and data, smaller run id",
@@ -83,7 +83,7 @@ fn reason(explanation: &Explanation, replica: &Replica, number: usize) -> String
             } else {
                 ""
             };
-            format!("link broke {}{when}; allowed are {}", span(*before_ms), span(*allowed_ms))
+            format!("link broke {}{when}; the limit is {}", span(*before_ms), span(*allowed_ms))
         }
         Obstacle::Synchronizing => "not promoted: it is copying the primary's data".to_owned(),
         Obstacle::LacksData => "not promoted: it doesn't have the primary's data".to_owned(),

@@ -102,7 +102,7 @@ fn list(records: &[FailoverRecord], with_group: bool, page: &mut Page) -> Result
     Ok(())
 }
 
-/// The phases of one failover. The page copies the same text.
+/// The phases of one failover. "Copy as text" on the web page gives the same text.
 fn phases(record: &FailoverRecord, page: &mut Page) -> Result<(), Failure> {
     let to = record.to.as_deref().unwrap_or("no replica");
     page.line(&format!("{}, {}: {} -> {to}", record.group, date(record.started_at), record.from))?;

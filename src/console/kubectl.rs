@@ -15,7 +15,7 @@ use super::{Exit, Failure};
 const NAME: &str = "kubectl-vedette";
 /// Options of kubectl that have a value.
 const OPTIONS: [&str; 5] = ["-n", "--namespace", "--context", "--kubeconfig", "--cluster"];
-/// The Service of the manifests and the chart.
+/// The fleet's Service, as the manifests and the Helm chart name it.
 const SERVICE: &str = "service/vedette";
 
 /// A running `kubectl port-forward`. It ends when this is dropped.
@@ -64,7 +64,7 @@ fn run(args: &[OsString]) -> Result<u8, Failure> {
     let mut line = String::new();
     forwarding.output.read_line(&mut line)?;
     let at = forwarded(&line).ok_or_else(|| {
-        Failure::NoAnswer(format!("kubectl forwards no port to {SERVICE}; its message is above"))
+        Failure::NoAnswer(format!("kubectl failed to forward a port to {SERVICE}; its message is above"))
     })?;
     let status = Command::new(env::current_exe()?)
         .arg0("vedette")

@@ -1,5 +1,6 @@
-//! `vedette status`, `watch`, `explain`, `doctor`, `history`, `switchover` and `reset`: what people ask and do in an
-//! incident and before one. They speak Sentinel's protocol to one daemon, also to a genuine redis-sentinel or valkey-sentinel.
+//! `vedette status`, `watch`, `explain`, `doctor`, `history`, `switchover` and `reset`: the commands for handling
+//! and preventing incidents. They speak Sentinel's protocol to one daemon, also to a genuine redis-sentinel or
+//! valkey-sentinel.
 
 mod args;
 mod cluster;
@@ -28,15 +29,15 @@ use self::table::{Page, WIDTH, wrap};
 /// The exit codes of all these commands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exit {
-    /// Done; in order, or advice only.
+    /// Success. The checks found no problem, or only advice.
     Done = 0,
-    /// Found or refused: no primary, a failover would fail, a switchover was undone.
+    /// A problem was found, or the action was refused: no primary, a failover would fail, a switchover was undone.
     Found = 1,
     /// Wrong arguments.
     Usage = 2,
     /// No daemon answered, or it refused the password.
     NoAnswer = 3,
-    /// The time limit was over before the end. The action may still run.
+    /// The command timed out. The action may still run.
     Timeout = 4,
 }
 
@@ -45,11 +46,11 @@ pub enum Exit {
 pub enum Command {
     /// Show whether clients can write, what vedette is doing, and what you should do
     ///
-    /// Exit status: 0 if all groups are in order, 1 if a group has no primary or a failover would fail.
+    /// Exit status: 0 if all groups are healthy, 1 if a group has no primary or a failover would fail.
     Status(StatusArgs),
     /// Show the events of a failover as they happen
     Watch(WatchArgs),
-    /// Explain who would be promoted, why a replica would not, and what helps
+    /// Explain which replica would be promoted, why the others would not, and what helps
     Explain(ExplainArgs),
     /// Check what would make a failover fail; changes nothing
     ///
@@ -107,7 +108,7 @@ pub fn run(command: &Command) -> (Exit, Option<String>) {
     };
     match outcome {
         Ok(exit) => (exit, None),
-        // The program's name stands before the text.
+        // Leave room for the program's name, which is printed first.
         Err(failure) => {
             (failure.exit(), Some(wrap(&failure.to_string(), WIDTH - "vedette: ".len()).join("\n")))
         }

@@ -7,7 +7,7 @@ use crate::link::client::Client;
 use crate::protocol::resp::Reply;
 use crate::types::explanation::{Explanation, Finding, Severity, redis_cli};
 
-/// Checks for each data node.
+/// Number of checks for each data node.
 const CHECKS: usize = 3;
 /// What the daemon's user must be allowed to do, as arguments of ACL DRYRUN.
 const NEEDED: [&[&str]; 9] = [

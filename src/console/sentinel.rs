@@ -76,8 +76,8 @@ async fn list(source: &mut Source, words: &[&str]) -> Result<Vec<Fields>, Failur
     source.ask(words).await?.map(|reply| rows(&reply)).map_err(Failure::Refused)
 }
 
-/// The time of the report on the clock of the explanation. A Sentinel reports ages only, so any time will do
-/// that is later than all of them.
+/// The time of the report on the clock of the explanation. A Sentinel reports ages only, so any value works that is
+/// larger than every age.
 const NOW: u64 = 1 << 50;
 
 /// A Sentinel sends PING every second, and the reply takes milliseconds. If the last one is older than this, it is

@@ -11,7 +11,7 @@ pub(super) struct Source {
     client: Client,
     /// The daemon's address.
     pub(super) at: String,
-    /// It doesn't know SENTINEL EXPLAIN.
+    /// The daemon is a redis-sentinel or valkey-sentinel: it doesn't support SENTINEL EXPLAIN.
     pub(super) is_genuine: bool,
 }
 
@@ -21,7 +21,8 @@ impl Source {
         Ok(Self { client: reach.client()?, at: format!("{host}:{port}"), is_genuine: false })
     }
 
-    /// Sends a command. An error reply is returned as such, unless the daemon refuses the login or the right.
+    /// Sends a command. The inner error is the daemon's error reply. The outer error is a failure of the
+    /// connection, the login or an ACL check.
     pub(super) async fn ask(&mut self, words: &[&str]) -> Result<Result<Reply, String>, Failure> {
         match self.client.ask(words).await {
             Ok(reply) => Ok(Ok(reply)),

@@ -78,7 +78,7 @@ fn all(
     page.line("")?;
     page.columns(&std::iter::once(head).chain(rows.iter().take(shown).map(line)).collect::<Vec<_>>(), &[])?;
     if rows.len() > shown {
-        page.line(&format!("  ... {} more in order; --all shows them", rows.len() - shown))?;
+        page.line(&format!("  ... {} more without a problem; --all shows them", rows.len() - shown))?;
     }
     Ok(())
 }

@@ -43,7 +43,7 @@ pub(super) async fn run(args: &SwitchoverArgs, page: &mut Page) -> Result<Exit, 
     within(args.timeout, &what, follow(&mut source, &args.group, &from, before.as_ref(), page)).await
 }
 
-/// Refuses what can't work, and says what would.
+/// Rejects a switchover that can't succeed. The error suggests an alternative.
 fn check(facts: &Facts, args: &SwitchoverArgs) -> Result<(), Failure> {
     let group = &args.group;
     if let Err(why) = facts.check_choice(args.to.as_deref(), args.accept_loss) {
@@ -57,7 +57,9 @@ fn check(facts: &Facts, args: &SwitchoverArgs) -> Result<(), Failure> {
     }
     let is_in_order = matches!(facts.writes, Writes::Yes { .. }) && facts.activity == Activity::Watching;
     if !is_in_order && !args.accept_loss {
-        return Err(Failure::Refused(format!("'{group}' is not in order: see 'vedette status {group}'")));
+        return Err(Failure::Refused(format!(
+            "'{group}' is not ready for a switchover: see 'vedette status {group}'"
+        )));
     }
     Ok(())
 }
@@ -70,7 +72,7 @@ fn announce(facts: &Facts, args: &SwitchoverArgs, is_genuine: bool, page: &mut P
     let behind = next.and_then(|next| next.behind);
     let behind = behind.map_or_else(String::new, |behind| format!(" ({} behind)", size(behind)));
     let at = next.map_or("", |next| next.node.address.as_str());
-    // The daemon asks the replicas again before it chooses. Between equals the result may differ.
+    // The daemon asks the replicas again before it chooses. It may then choose another replica of equal rank.
     let best = if args.to.is_some() { "" } else { "the best replica, now " };
     page.line(&format!("{from} -> {best}{at}{behind}."))?;
     if is_genuine {
@@ -79,7 +81,7 @@ fn announce(facts: &Facts, args: &SwitchoverArgs, is_genuine: bool, page: &mut P
             page.line("It keeps no history: the reason is not recorded.")?;
         }
     } else if matches!(facts.writes, Writes::Yes { .. }) {
-        page.line("Writes wait 1 s at most, otherwise it is undone.")?;
+        page.line("Writes wait 1 s at most. If the switchover needs longer, it is undone.")?;
     } else {
         page.line("The primary is down. The writes that this replica lacks are lost.")?;
     }
@@ -103,10 +105,10 @@ fn by_hand(facts: &Facts, to: &str, accept_loss: bool) -> String {
     )
 }
 
-/// Asks on the terminal. Without one, the answer is no.
+/// Asks on the terminal. Fails if standard input is not a terminal.
 fn confirmed() -> Result<bool, Failure> {
     if !std::io::stdin().is_terminal() {
-        return Err(Failure::Usage("standard input is no terminal: add --yes".to_owned()));
+        return Err(Failure::Usage("standard input is not a terminal: add --yes".to_owned()));
     }
     let mut out = std::io::stdout();
     out.write_all(b"Switch over? [y/N] ")?;
@@ -116,8 +118,8 @@ fn confirmed() -> Result<bool, Failure> {
     Ok(["y", "yes"].contains(&answer.trim().to_ascii_lowercase().as_str()))
 }
 
-/// Waits until another node is the primary, or the attempt has ended without that. `before` is the last failover
-/// before it.
+/// Waits until another node is the primary, or the attempt has failed. `before` is the last failover before this
+/// attempt.
 async fn follow(
     source: &mut Source,
     group: &str,
@@ -127,7 +129,7 @@ async fn follow(
 ) -> Result<Exit, Failure> {
     let mut began = false;
     loop {
-        // The records are asked first: the explanation is then at least as new as they are.
+        // Read the history first, so that the explanation is at least as recent.
         let records = source.history(Some(group)).await?;
         let explanation = source.explain_one(group).await?;
         let moved = explanation.facts.primary.address != from;

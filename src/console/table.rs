@@ -45,7 +45,7 @@ impl Page {
         }
     }
 
-    /// Writes a text that begins after `start`, with all its lines below each other.
+    /// Writes `start`, then the wrapped text. Further lines are indented by the width of `start`.
     pub(super) fn paragraph(&mut self, start: &str, text: &str) -> io::Result<()> {
         let indent = start.chars().count();
         for (index, line) in wrap(text, WIDTH - indent).iter().enumerate() {
@@ -99,7 +99,8 @@ impl Page {
         self.answers(answers, explanation.facts.now)
     }
 
-    /// Writes columns that are as wide as their cells, two blanks apart. The last one is wrapped.
+    /// Writes columns that are as wide as their cells, two blanks apart. The last one is wrapped. `right` lists the
+    /// right-aligned columns.
     pub(super) fn columns(&mut self, rows: &[Vec<String>], right: &[usize]) -> io::Result<()> {
         let count = rows.iter().map(Vec::len).max().unwrap_or(0);
         let width = |column: usize| {

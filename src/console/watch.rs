@@ -13,7 +13,7 @@ use crate::types::explanation::{Activity, grouped};
 use crate::types::history::agreement;
 use crate::types::text::with_port;
 
-/// Without an event for this time, the running failover says what it waits for.
+/// After this time without an event, the command prints what the failover is waiting for.
 const QUIET: Duration = Duration::from_secs(1);
 
 /// Events that say nothing new about a failover.
@@ -133,7 +133,7 @@ impl Watch {
     }
 }
 
-/// What an event says, without the names that are clear anyway.
+/// Shortens the payload of an event to its main value, usually an address.
 fn about(name: &str, words: &[&str], payload: &str) -> String {
     let node = || match words {
         [_, _, host, port, ..] => with_port(host, port),

@@ -1,4 +1,4 @@
-//! Records failovers from the events of the engine. The engine neither knows it nor waits for it.
+//! Records failovers from the events of the engine. The engine doesn't depend on the recorder.
 //!
 //! A daemon that leads sees every phase. The others see that the primary is down, for which daemon they voted,
 //! and the new primary.
@@ -138,16 +138,16 @@ impl Recorder {
         }
     }
 
-    /// The planned switchover of the last promotion blocked writes for this time. Only for that time the group
-    /// had no primary.
+    /// Records how long the latest planned switchover paused writes. Only this pause counts as time without a
+    /// primary.
     pub(crate) fn writes_were_held(&mut self, held: std::time::Duration) {
         if let Some(running) = self.running.get_mut(&self.promoted) {
             running.record.without_primary_us = Some(micros(held));
         }
     }
 
-    /// The failovers of one group or of all, the latest first. Running ones come first of all. `others` are added
-    /// if they aren't known.
+    /// The failovers of one group or of all, the latest first. Running failovers precede finished ones. Includes
+    /// the records of `others` that the recorder doesn't have.
     pub(crate) fn records(
         &self,
         group: Option<&str>,
@@ -230,8 +230,8 @@ impl Recorder {
         }
     }
 
-    /// The attempt is over. If the primary is still down, another attempt follows: it begins with the same
-    /// outage.
+    /// The attempt is over. If the primary is still down, a new record begins for the next attempt, with the same
+    /// start time.
     fn end(&mut self, name: &str, result: &str, now: Time) {
         let Some(mut running) = self.running.remove(name) else { return };
         running.close(now, String::new());

@@ -1,7 +1,7 @@
 //! Accepts connections to the admin port, and limits their number and duration.
 //!
-//! A health check must always be answered, so a new connection is always accepted. If there are too many,
-//! another one is closed: the host with the most connections loses the one whose present request began first.
+//! A health check must always be answered, so a new connection is always accepted. If there are too many, another
+//! one is closed: the one with the oldest request, of the host with the most connections.
 
 use std::collections::BTreeMap;
 use std::future::Future;

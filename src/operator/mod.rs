@@ -1,7 +1,8 @@
 //! `vedette operator`: turns each RedisGroup into a complete, highly available Redis or Valkey.
 //!
-//! The operator never assigns a role. It creates objects and evicts Pods, and only the fleet decides which
-//! instance is the primary. While the operator is down, everything but changes goes on.
+//! The operator never assigns a role. It creates objects and evicts Pods, and only the fleet decides which instance
+//! is the primary. While the operator is down, the instances and failovers keep working; only changes to a
+//! RedisGroup wait.
 //!
 //! - `types`: the resource
 //! - `render`: the Kubernetes objects of a group
@@ -97,8 +98,8 @@ async fn serve(args: &OperatorArgs, log: Telemetry) -> Result<(), Error> {
     let (server_image, namespace) = (args.server_image.clone(), candidate.namespace.clone());
     let settings = Settings { vedette_image, server_image, namespace };
     let namespace = args.namespace.as_deref().unwrap_or_default();
-    let is_asked = controller::run(access, namespace, settings, candidate, log).await?;
-    if is_asked { Ok(()) } else { Err(Error::LeaseLost) }
+    let got_signal = controller::run(access, namespace, settings, candidate, log).await?;
+    if got_signal { Ok(()) } else { Err(Error::LeaseLost) }
 }
 
 /// The image of the first container of the operator's Pod.

@@ -4,7 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use super::explanation::{Requested, millis};
 
-/// What the event `+odown` says, by its payload, which ends with the opinions: `#quorum 2/3`.
+/// Describes the event `+odown`. Its payload ends with the number of agreeing daemons and the quorum: `#quorum
+/// 2/3`.
 #[must_use]
 pub fn agreement(payload: &str) -> Option<String> {
     let (agree, needed) = payload.rsplit(' ').next()?.split_once('/')?;
@@ -63,7 +64,7 @@ impl FailoverRecord {
             && self.started_at.abs_diff(other.started_at) < HOUR
     }
 
-    /// Whether another node is the primary since then.
+    /// Whether the failover promoted a replica.
     #[must_use]
     pub fn is_switched(&self) -> bool {
         matches!(self.result.as_deref(), Some("switched" | "switched_late"))
@@ -125,7 +126,7 @@ pub struct NodeReport {
 pub enum Reason {
     /// The primary was down.
     PrimaryDown,
-    /// Somebody requested it.
+    /// A client requested it.
     Requested,
 }
 

@@ -37,8 +37,8 @@ pub trait Machine {
     fn history(&self, _group: Option<&str>) -> Vec<FailoverRecord> {
         Vec::new()
     }
-    /// Explains the selected groups at time `now`. It changes nothing; it needs `&mut self` because the
-    /// functions that decide run in a context that could.
+    /// Explains the selected groups at time `now`. It changes nothing. It needs `&mut self` only because the
+    /// engine's decision functions take a mutable context.
     fn explain(&mut self, _groups: &Selection, _now: Time) -> Vec<Explanation> {
         Vec::new()
     }

@@ -14,7 +14,8 @@ pub const POD_KEY: &str = "statefulset.kubernetes.io/pod-name";
 /// The annotation with the `HOST:PORT` by which clients outside of the cluster reach a Pod. It is set on the
 /// Pod, or on a Service that selects only this Pod.
 pub const OUTSIDE: &str = "vedette.dev/outside";
-/// The annotation of a Pod that is about to be replaced. Its role leaves it, as when it is being deleted.
+/// The annotation of a Pod that is about to be replaced. If it is the primary, the fleet switches over, as for a
+/// Pod that is being deleted.
 pub const LEAVING: &str = "vedette.dev/leaving";
 
 /// The kinds of objects that are watched.

@@ -1,4 +1,5 @@
-//! Actions: only with a token, and only from this host. The port has no TLS, so a token must not cross a network.
+//! Requests that change a group. They need a token and must come from this host. The port has no TLS, so a token
+//! must not cross a network.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -41,7 +42,7 @@ const LONGEST_FILE: u64 = 64 * 1024;
 pub(in crate::http) struct Access {
     /// `vedette admin-host`: names that are answered besides IP addresses and localhost.
     pub(in crate::http) hosts: Vec<String>,
-    /// `vedette admin-token-file`. Without it, nobody can act.
+    /// `vedette admin-token-file`. Without it, all actions are refused.
     pub(in crate::http) tokens: Option<PathBuf>,
     failures: Mutex<BTreeMap<IpAddr, Vec<Instant>>>,
 }
@@ -70,7 +71,7 @@ impl Access {
         let names = names
             .map_err(|error| Problem::internal(&error.to_string()))?
             .map_err(|text| Problem::unavailable(&text))?;
-        // The digests are compared, so that the time tells nothing about the token.
+        // Compare digests, so that the timing of the comparison doesn't leak the token.
         let digest = Sha256::digest(token.as_bytes());
         let mut actor = None;
         for (name, known) in names {
@@ -127,7 +128,7 @@ fn read(path: &FilePath) -> Result<Vec<(String, String)>, String> {
     Ok(found)
 }
 
-/// A request to act on a group. The person may act, and has seen the group's present state.
+/// A request to act on a group. Its token is valid, and `If-Match` has the current config epoch.
 pub(super) struct Action<T> {
     group: String,
     /// The person's name.
@@ -156,7 +157,7 @@ impl<T: Default + DeserializeOwned> FromRequest<State> for Action<T> {
     }
 }
 
-/// Checks that a person may act, and has seen the group's present state.
+/// Checks the token, and that `If-Match` has the group's current config epoch.
 async fn authorize(
     state: &State,
     peer: IpAddr,
@@ -194,7 +195,7 @@ async fn command(state: &State, actor: String, words: &[&str]) -> Result<Reply, 
 pub(super) struct SwitchoverRequest {
     /// The replica to promote, as `host:port`. Without it, the best one.
     to: Option<String>,
-    /// Why, for the history.
+    /// The reason, which the history records.
     reason: String,
     /// Also promote a replica that lacks writes or has priority 0. Needs `to`.
     accept_loss: bool,
@@ -221,7 +222,7 @@ pub(super) async fn switch_over(
         return Err(Problem::no_good_replica(&facts, &detail));
     }
     let mut words = vec!["SENTINEL", "FAILOVER", &group];
-    // With a loss that is accepted, the primary may be down.
+    // COORDINATED needs a working primary. With `accept_loss` the primary may be down.
     words.extend((!accept_loss).then_some("COORDINATED"));
     words.extend(to.iter().flat_map(|to| ["TO", to]));
     words.extend(accept_loss.then_some("ACCEPT-LOSS"));

@@ -28,12 +28,12 @@ use crate::types::explanation::{Aftermath, Explanation, Finding, Fleet, Lost, Mo
 use crate::types::history::FailoverRecord;
 use crate::types::machine::Selection;
 
-/// The latest time that a parameter can name, as the document of the API says by `int64`.
+/// The largest timestamp in a parameter: the OpenAPI document declares it as `int64`.
 const LATEST: u64 = i64::MAX.unsigned_abs();
 /// Rows in one answer, if the request doesn't ask for fewer.
 const MOST_ROWS: u64 = 1000;
 
-/// The title of the document of the API. Its paths and types come from the handlers.
+/// The header of the OpenAPI document. Its paths and types come from the handlers.
 #[derive(utoipa::OpenApi)]
 #[openapi(info(
     title = "vedette",
@@ -154,7 +154,7 @@ struct Findings {
     groups: usize,
     /// Checks in all groups together.
     checks: usize,
-    /// Checks that lacked a value.
+    /// Checks that were skipped because data was missing.
     not_checked: usize,
     /// What needs attention, the worst first.
     findings: Vec<Finding>,
@@ -171,7 +171,7 @@ async fn rows(state: &State) -> Result<(Moment, Vec<Row>), Problem> {
     Ok((now, rows))
 }
 
-/// The answers to the three questions for all groups
+/// For all groups: whether clients can write, what vedette is doing, and what you should do
 #[utoipa::path(get, path = "/api/v1/fleet", responses((status = 200, description = "The answers", body = Overview), Problem))]
 async fn fleet(Shared(state): Shared<State>) -> Result<Response, Problem> {
     let (now, rows) = rows(&state).await?;
@@ -224,7 +224,8 @@ async fn groups(Shared(state): Shared<State>, RawQuery(query): RawQuery) -> Resu
 }
 
 fn status(text: &str) -> Result<Status, Problem> {
-    let unknown = |_| Problem::invalid(&format!("'{text}' is no state of a group"));
+    let unknown =
+        |_| Problem::invalid(&format!("'{text}' is not a state of a group; see /api/v1/openapi.json"));
     serde_json::from_value(text.into()).map_err(unknown)
 }
 
@@ -324,7 +325,7 @@ async fn failover(
         .ok_or_else(|| Problem::not_found(&format!("no failover of '{name}' has epoch {number}")))
 }
 
-/// A text that is part of a stream.
+/// Encodes one server-sent event.
 fn event(name: &str, id: u64, value: &impl Serialize) -> Bytes {
     let data = serde_json::to_string(value).unwrap_or_default();
     Bytes::from(format!("id: {id}\nevent: {name}\ndata: {data}\n\n"))

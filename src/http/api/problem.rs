@@ -26,7 +26,7 @@ pub(in crate::http) struct Problem {
     /// The group that it is about.
     #[serde(skip_serializing_if = "Option::is_none")]
     group: Option<String>,
-    /// When vedette tries by itself again, in UTC.
+    /// When vedette retries the failover, in UTC.
     #[serde(skip_serializing_if = "Option::is_none")]
     next_attempt_at: Option<String>,
 }

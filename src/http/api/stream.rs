@@ -1,5 +1,5 @@
-//! The event stream: all groups first, then each change. One task asks the event loop for all pages together,
-//! and each event is encoded once. Without a page, nothing is asked.
+//! The event stream: all groups first, then each change. One task asks the event loop for all subscribers, and each
+//! event is encoded once. The task runs only while there are subscribers.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -25,16 +25,17 @@ use crate::http::routes::State;
 use crate::types::explanation::{Explanation, Fleet, Moment, Row};
 use crate::types::machine::Selection;
 
-/// Events that may wait for a page. One that lags further is cut off. It connects again, and gets all groups.
+/// Queued events for each subscriber. A subscriber that lags further is disconnected. It reconnects and receives a
+/// new snapshot.
 const MOST_WAITING: usize = 4096;
 /// Events of groups within this time are sent together.
-const JOINED: Duration = Duration::from_millis(20);
+const BATCH_DELAY: Duration = Duration::from_millis(20);
 /// After this time without an event, the next groups are compared, because some changes have no event.
-const ROUND: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// A comment is sent after this time without an event, so that a lost connection is noticed.
 const KEEP_ALIVE: Duration = Duration::from_secs(15);
 
-/// The rows of all groups, and the pages that follow them.
+/// The rows of all groups, and the browser pages that subscribe to them.
 #[derive(Clone)]
 pub(in crate::http) struct Hub {
     table: Arc<Mutex<Table>>,
@@ -109,9 +110,9 @@ impl Hub {
     /// Sends changes until no page is left.
     async fn run(mut self, state: State) {
         loop {
-            let has_event = matches!(timeout(ROUND, self.events.changed()).await, Ok(Ok(())));
+            let has_event = matches!(timeout(POLL_INTERVAL, self.events.changed()).await, Ok(Ok(())));
             if has_event {
-                tokio::time::sleep(JOINED).await;
+                tokio::time::sleep(BATCH_DELAY).await;
                 self.events.mark_unchanged();
             }
             let mut table = self.table.lock().await;
@@ -119,7 +120,7 @@ impl Hub {
                 table.is_running = false;
                 return;
             }
-            // If the event loop doesn't answer, the pages keep what they have, and their ages go on.
+            // If the event loop doesn't answer, the pages keep showing the last state.
             let _ = table.update(&state, has_event).await;
         }
     }

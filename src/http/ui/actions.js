@@ -2,7 +2,7 @@
 
 import { h, mark, size } from "./dom.js";
 
-const FOR = 15 * 60 * 1000;
+const TOKEN_LIFETIME = 15 * 60 * 1000;
 let token = null;
 let until = 0;
 
@@ -40,8 +40,8 @@ export function unlock() {
   const note = local ? "It stays in this page’s memory for 15 minutes."
     : "Actions are only accepted from the daemon’s own host. Use an SSH tunnel or kubectl port-forward, and open this page on localhost.";
   dialog("Unlock actions", [h("p", { class: "muted" }, note), h("label", { for: "token" }, "Token from the file in ‘vedette admin-token-file’"), input], "Unlock", async () => {
-    [token, until] = [input.value, Date.now() + FOR];
-    setTimeout(show, FOR + 100);
+    [token, until] = [input.value, Date.now() + TOKEN_LIFETIME];
+    setTimeout(show, TOKEN_LIFETIME + 100);
     show();
   });
 }
@@ -65,7 +65,7 @@ const line = (state, title, detail) => h("li", {}, mark(state, ""), h("div", {},
 const field = (id, label, input) => [h("label", { for: id }, label), input];
 const behind = (replica) => (replica.behind === null ? "" : `, ${size(replica.behind)} behind`);
 
-/** Replicas that a person can promote, although writes are lost by it. */
+/** Replicas that the user can promote by accepting the loss of writes. */
 const LOSSY = ["priority_zero", "link_broken", "lacks_data"];
 
 /** What a switchover can promote, and whether that loses writes. */
@@ -85,7 +85,7 @@ export function switchOver(group) {
   const reason = h("input", { id: "reason", maxlength: 1000, autocomplete: "off" });
   const notes = loses
     ? [line("at_risk", "Writes are lost", "The primary is down, and this replica lacks what it wrote last.")]
-    : [line("ok", "No write is lost", "Writes wait for some milliseconds, never for more than 1 s. Then it is undone."),
+    : [line("ok", "No write is lost", "Writes wait for some milliseconds, never for more than 1 s. A switchover that needs longer is undone."),
       line("advice", "Clients reconnect", clients === null ? "The old primary closes their connections." : `The old primary closes ${clients} connections.`)];
   dialog(`Switch ${group.group} over?`, [
     h("p", {}, `${group.primary.address} is the primary.`), field("to", "New primary", to), h("ul", { class: "findings" }, notes),

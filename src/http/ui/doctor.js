@@ -12,7 +12,7 @@ function joined(findings) {
     if (!known) all.set(key, { ...finding, groups: [finding.group] });
     else {
       known.groups.push(finding.group);
-      // The reason stands there for one of them.
+      // If the reasons differ, the first group's reason is shown as an example.
       known.isExample ||= known.why !== finding.why;
     }
   }
@@ -49,7 +49,7 @@ export default function (main) {
     top.replaceChildren(
       answers(QUESTIONS, [
         state.fleet.can_write,
-        { tone: "plain", title: [`Checked ${groups} at ${found.at}`], detail: [`${found.checks} checks, ${found.not_checked} lacked a value. It changes nothing.`] },
+        { tone: "plain", title: [`Checked ${groups} at ${found.at}`], detail: [`${found.checks} checks, ${found.not_checked} skipped for lack of data. The checks change nothing.`] },
         first ? { tone: "warning", title: [first.short || `Repair ${first.group}`], detail: [`A failover of ${fails.length === 1 ? first.group : `${fails.length} groups`} would fail.`] }
           : { tone: "plain", title: ["Nothing"], detail: [advice.length ? "The advice below can wait." : "All checks passed."] },
       ]));

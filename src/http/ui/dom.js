@@ -78,7 +78,7 @@ export function day(ms, month = "short") {
 /** Day and time of day. */
 export const clock = (ms, month) => `${day(ms, month)} ${time(ms).slice(0, 5)}`;
 
-/** A sentence of the daemon. Its ages go on counting. */
+/** Renders a sentence from the daemon. `tick` keeps its durations up to date. */
 export function text(parts) {
   return (parts || []).map((part) => {
     if (typeof part === "string") return part;
@@ -92,7 +92,7 @@ export function text(parts) {
 export const age = (moment, format) =>
   h("span", { "data-since": wall(moment), "data-format": format }, (format === "short" ? short : span)(Date.now() - wall(moment)));
 
-/** Counts all ages on the page. */
+/** Updates all elapsed times and countdowns on the page. */
 export function tick() {
   const now = Date.now();
   for (const element of document.querySelectorAll("[data-since]")) {
@@ -132,7 +132,7 @@ const NAMES = {
   no_primary: "No primary", new_primary: "New primary", unknown: "Not known yet",
 };
 
-/** The mark of a state. Each state has a shape of its own, so that nobody needs the colour. */
+/** The mark of a state. Each state has a shape of its own, so it can be recognized without colour. */
 export function mark(state, label) {
   const name = label === undefined ? NAMES[state] : label;
   const props = name ? { role: "img", "aria-label": name } : { "aria-hidden": "true" };

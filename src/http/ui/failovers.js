@@ -24,7 +24,7 @@ function summary(record) {
   const switched = record.result === "switched";
   const requested = record.reason === "requested";
   const could = without === null ? plain("failure", "No", "There was no new primary.")
-    : plain("plain", requested ? `Yes; writes waited ${millis(without)}` : `Not for ${millis(without)}`, `${requested ? "Since then" : "Then again,"} to ${record.to}.`);
+    : plain("plain", requested ? `Yes; writes waited ${millis(without)}` : `Not for ${millis(without)}`, `${requested ? "Since then" : "After that"} to ${record.to}.`);
   const did = switched ? plain("plain", requested ? `Switched over from ${record.from}` : `Replaced ${record.from}, which was down`, `${{ "": "Another daemon", "this daemon": "This daemon" }[record.leader] || record.leader} led. It took ${millis(record.took_us)}.`)
     : record.result ? plain("warning", `Gave up: ${record.result.replaceAll("_", " ")}`, `${record.from} was not replaced.`) : plain("acting", "Still running", `Replaces ${record.from}.`);
   const should = switched && !requested ? plain("plain", `Find out why ${record.from} stopped`, "It comes back as a replica.") : plain("plain", "Nothing", switched ? "All went as planned." : "See the group's page.");

@@ -1,4 +1,4 @@
-// One group: now, next, before.
+// One group: its state, the order of promotion, and past failovers.
 
 import { QUESTIONS, answers, clock, code, h, heading, mark, millis, number, path, size, span, wall } from "./dom.js";
 import { get, state, watch } from "./store.js";
@@ -74,7 +74,7 @@ function order(group, lost) {
     fit.length ? h("ol", { class: "list" }, list) : h("p", { class: "muted" }, "No replica can be promoted."), !runs && !down && lost];
 }
 
-/** Who noticed that the primary is down. */
+/** The daemons and replicas that report the primary as down. */
 function evidence(group) {
   const daemons = group.daemons.filter((daemon) => daemon.reports_down).length;
   const replicas = group.replicas.filter((replica) => !replica.linked).length;
@@ -150,7 +150,7 @@ export default function (main, name) {
       const next = await get(`/api/v1/groups/${encodeURIComponent(name)}`);
       if (ended) return;
       group = next;
-      // An open menu or a selected text would be lost.
+      // A redraw would close the open menu or clear the selected text.
       if (document.activeElement?.id !== "lost" && !String(getSelection())) draw();
     } catch (error) {
       if (!group && !ended) top.replaceChildren(h("p", { class: "empty" }, error.message));

@@ -8,10 +8,10 @@ const FILTERS = [
   ["no_primary", "No primary"], ["failing_over", "Failing over"], ["new_primary", "New primary"],
   ["at_risk", "At risk"], ["advice", "With advice"],
 ];
-/** Rows above and below the window that exist, too. */
+/** Extra rows that are rendered above and below the viewport. */
 const SPARE = 12;
 
-/** The data nodes in small: the primary as a square, the replicas as rings. */
+/** A small diagram of the data nodes: the primary as a square, the replicas as rings. */
 function nodes(row) {
   const lost = !row.writable && row.status !== "unknown";
   const shown = row.nodes.slice(0, 5);
@@ -41,7 +41,7 @@ function lastFailover(group) {
   return `${Date.now() - record.started_at < 60000 ? "now" : day(record.started_at)}, ${took}`;
 }
 
-/** Beside a group with a new primary stands the old one. */
+/** The note of a row. After a failover it names the old primary. */
 function note(row) {
   const from = row.status === "new_primary" && state.last.get(row.group)?.from;
   return from ? [`${from} was its primary`] : text(row.note);

@@ -107,7 +107,7 @@ function frame() {
   offline.hidden = state.live || !state.lastAt;
   if (!offline.hidden) {
     const at = new Date(state.lastAt).toLocaleTimeString("en-GB");
-    offline.textContent = `No connection for ${span(Date.now() - state.lastAt)}. This is the state of ${at}.`;
+    offline.textContent = `No connection for ${span(Date.now() - state.lastAt)}. This is the state at ${at}.`;
   }
   document.getElementById("whose").textContent = `View of ${location.host}${state.live ? ", live" : ""}`;
   const advised = [...state.rows.values()].filter((row) => row.status === "advice" || row.status === "at_risk").length;
@@ -125,7 +125,7 @@ function frame() {
 let first = true;
 watch(() => {
   frame();
-  // With one group, the first page is that of the group, which is known only now.
+  // With a single group, "/" shows that group. The number of groups is unknown until the first snapshot.
   if (first && location.pathname === "/") show();
   first = false;
 });

@@ -32,7 +32,7 @@ export function phases(record) {
     element.style.width = `max(2px, calc(${percent(end)} - ${percent(start)}))`;
     const label = words && h("span", { class: "bar-label" }, words);
     if (label) {
-      // The words stand behind the bar, or before its end if there is no room.
+      // The label is to the right of the bar, or to its left if there is no room.
       const late = (end - from) / (to - from) > 0.62;
       if (late) label.style.right = `calc(100% - ${percent(start)} + 8px)`;
       else label.style.left = `calc(${percent(end)} + 8px)`;

@@ -10,7 +10,7 @@ export function watch(listener) {
   listeners.add(listener);
   return () => listeners.delete(listener);
 }
-const tell = (groups) => listeners.forEach((listener) => listener(groups));
+const notify = (groups) => listeners.forEach((listener) => listener(groups));
 
 export async function get(path) {
   const response = await fetch(path, { headers: { accept: "application/json" } });
@@ -32,7 +32,7 @@ function failoversChanged() {
     due = null;
     try {
       await loadFailovers();
-      tell(null);
+      notify(null);
     } catch { /* The next change tries again. */ }
   }, 100);
 }
@@ -50,19 +50,19 @@ export function connect() {
     state.version = data.version;
     state.rows = new Map(data.rows.map((row) => [row.group, row]));
     failoversChanged();
-    tell(null);
+    notify(null);
   });
   stream.addEventListener("change", (event) => {
     const data = take(event);
     for (const row of data.rows) state.rows.set(row.group, row);
     for (const group of data.gone) state.rows.delete(group);
     failoversChanged();
-    tell(data.rows.map((row) => row.group));
+    notify(data.rows.map((row) => row.group));
   });
   stream.addEventListener("error", () => {
     if (state.live) state.lastAt = Date.now();
     state.live = false;
-    tell([]);
+    notify([]);
     // The browser gives up after an error response, such as one during a restart of the daemon.
     if (stream.readyState === EventSource.CLOSED) setTimeout(connect, 1000);
   });

@@ -55,7 +55,7 @@ export default function (group) {
     const at = y + DAEMON / 2;
     const lost = daemon.reports_down;
     wires.append(svg("path", { d: `M176 ${at}H280V${middle}H292`, class: lost ? "broken" : daemon.down ? "faint" : "" }));
-    // This daemon measures its own PING to the primary. Of the others it knows only their opinion.
+    // This daemon measures its own PING to the primary. The others only report whether it is down.
     label(lost ? "no reply" : index === 0 ? ping(group.primary.ping_us) : daemon.down ? "" : "reachable", 183, at - 6);
     const remark = index === 0 ? "this page" : daemon.down ? "down" : ping(daemon.ping_us);
     put(h("div", { class: `box daemon ${daemon.down ? "unfit" : ""}` }, h("b", {}, names(daemon)[0]), h("span", {}, [names(daemon)[1], remark].filter(Boolean).join(", "))), 0, y, 176, DAEMON);

@@ -12,23 +12,23 @@ use crate::types::action::Level;
 
 /// How long a Lease is valid after its last renewal, in seconds.
 const SECONDS: i32 = 15;
-/// Time after which an operator that can't renew its Lease ends. It is shorter than the Lease is valid.
+/// Time after which an operator that can't renew its Lease exits. It is shorter than the Lease's duration.
 const RENEW_DEADLINE: Duration = Duration::from_secs(10);
 /// Time between two renewals.
 const RENEW_INTERVAL: Duration = Duration::from_secs(5);
-/// Time between two looks at the Lease of another operator.
+/// Time between two reads of the Lease of another operator.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout of each request.
 const LIMIT: Duration = Duration::from_secs(3);
 
-/// An operator that wants to be the active one.
+/// An operator that takes part in the leader election.
 #[derive(Clone, Debug)]
 pub(in crate::operator) struct Candidate {
     /// The namespace of the Lease.
     pub(in crate::operator) namespace: String,
     /// The name of the Lease.
     pub(in crate::operator) lease: String,
-    /// The name of this operator, which no other one has.
+    /// The unique name of this operator.
     pub(in crate::operator) identity: String,
 }
 
@@ -108,7 +108,7 @@ pub(super) async fn keep(leases: &Leases, candidate: &Candidate, log: &Telemetry
         let renewed = match leases.get(&candidate.lease, LIMIT).await {
             Ok(lease) if holder(&lease) != candidate.identity => {
                 let text =
-                    format!("'{}' has acquired the operator's Lease: this operator ends", holder(&lease));
+                    format!("'{}' has acquired the operator's Lease: this operator exits", holder(&lease));
                 return log.line(Level::Warning, None, &text);
             }
             Ok(lease) => leases.replace(&candidate.lease(&candidate.identity, Some(&lease)), LIMIT).await,
@@ -120,7 +120,7 @@ pub(super) async fn keep(leases: &Leases, candidate: &Candidate, log: &Telemetry
                 sleep(RENEW_INTERVAL).await;
             }
             Err(error) if renewed_at.elapsed() > RENEW_DEADLINE => {
-                let text = format!("The operator's Lease can't be renewed, this operator ends: {error}");
+                let text = format!("The operator's Lease can't be renewed, this operator exits: {error}");
                 return log.line(Level::Warning, None, &text);
             }
             Err(_) => sleep(POLL_INTERVAL).await,

@@ -30,7 +30,7 @@ use crate::types::action::Level;
 /// Timeout of each request.
 const LIMIT: Duration = Duration::from_secs(10);
 /// Groups that are processed at the same time.
-const AT_ONCE: usize = 8;
+const CONCURRENT_RECONCILES: usize = 8;
 /// How often the credentials are read again.
 const CREDENTIALS_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -51,8 +51,8 @@ struct Operator {
     fields: RefCell<BTreeMap<ObjectId, String>>,
 }
 
-/// Runs the operator until it is asked to end (true), or has lost its Lease (false). An empty `namespace`
-/// means all namespaces.
+/// Runs the operator until it receives SIGTERM or SIGINT (true), or has lost its Lease (false). An empty
+/// `namespace` means all namespaces.
 pub(super) async fn run(
     access: Access,
     namespace: &str,
@@ -82,20 +82,20 @@ pub(super) async fn run(
             () = process(&operator) => {}
         }
     };
-    let is_asked = tokio::select! {
+    let got_signal = tokio::select! {
         () = work => false,
         _ = terminate.recv() => true,
         _ = interrupt.recv() => true,
     };
-    if is_asked {
+    if got_signal {
         leader::release(&leases, &candidate).await;
     }
-    Ok(is_asked)
+    Ok(got_signal)
 }
 
-/// Processes the groups that may have changed, without an end.
+/// Reconciles the queued groups in an endless loop.
 async fn process(operator: &Rc<Operator>) {
-    let permits = Arc::new(Semaphore::new(AT_ONCE));
+    let permits = Arc::new(Semaphore::new(CONCURRENT_RECONCILES));
     loop {
         let Ok(permit) = permits.clone().acquire_owned().await else { return };
         let key = operator.queue.next().await;

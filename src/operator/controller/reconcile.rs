@@ -17,9 +17,9 @@ use crate::operator::types::{API_GROUP, GroupStatus, KIND, RedisGroup, VERSION};
 use crate::types::action::Level;
 use crate::types::objects::LEAVING;
 
-/// While a group isn't ready, it is read again after this time. Its reason may be an object of somebody else,
-/// which isn't watched.
-const AGAIN: Duration = Duration::from_secs(10);
+/// While a group isn't ready, it is read again after this time. The cause may be an object that the operator
+/// doesn't watch.
+const NOT_READY_INTERVAL: Duration = Duration::from_secs(10);
 /// The wait after a failed request.
 const RETRY: Duration = Duration::from_secs(1);
 
@@ -35,17 +35,17 @@ impl Operator {
                     Failure::Conflict | Failure::Exists | Failure::NotFound | Failure::Throttled
                 ) =>
             {
-                self.say(key, Level::Verbose, &error.to_string());
+                self.log_for_group(key, Level::Verbose, &error.to_string());
                 Some(error.retry_after.unwrap_or(RETRY))
             }
             Err(error) => {
-                self.say(key, Level::Warning, &error.to_string());
+                self.log_for_group(key, Level::Warning, &error.to_string());
                 Some(error.retry_after.unwrap_or(RETRY))
             }
         }
     }
 
-    fn say(&self, (namespace, name): &Key, level: Level, text: &str) {
+    fn log_for_group(&self, (namespace, name): &Key, level: Level, text: &str) {
         self.log.line(level, None, &format!("RedisGroup '{namespace}/{name}': {text}"));
     }
 
@@ -69,13 +69,13 @@ impl Operator {
                 // For example a wrong field in spec.template, or volumes that can't grow.
                 let new = refused(&group, &seen, new, step, &error.to_string());
                 self.report(key, &group, &new).await?;
-                return Ok(Some(AGAIN));
+                return Ok(Some(NOT_READY_INTERVAL));
             }
         }
         self.report(key, &group, &new).await?;
         Ok(if steps.is_empty() {
             let is_ready = new.condition("Ready").is_some_and(|ready| ready.status == "True");
-            if is_ready { again } else { Some(AGAIN) }
+            if is_ready { again } else { Some(NOT_READY_INTERVAL) }
         } else {
             Some(Duration::ZERO)
         })
@@ -97,7 +97,7 @@ impl Operator {
         let (namespace, name) = key;
         let id = group_id(key);
         let listed = self.documents.list(&id, "", LIMIT).await?;
-        // An object that doesn't fit the definition can't be stored.
+        // Parsing should not fail: the API server validates each object against the CRD.
         let groups = listed.into_iter().filter_map(|group| serde_json::from_value::<RedisGroup>(group).ok());
         let mut groups: Vec<RedisGroup> =
             groups.filter(|group| group.metadata.deletion_timestamp.is_none()).collect();
@@ -172,7 +172,7 @@ impl Operator {
             Step::Leave(pod) => {
                 let patch = json!({"metadata": {"annotations": {LEAVING: "yes"}}});
                 self.documents.patch(pod, &patch, LIMIT).await?;
-                format!("requested that the role leaves the {}", described(pod))
+                format!("requested a switchover away from the {}", described(pod))
             }
             Step::Evict(pod, uid) => {
                 self.documents.evict(pod, uid, LIMIT).await?;
@@ -188,7 +188,7 @@ impl Operator {
                 format!("deleted the {} without its Pods, to create it again", described(set))
             }
         };
-        self.say(key, Level::Notice, &text);
+        self.log_for_group(key, Level::Notice, &text);
         Ok(())
     }
 }

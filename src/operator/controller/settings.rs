@@ -31,8 +31,7 @@ const RELOAD: [&str; 8] = [
 ];
 
 impl Operator {
-    /// Sends the passwords and settings to each instance that is ready. What an instance has already doesn't
-    /// change.
+    /// Sends the passwords and settings to each instance that is ready. This is idempotent.
     pub(super) async fn configure(&self, live: &Live, pods: &[Value]) -> Applied {
         let mut applied = Applied { has_new_certificates: live.certificates.is_some(), ..Applied::default() };
         for pod in pods.iter().filter(|pod| is_ready(pod)) {
@@ -42,7 +41,7 @@ impl Operator {
             let port = if certificates.is_some() { TLS_PORT } else { PLAIN_PORT };
             let mut client = Client::new(address, port, LIMIT);
             let configured = if is_foreign(pod) {
-                introduce(&mut client, &live.foreign).await
+                add_users(&mut client, &live.foreign).await
             } else if !live.may_change {
                 Ok(())
             } else {
@@ -61,7 +60,7 @@ impl Operator {
 }
 
 /// Adds the users of the vedettes, the operator and new replicas to an instance that another program created.
-async fn introduce(client: &mut Client, foreign: &Foreign) -> Result<(), Error> {
+async fn add_users(client: &mut Client, foreign: &Foreign) -> Result<(), Error> {
     client.passwords = foreign.passwords.iter().map(|password| password.clone().into()).collect();
     let known = client.ask(&["ACL", "LIST"]).await?;
     let mut known = known.elements().unwrap_or_default().iter().filter_map(Reply::text);

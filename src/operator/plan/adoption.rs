@@ -1,8 +1,8 @@
 //! Takes over the StatefulSet of `spec.source`.
 //!
-//! Until the user's annotation for the cutover, the vedettes only observe the group, and nothing of the user's changes.
-//! Then the vedettes record the primary, and the StatefulSet is replaced by the operator's. Its Pods stay, and go
-//! through one update. Without the annotation, the operator again leaves everything to the user.
+//! Until the user sets `vedette.dev/cutover`, the vedettes only observe the group, and the user's objects stay
+//! unchanged. Then the vedettes record the primary, and the StatefulSet is replaced by the operator's. Its Pods
+//! stay, and get one rolling update. If the annotation is removed, the operator stops changing the instances.
 
 use serde_json::Value;
 
@@ -18,7 +18,7 @@ pub(super) enum Takeover {
     Done,
     /// The user or the vedettes must do something first.
     Wait(Problem),
-    /// The user's StatefulSet must make way.
+    /// The user's StatefulSet must be deleted, without its Pods.
     Replace(Step),
 }
 
@@ -44,8 +44,8 @@ pub(in crate::operator) fn adopted(group: &RedisGroup, seen: &Observed) -> Optio
 pub(super) fn takeover(group: &RedisGroup, set: Option<&Value>, seen: &Observed) -> Takeover {
     let Some(source) = &group.spec.source else { return Takeover::Done };
     let (name, set_name) = (group.name(), &source.stateful_set.name);
-    let problem = |reason, message| Takeover::Wait(Problem { reason, message, lasts: false });
-    let invalid = |message| Takeover::Wait(Problem { reason: "SourceUnsuitable", message, lasts: true });
+    let problem = |reason, message| Takeover::Wait(Problem { reason, message, is_stalled: false });
+    let invalid = |message| Takeover::Wait(Problem { reason: "SourceUnsuitable", message, is_stalled: true });
     let Some(adopted) = &group.adopted else {
         return invalid(format!("The StatefulSet '{set_name}' of spec.source doesn't exist"));
     };
@@ -65,7 +65,7 @@ pub(super) fn takeover(group: &RedisGroup, set: Option<&Value>, seen: &Observed)
         }
         if group.spec.tls.is_some() {
             return invalid(
-                "spec.tls can be added when the instances of spec.source are taken over".to_owned(),
+                "spec.tls can only be added after the instances of spec.source are taken over".to_owned(),
             );
         }
         if let Some((pod, why)) = seen.applied.unreachable.first_key_value() {

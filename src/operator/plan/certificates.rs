@@ -43,7 +43,7 @@ pub(super) fn certificates(group: &RedisGroup, seen: &Observed) -> Result<Option
             "cert-manager has not issued the certificate '{name}' yet. If this takes long, see 'kubectl describe \
              certificate {name}'"
         );
-        return Err(Problem { reason: "WaitingForCertificate", message, lasts: false });
+        return Err(Problem { reason: "WaitingForCertificate", message, is_stalled: false });
     }
     if let Some(missing) = KEYS.into_iter().find(|key| text(key).is_none()) {
         let message = format!(
@@ -51,7 +51,7 @@ pub(super) fn certificates(group: &RedisGroup, seen: &Observed) -> Result<Option
              writes them",
             KEYS.join(", "),
         );
-        return Err(Problem { reason: "CertificateMissing", message, lasts: true });
+        return Err(Problem { reason: "CertificateMissing", message, is_stalled: true });
     }
     let [certificate, _, authority] = KEYS.map(|key| text(key).unwrap_or_default());
     Ok(Some(Certificates { certificate, authority }))

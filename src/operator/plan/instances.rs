@@ -2,7 +2,7 @@
 //!
 //! Three rules hold for every sequence of steps:
 //!
-//! - At most one instance is away because of the operator. The next one is taken only when all are ready.
+//! - At most one instance is unavailable because of the operator. The next is evicted only when all are ready.
 //! - The primary is replaced last. The fleet sees its eviction and moves the role before it ends.
 //! - A Pod that may have the only copy of the data is never evicted.
 
@@ -68,7 +68,7 @@ impl Instances {
     pub(crate) fn next(&self) -> Next {
         let target = self.target();
         if self.wanted == 0 || self.replicas < target {
-            // New instances take nothing away. With volumes, all instances may stop at once.
+            // Scaling up is always safe. With volumes, all instances may stop at once.
             return if self.replicas == target { self.stopped() } else { Next::Scale(target) };
         }
         if !self.is_observed {
@@ -79,7 +79,7 @@ impl Instances {
         }
         let last = self.replicas - 1;
         let shrinks = self.replicas > target;
-        // The Pod that goes next needn't be ready.
+        // The Pod that is removed next needn't be ready.
         let needed = if shrinks { last } else { self.replicas };
         if let Some(pod) = self.pods.iter().find(|pod| pod.ordinal >= self.replicas) {
             return Next::Wait(Waiting::Instance(pod.ordinal));
@@ -119,8 +119,8 @@ impl Instances {
         self.pods.iter().filter(|pod| !pod.is_updated && !pod.is_leaving && pod.ordinal < self.replicas)
     }
 
-    /// Whether replacing a Pod takes nothing away: no server runs in it, or it is a replica that isn't ready
-    /// while the primary is.
+    /// Whether replacing a Pod doesn't reduce availability: no server runs in it, or it is a replica that isn't
+    /// ready while the primary is.
     fn is_away_already(&self, pod: &Pod) -> bool {
         let primary_is_ready = self.primary.is_some_and(|primary| self.is_ready(primary));
         !pod.may_run || (!pod.is_ready && self.primary != Some(pod.ordinal) && primary_is_ready)

@@ -1,7 +1,7 @@
 //! Decides what to write next: a pure function from the objects that exist and the RedisGroup.
 //!
-//! A plan never depends on what an earlier one did. So the operator can end after each write, and the next
-//! one continues.
+//! A plan never depends on what an earlier one did. So the operator can exit after any write, and the next operator
+//! continues.
 
 mod adoption;
 mod certificates;
@@ -47,7 +47,7 @@ pub(super) struct Settings {
 pub(super) struct Observed {
     /// All RedisGroups of the namespace, sorted by uid.
     pub(super) groups: Vec<RedisGroup>,
-    /// The existing ones of the objects that [`ids`] names.
+    /// The objects that [`ids`] names, if they exist.
     pub(super) objects: BTreeMap<ObjectId, Value>,
     /// Objects in which another program changed a field of the operator.
     pub(super) changed: BTreeSet<ObjectId>,
@@ -63,7 +63,7 @@ pub(super) struct Observed {
     pub(super) new_passwords: [String; 3],
 }
 
-/// What the running instances are sent.
+/// The configuration that the operator sends to running instances.
 #[derive(Clone, Debug)]
 pub(super) struct Live {
     /// The password of the user `vedette-operator`.
@@ -80,7 +80,8 @@ pub(super) struct Live {
     pub(super) foreign: Foreign,
 }
 
-/// What instances need before the group can take them over. Nothing else of them changes before their update.
+/// What instances need before the group can take them over. They stay otherwise unchanged until their Pods are
+/// replaced.
 #[derive(Clone, Debug)]
 pub(super) struct Foreign {
     /// The passwords that their default user may have.
@@ -111,7 +112,7 @@ pub(super) enum Step {
     Create(Value),
     /// Apply this object.
     Apply(Value),
-    /// Let the role leave the Pod with this id.
+    /// Annotate this Pod as leaving, so that the fleet switches over to another one.
     Leave(ObjectId),
     /// Evict the Pod with this id and uid.
     Evict(ObjectId, String),
@@ -126,7 +127,7 @@ pub(super) enum Step {
 pub(super) struct Plan {
     pub(super) steps: Vec<Step>,
     pub(super) status: GroupStatus,
-    /// When the group must be looked at again, even if nothing changes.
+    /// When the group must be reconciled again, even if nothing changes.
     pub(super) again: Option<Duration>,
 }
 
@@ -144,8 +145,8 @@ struct Problem {
     reason: &'static str,
     /// A sentence that says what to do, if something must be done.
     message: String,
-    /// Whether it lasts until somebody does something.
-    lasts: bool,
+    /// Whether the user must act. The condition is then `Stalled` instead of `Reconciling`.
+    is_stalled: bool,
 }
 
 /// The objects that a plan depends on.
@@ -171,7 +172,7 @@ pub(super) fn ids(group: &RedisGroup) -> Vec<ObjectId> {
     created.chain(certificates).chain(source).chain([adoption::lease(group)]).collect()
 }
 
-/// What the running instances are to be sent before the plan is made. `None` if there are none yet.
+/// The configuration to send to the running instances before the plan is made. `None` if there are none yet.
 pub(super) fn live(group: &RedisGroup, seen: &Observed) -> Option<Live> {
     let secret = |suffix| seen.objects.get(&id(group, "v1", "Secret", &format!("{}{suffix}", group.name())));
     let users = secret("-users").filter(|users| render::text(users, render::OPERATOR).is_some())?;
@@ -192,7 +193,7 @@ pub(super) fn live(group: &RedisGroup, seen: &Observed) -> Option<Live> {
     for (user, password) in group.spec.users.iter().zip(user_passwords(group, seen)) {
         users.insert(user.name.clone(), format!("reset {}", render::user_rules(&user.rules, &password)));
     }
-    // The plan reports what is wrong with them.
+    // The plan reports missing or incomplete certificates.
     let mut certificates = certificates::certificates(group, seen).ok()?;
     if let Some(certificates) = &mut certificates {
         certificates.authority = certificates::trusted(group, seen, &certificates.authority);
@@ -212,7 +213,7 @@ fn user_passwords(group: &RedisGroup, seen: &Observed) -> Vec<String> {
     let password = |user: &User| {
         let name = format!("{}{}", group.name(), render::user_secret(&user.name));
         let known = seen.objects.get(&id(group, "v1", "Secret", &name)).and_then(render::password);
-        // Each user gets another one from the same random text.
+        // Derive a different password for each user from the same random text.
         known.unwrap_or_else(|| render::password_hash(&format!("{}{}", seen.new_passwords[0], user.name)))
     };
     group.spec.users.iter().map(password).collect()
@@ -235,7 +236,7 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
         let problem = Problem {
             reason: "Paused",
             message: "The operator changes nothing until spec.paused is false".to_owned(),
-            lasts: false,
+            is_stalled: false,
         };
         return Plan::blocked(report(next, Some(problem)));
     }
@@ -245,7 +246,10 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
         let message = format!(
             "The server refuses '{name}{value}': {why}. Correct spec.config, spec.users or the Secret"
         );
-        return Plan::blocked(report(next, Some(Problem { reason: "SettingRefused", message, lasts: true })));
+        return Plan::blocked(report(
+            next,
+            Some(Problem { reason: "SettingRefused", message, is_stalled: true }),
+        ));
     }
 
     let certificates = match certificates::certificates(group, seen) {
@@ -257,7 +261,7 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
     let authority =
         certificates.map(|certificates| certificates::trusted(group, seen, &certificates.authority));
 
-    // A fleet that somebody else created is used, but not changed.
+    // A fleet that the operator didn't create is used, but not changed.
     let has_own_fleet = existing("apps/v1", "StatefulSet", fleet::NAME).is_none_or(is_managed);
     let secret = existing("v1", "Secret", fleet::SECRET);
     let fleet_password = secret.and_then(|secret| render::text(secret, fleet::PASSWORD));
@@ -341,7 +345,7 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
     let unreachable = seen.applied.unreachable.first_key_value().map(|(pod, why)| Problem {
         reason: "InstanceUnreachable",
         message: format!("The operator can't change the settings of Pod '{pod}': {why}"),
-        lasts: false,
+        is_stalled: false,
     });
     let problem = unreachable.filter(|_| next == Next::Rest);
     Plan { steps, status: report(next, problem), again }
@@ -368,7 +372,7 @@ fn writes(wanted: Wanted, seen: &Observed) -> Vec<Step> {
     let applied = |object: &Value| object["metadata"]["annotations"].get(APPLIED).cloned();
     match seen.objects.get(&id) {
         Some(known) if applied(known) == applied(&wanted.object) && !seen.changed.contains(&id) => Vec::new(),
-        // Its successor is created when it is gone.
+        // The object is being deleted. A later plan creates it again.
         Some(known) if known["metadata"].get("deletionTimestamp").is_some() => Vec::new(),
         Some(_) => vec![Step::Apply(wanted.object)],
         None => wanted.first.map(Step::Create).into_iter().chain([Step::Apply(wanted.object)]).collect(),
@@ -402,7 +406,7 @@ pub(super) fn refused(
     } else {
         ("WriteRefused", format!("The API server refuses a write of the operator: {why}"))
     };
-    status::with_problem(group, seen, status, Problem { reason, message, lasts: true })
+    status::with_problem(group, seen, status, Problem { reason, message, is_stalled: true })
 }
 
 /// Whether a step requests a certificate, whose kind may be unknown to the API server.
@@ -421,7 +425,7 @@ fn name_taken(id: &ObjectId) -> Problem {
         "The {} '{}' exists and doesn't belong to this RedisGroup. Delete it, or use another name for the RedisGroup",
         id.kind, id.name
     );
-    Problem { reason: "NameTaken", message, lasts: true }
+    Problem { reason: "NameTaken", message, is_stalled: true }
 }
 
 fn without_fleet_password() -> Problem {
@@ -431,5 +435,5 @@ fn without_fleet_password() -> Problem {
         fleet::PASSWORD,
         fleet::SECRET
     );
-    Problem { reason: "FleetWithoutPassword", message, lasts: true }
+    Problem { reason: "FleetWithoutPassword", message, is_stalled: true }
 }

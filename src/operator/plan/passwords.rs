@@ -9,8 +9,8 @@ use super::{Observed, id};
 use crate::operator::render::{self, Passwords};
 use crate::operator::types::RedisGroup;
 
-/// The passwords that are valid now, from the Secrets of the group. New ones are made up from `seen` where there
-/// are none. Also returns when the previous password ends.
+/// The passwords that are valid now, from the Secrets of the group. Missing ones come from `seen.new_passwords`.
+/// Also returns the time until the previous password expires.
 pub(super) fn passwords(
     group: &RedisGroup,
     seen: &Observed,
@@ -54,7 +54,7 @@ fn parse(text: &str) -> Option<(String, i64)> {
     Some((hash.to_owned(), until.parse().ok()?))
 }
 
-/// The time as metav1.Time has it.
+/// Formats a time as metav1.Time.
 pub(super) fn written(time: Timestamp) -> String {
     format!("{time:.0}")
 }

@@ -62,8 +62,8 @@ fn ordinal(group: &RedisGroup, pod: &str) -> Option<i32> {
 
 /// The next step that replaces a Pod.
 ///
-/// The role of the operator's own Pods leaves them after the eviction, by their preStop hook. Other Pods have no such
-/// hook, so the role must leave them before.
+/// The operator's own Pods switch over in their preStop hook, after the eviction. Adopted Pods have no such hook,
+/// so their switchover must come before the eviction.
 pub(super) fn replacement(
     group: &RedisGroup,
     pods: &[Value],
@@ -104,7 +104,7 @@ pub(super) fn problem(pod: &Value) -> Option<Problem> {
         let message = format!(
             "Pod '{name}' can't be scheduled: {why}. Add nodes, reduce spec.resources.requests, or relax spec.placement"
         );
-        return Some(Problem { reason: "Unschedulable", message, lasts: true });
+        return Some(Problem { reason: "Unschedulable", message, is_stalled: true });
     }
     let all = ["initContainerStatuses", "containerStatuses"].into_iter();
     let containers = all.filter_map(|list| pod["status"][list].as_array()).flatten();
@@ -125,7 +125,7 @@ fn waiting(pod: &str, container: &Value) -> Option<Problem> {
         "CrashLoopBackOff" => (
             "InstanceFails",
             format!(
-                "The container '{own}' of Pod '{pod}' ends again and again. 'kubectl logs {pod} -c {own} --previous' shows why"
+                "The container '{own}' of Pod '{pod}' keeps exiting. 'kubectl logs {pod} -c {own} --previous' shows why"
             ),
         ),
         "CreateContainerConfigError" | "CreateContainerError" | "RunContainerError" => {
@@ -133,5 +133,5 @@ fn waiting(pod: &str, container: &Value) -> Option<Problem> {
         }
         _ => return None,
     };
-    Some(Problem { reason, message, lasts: true })
+    Some(Problem { reason, message, is_stalled: true })
 }

@@ -83,7 +83,7 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
         Next::Wait(Waiting::Instance(ordinal)) => {
             let name = pod(ordinal);
             let message = format!(
-                "The instance '{name}' starts or receives its data. If this takes long, see 'kubectl describe pod {name}' \
+                "The instance '{name}' is starting or synchronizing. If this takes long, see 'kubectl describe pod {name}' \
                  and 'kubectl logs {name} -c redis'"
             );
             ("WaitingForInstance", message)
@@ -95,7 +95,7 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
         }
         Next::Wait(Waiting::Controller) => ("Applying", "The group's objects are being written".to_owned()),
     };
-    Some(Problem { reason, message, lasts: false })
+    Some(Problem { reason, message, is_stalled: false })
 }
 
 fn conditions(group: &RedisGroup, is_available: bool, problem: Option<Problem>, now: &str) -> Vec<Condition> {
@@ -118,9 +118,9 @@ fn conditions(group: &RedisGroup, is_available: bool, problem: Option<Problem>, 
     }];
     match problem {
         None => all.push(condition("Ready", true, "Ready", "The instances are as the spec describes them")),
-        Some(Problem { reason, message, lasts }) => {
+        Some(Problem { reason, message, is_stalled }) => {
             all.push(condition("Ready", false, reason, &message));
-            all.push(condition(if lasts { "Stalled" } else { "Reconciling" }, true, reason, &message));
+            all.push(condition(if is_stalled { "Stalled" } else { "Reconciling" }, true, reason, &message));
         }
     }
     all

@@ -16,8 +16,8 @@ pub(super) fn size(set: &Value) -> Option<&Value> {
 
 /// The next steps that enlarge the volumes.
 ///
-/// First every claim gets the new size. A StatefulSet can't change its own, so it is then deleted without its Pods,
-/// and the next plan creates it again.
+/// First every claim gets the new size. The claim template is immutable, so the StatefulSet is then deleted without
+/// its Pods, and the next plan creates it again.
 pub(super) fn growth(group: &RedisGroup, set: Option<&Value>, claims: &[Value]) -> Vec<Step> {
     let (Some(storage), Some(set)) = (&group.spec.storage, set) else { return Vec::new() };
     let units = |size: Option<&Value>| Quantity(size?.as_str()?.to_owned()).units();

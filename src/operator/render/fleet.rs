@@ -14,7 +14,7 @@ pub(in crate::operator) const SECRET: &str = "vedette-auth";
 /// The password's key in this Secret.
 pub(in crate::operator) const PASSWORD: &str = "data-nodes";
 
-/// An empty list would only mean that the file is no JSON, which a test excludes.
+/// The objects in `fleet.json`. A test checks that the file is valid JSON.
 static OBJECTS: LazyLock<Vec<Value>> =
     LazyLock::new(|| serde_json::from_str(include_str!("fleet.json")).unwrap_or_default());
 

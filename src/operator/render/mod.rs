@@ -168,7 +168,7 @@ fn owner(group: &RedisGroup, controller: bool) -> Value {
     owner
 }
 
-/// Adds the annotation [`APPLIED`], by which the next reading shows whether the object is up to date.
+/// Adds the annotation [`APPLIED`], from which the next reconcile detects whether the object is up to date.
 fn with_digest(mut object: Value) -> Value {
     let digest = digest(&object);
     merge::merge(&mut object, &json!({"metadata": {"annotations": {(APPLIED): digest}}}));

@@ -8,8 +8,8 @@ use crate::operator::types::{PLAIN_PORT, RedisGroup, ServiceType, TLS_PORT};
 /// The annotation of the Service by which the fleet knows the CA certificates of the instances.
 const AUTHORITY: &str = "vedette.dev/tls-ca";
 
-/// The Service that leads to the primary. The fleet adds the primary's Pod to its selector, and server-side
-/// apply treats a selector as one value: only the first content has one.
+/// The Service that leads to the primary. The fleet adds the primary's Pod to its selector, and server-side apply
+/// treats a selector as one value. So the operator sets the selector only at creation.
 pub(super) fn primary_service(group: &RedisGroup, authority: Option<&str>) -> Wanted {
     let failover = &group.spec.failover;
     let mut service = service(group, "", json!({"type": group.spec.service.kind}));
@@ -53,7 +53,7 @@ pub(super) fn pod_service(group: &RedisGroup) -> Wanted {
 }
 
 fn service(group: &RedisGroup, suffix: &str, spec: Value) -> Value {
-    // The first port is that of the vedettes. Its number never changes, so that clients needn't change it either.
+    // The vedettes use the first port. Its number never changes, so that clients needn't change it either.
     let mut ports = vec![json!({"name": "redis", "port": PLAIN_PORT, "targetPort": group.spec.port()})];
     if group.spec.tls.is_some() {
         ports.push(json!({"name": "redis-tls", "port": TLS_PORT, "targetPort": TLS_PORT}));
@@ -85,7 +85,8 @@ pub(super) fn disruption_budget(group: &RedisGroup) -> Wanted {
     Wanted::applied(object(group, "policy/v1", "PodDisruptionBudget", "", json!({"spec": spec})))
 }
 
-/// Pods of the namespace and the operator may connect. So may everybody if the Service is reachable from outside.
+/// Pods of the namespace and the operator may connect. Any client may connect if the Service is reachable from
+/// outside.
 pub(super) fn policy(group: &RedisGroup, operator_namespace: &str) -> Wanted {
     let ports = group.spec.ports().into_iter();
     let ports: Vec<Value> = ports.map(|(_, port)| json!({"port": port, "protocol": "TCP"})).collect();

@@ -7,7 +7,7 @@ use crate::operator::types::{Delete, GroupSpec, RedisGroup, Spread};
 
 /// The annotation of the ConfigMap with the Pod template as it was rendered.
 const TEMPLATE: &str = "vedette.dev/template";
-/// The annotation with the names of the directives that the instances have from the operator.
+/// The annotation with the names of the directives that the operator has set on the instances.
 const SETTINGS: &str = "vedette.dev/settings";
 /// The annotation with a digest of the settings for which the instances were restarted last.
 const RESTART_FOR: &str = "vedette.dev/restart-for";

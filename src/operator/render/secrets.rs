@@ -10,7 +10,7 @@ use crate::protocol::hex::hex;
 
 /// The key of the Secret `NAME-users` with the hash of the default user's password.
 pub(in crate::operator) const CURRENT: &str = "current";
-/// The key with the hash of the previous password, and when it ends, in seconds since 1970.
+/// The key with the hash of the previous password, and when it expires, in seconds since 1970.
 pub(in crate::operator) const PREVIOUS: &str = "previous";
 /// The key with the password of the user `vedette-operator`.
 pub(in crate::operator) const OPERATOR: &str = "operator";
@@ -21,15 +21,15 @@ const OPERATOR_RIGHTS: &str = "resetchannels -@all +acl|setuser +acl|users +acl|
 /// The passwords of a group.
 #[derive(Clone, Debug, Default)]
 pub(in crate::operator) struct Passwords {
-    /// That of the default user.
+    /// The password of the default user.
     pub(in crate::operator) current: String,
     /// Whether the default user needs none.
     pub(in crate::operator) is_open: bool,
-    /// The hash of the former one, and when it ends, in seconds since 1970.
+    /// The hash of the former one, and when it expires, in seconds since 1970.
     pub(in crate::operator) previous: Option<(String, i64)>,
-    /// That of the user `vedette`, by which the fleet, the probes and the replicas log in.
+    /// The password of the user `vedette`, by which the fleet, the probes and the replicas log in.
     pub(in crate::operator) fleet: String,
-    /// That of the user `vedette-operator`.
+    /// The password of the user `vedette-operator`.
     pub(in crate::operator) operator: String,
 }
 

@@ -29,7 +29,7 @@ pub(in crate::operator) fn settings(spec: &GroupSpec) -> BTreeMap<String, String
         settings.insert("tls-auth-clients".to_owned(), clients.to_owned());
         let replication = if tls.plain { "no" } else { "yes" };
         settings.insert("tls-replication".to_owned(), replication.to_owned());
-        // It is closed only by a restart: when this setting changes, the vedettes still use the port.
+        // Only a restart closes the port without TLS: when this setting changes, the vedettes still use the port.
         if tls.plain {
             settings.insert("port".to_owned(), PLAIN_PORT.to_string());
         }

@@ -42,7 +42,7 @@ pub(super) fn unreachable(facts: &Facts) -> Verdict {
         return advice(
             "A replica announces an address that doesn't work",
             format!(
-                "The primary has a working replica that calls itself {at}. Nothing replies to this daemon there."
+                "The primary has a working replica that announces {at}. Nothing replies to this daemon there."
             ),
             "Set replica-announce-ip and replica-announce-port there to the address that all hosts reach.",
         );
@@ -52,10 +52,7 @@ pub(super) fn unreachable(facts: &Facts) -> Verdict {
     };
     advice(
         "A daemon announces an address that doesn't work",
-        format!(
-            "A daemon calls itself {}. It doesn't reply there, so its vote doesn't count.",
-            daemon.address
-        ),
+        format!("A daemon announces {}. It doesn't reply there, so its vote doesn't count.", daemon.address),
         "Set 'sentinel announce-ip' and 'sentinel announce-port' there to the address that all hosts reach.",
     )
 }

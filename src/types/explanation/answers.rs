@@ -1,5 +1,4 @@
-//! The answers to the three questions that everybody has in an incident: can clients write, what is vedette
-//! doing, what should I do?
+//! The answers to the three questions of an incident: can clients write, what is vedette doing, what should I do?
 
 use serde::{Deserialize, Serialize};
 
@@ -19,7 +18,7 @@ pub enum Tone {
     Plain,
     /// vedette acts.
     Acting,
-    /// A failover would fail, or waits for somebody.
+    /// A failover would fail, or is blocked.
     Warning,
     /// Clients can't write.
     Failure,
@@ -139,7 +138,7 @@ pub(super) fn activity(facts: &Facts) -> Answer {
         Activity::Following { leader, until } => both(
             Tone::Acting,
             Text::new(format!("Following {leader}, which leads the failover")),
-            Text::new("This daemon tries itself in ").until(*until).and("."),
+            Text::new("This daemon starts its own attempt in ").until(*until).and("."),
         ),
         Activity::NoReplica { until } => {
             let title = Text::new("Waiting: no replica may be promoted");
@@ -248,18 +247,18 @@ pub(super) fn advice(facts: &Facts, remedies: &[Remedy], findings: &[Finding]) -
     let (detail, line) = match findings.len() {
         0 => ("All checks passed.".to_owned(), "do nothing".to_owned()),
         1 => (
-            "One piece of advice stands under Doctor.".to_owned(),
-            "do nothing; doctor has 1 advice".to_owned(),
+            "One piece of advice is listed under Doctor.".to_owned(),
+            "do nothing; doctor has 1 piece of advice".to_owned(),
         ),
         n => (
-            format!("{n} pieces of advice stand under Doctor."),
-            format!("do nothing; doctor has {n} advice"),
+            format!("{n} pieces of advice are listed under Doctor."),
+            format!("do nothing; doctor has {n} pieces of advice"),
         ),
     };
     answer(Tone::Plain, Text::new("Nothing"), Text::new(detail), Text::new(line))
 }
 
-/// What stands in the list of groups beside this one. Empty if nothing is to be said.
+/// The group's note in the list of groups. Can be empty.
 pub(super) fn note(facts: &Facts, activity: &Answer, findings: &[Finding]) -> Text {
     if matches!(facts.activity, Activity::NoReplica { .. }) {
         return Text::new(format!("No replica may be promoted: {}", obstacles(facts)));
@@ -287,7 +286,7 @@ fn obstacles(facts: &Facts) -> String {
         Obstacle::LinkBroken { .. } => ("is too far behind", "are too far behind"),
         Obstacle::Synchronizing => ("copies the data", "copy the data"),
         Obstacle::LacksData => ("lacks the data", "lack the data"),
-        Obstacle::OtherGroup { .. } => ("is of another group", "are of another group"),
+        Obstacle::OtherGroup { .. } => ("belongs to another group", "belong to another group"),
     };
     let mut counts: Vec<((&str, &str), usize)> = Vec::new();
     for verbs in facts.replicas.iter().filter_map(|replica| replica.obstacle.as_ref()).map(words) {

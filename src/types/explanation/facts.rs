@@ -1,11 +1,11 @@
-//! What a daemon knows about one group, as plain values. The engine fills them in with the functions that
-//! decide; from a genuine Sentinel they are as complete as its replies.
+//! What a daemon knows about one group, as plain values. The engine fills them in with the same functions that make
+//! its decisions. For a genuine Sentinel, values that it doesn't report are missing.
 
 use serde::{Deserialize, Serialize};
 
 use super::text::Moment;
 
-/// After a switch, the connections to the replicas are made again. Their reports are there after this time, in
+/// After a switch, the connections to the replicas are made again. Their INFO replies arrive within this time, in
 /// milliseconds.
 const SETTLED_AFTER: u64 = 5000;
 
@@ -62,7 +62,7 @@ pub struct Facts {
     pub missing_rights: Vec<String>,
 }
 
-/// Who requested a switchover, and why. Both are what the caller said.
+/// Who requested a switchover, and why. The caller supplies both; they are not verified.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
 pub struct Requested {
@@ -139,12 +139,12 @@ pub enum Activity {
     Following {
         /// The address of the leader, or its id.
         leader: String,
-        /// When this daemon tries itself.
+        /// When this daemon starts its own attempt.
         until: Moment,
     },
     /// No replica can be promoted.
     NoReplica {
-        /// When it tries again. It is sooner as soon as a replica can be promoted.
+        /// The time of the next attempt. The daemon retries earlier if a replica can be promoted.
         until: Option<Moment>,
     },
     /// It asks for votes.
@@ -169,12 +169,12 @@ pub enum Activity {
         epoch: u64,
         /// The replica.
         replica: String,
-        /// Whether the primary works, and hands over.
+        /// Whether this is a planned switchover from a working primary.
         planned: bool,
         /// The end of the attempt.
         until: Moment,
     },
-    /// Clients have the new address. The other replicas are sent to the new primary.
+    /// Clients have the new address. The other replicas are reconfigured to follow the new primary.
     Reconfiguring {
         /// The epoch of the attempt.
         epoch: u64,
@@ -190,7 +190,7 @@ pub enum Activity {
         /// The new primary.
         primary: String,
     },
-    /// A failover runs, and no more is known than its step: under a Lease, or by a genuine Sentinel.
+    /// A failover runs, and only its step is known: a Lease holder or a genuine Sentinel leads it.
     Running {
         /// What it does.
         step: String,
@@ -270,7 +270,7 @@ pub struct Replica {
     pub online: bool,
     /// Why it can't be promoted. Absent if it can.
     pub obstacle: Option<Obstacle>,
-    /// Why it stands before the next replica. Absent for the last one that can be promoted.
+    /// Why it ranks before the next replica. Absent for the last one that can be promoted.
     pub preferred: Option<Preference>,
 }
 
@@ -309,7 +309,7 @@ pub enum Obstacle {
 }
 
 impl Obstacle {
-    /// Whether a person can promote the replica nevertheless, and only loses writes by it.
+    /// Whether the user can still promote the replica by accepting the loss of writes.
     #[must_use]
     pub const fn costs_only_writes(&self) -> bool {
         match self {

@@ -45,7 +45,7 @@ pub struct Checkup {
     pub findings: Vec<Finding>,
     /// Checks that found nothing.
     pub passed: usize,
-    /// Checks that lacked a value.
+    /// Checks that were skipped because data was missing.
     pub not_checked: usize,
 }
 
@@ -211,7 +211,7 @@ fn hosts(facts: &Facts) -> Verdict {
     for daemon in daemons() {
         let at = host(&daemon.address);
         let there = daemons().filter(|other| host(&other.address) == at).count();
-        // `quorum` and `spare-daemon` report that a single daemon matters.
+        // `quorum` and `spare-daemon` already cover the loss of a single daemon.
         if there > 1 && up - there < needed {
             let why = format!("{there} of {up} daemons are on {at}, and {needed} are needed.");
             return advice("One lost host stops failovers", why, "Run each daemon on a host of its own.");
@@ -226,7 +226,7 @@ fn hosts(facts: &Facts) -> Verdict {
         return Verdict::Passed;
     }
     let why = format!("The primary and all replicas that could take over are on {at}.");
-    advice("One lost host takes all data nodes", why, "Run a replica on another host.")
+    advice("One lost host stops all data nodes", why, "Run a replica on another host.")
 }
 
 fn lone_quorum(facts: &Facts) -> Verdict {

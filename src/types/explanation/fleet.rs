@@ -11,7 +11,7 @@ use super::text::{Moment, Text, grouped};
 pub struct Row {
     /// The group's name.
     pub group: String,
-    /// The most important thing about it.
+    /// Its overall state.
     pub status: Status,
     /// The primary's address.
     pub primary: String,
@@ -25,11 +25,11 @@ pub struct Row {
     pub nodes: Vec<NodeMark>,
     /// Whether a failover would work.
     pub could_fail_over: bool,
-    /// What is to be said about it. Can be empty.
+    /// A short note about its state. Can be empty.
     pub note: Text,
 }
 
-/// The state of a data node in small.
+/// The state of a data node, as the list of groups shows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
@@ -44,12 +44,12 @@ pub enum NodeMark {
     Promoting,
 }
 
-/// The most important thing about a group. The order is that of lists.
+/// The overall state of a group. The most urgent state sorts first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Status {
-    /// Clients can't write, and nothing is promoted by itself.
+    /// Clients can't write, and no failover is in progress.
     NoPrimary,
     /// A failover runs, or is about to.
     FailingOver,

@@ -57,13 +57,13 @@ fn is_on(address: &str, host: &str) -> bool {
     address.rsplit_once(':').is_some_and(|(on, _)| on.trim_matches(['[', ']']) == host)
 }
 
-/// What would happen then.
+/// The predicted outcome of a loss.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
 pub struct Aftermath {
     /// The replica that would be promoted. Absent if there would be no failover.
     pub promoted: Option<String>,
-    /// The same in two sentences.
+    /// The outcome as text.
     pub text: String,
 }
 

@@ -1,5 +1,5 @@
-//! The explanation of a group: can clients write, what is done or waited for, who would be promoted and why,
-//! and what helps. Page, commands, API and notifications print it, and none of them concludes anything itself.
+//! The explanation of a group: can clients write, what the daemon is doing, which replica would be promoted and
+//! why, and what helps. Page, commands, API and notifications print it, and none of them concludes anything itself.
 
 mod addresses;
 mod answers;
@@ -34,10 +34,10 @@ const NEW_FOR: u64 = 60_000;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
 pub struct Explanation {
-    /// What it is made of.
+    /// The facts that it is derived from.
     #[serde(flatten)]
     pub facts: Facts,
-    /// The most important thing about the group.
+    /// The group's overall state.
     pub status: Status,
     /// Can clients write?
     pub can_write: Answer,
@@ -45,7 +45,7 @@ pub struct Explanation {
     pub doing: Answer,
     /// What should you do?
     pub advice: Answer,
-    /// What stands beside the group in a list.
+    /// The group's note in the list of groups.
     pub note: Text,
     /// What helps if nothing can be promoted, best first.
     pub remedies: Vec<Remedy>,

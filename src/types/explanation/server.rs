@@ -1,10 +1,10 @@
-//! What INFO says about a server, as people want to see it. The engine decides nothing by it.
+//! What INFO says about a server, for display only. No decision of the engine depends on it.
 
 use super::facts::Server;
 use crate::protocol::info::fields;
 
-/// A server that was started this long ago, in seconds, has had a reason to save its data: by default that
-/// happens after an hour at the latest.
+/// The uptime, in seconds, after which a server should have saved its changes. The default `save` rules write a
+/// snapshot within an hour.
 const SAVES_BY_THEN: u64 = 3_700;
 
 impl Server {

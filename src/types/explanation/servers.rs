@@ -8,7 +8,7 @@ use super::verdict::{Verdict, advice, advice_with};
 /// Clocks that differ by less, in milliseconds, are taken to be equal. A slow reply to INFO makes a difference,
 /// too.
 const SAME_CLOCK: u64 = 2_000;
-/// So many full synchronizations within an hour are normal, besides two of each replica.
+/// This many full synchronizations in an hour are normal, plus two for each replica.
 const FEW_SYNCS: u64 = 2;
 
 /// Product and version numbers of `Redis 7.2.5`.
