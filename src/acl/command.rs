@@ -116,7 +116,7 @@ impl Acl {
         }
         if !self.users.contains_key(name) && self.users.len() >= MAX_USERS {
             return Err(Reply::error(format!(
-                "ERR {MAX_USERS} users are the limit for clients: add more in a file"
+                "ERR ACL SETUSER allows at most {MAX_USERS} users: add more in the ACL or configuration file"
             )));
         }
         if self.line(name, &user).len() > MAX_USER_LINE {

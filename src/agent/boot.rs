@@ -84,7 +84,7 @@ pub fn boot(args: &BootArgs) -> Result<String, Error> {
             let mut words = command.iter();
             let program = words.next().map_or(OsStr::new(""), OsString::as_os_str);
             let mut error = Command::new(program).args(words.clone()).exec();
-            // Images of Valkey needn't have the name of Redis' server.
+            // A Valkey image may have no program named `redis-server`.
             if program == "redis-server" && error.kind() == io::ErrorKind::NotFound {
                 error = Command::new("valkey-server").args(words).exec();
             }

@@ -32,7 +32,7 @@ const DAEMONS_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long to wait while no replica could take the role, now or later. When a StatefulSet is deleted or
 /// scaled to zero, its last Pod must not wait for the whole grace period.
 const NO_REPLICA_TIMEOUT: Duration = Duration::from_secs(30);
-/// Time between two log lines that say what is waited for.
+/// Time between two progress lines in the log.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// Largest lag of a replica in sync, in seconds. Replicas send an acknowledgement every second, but none
 /// while they load the data set that they received.
@@ -78,7 +78,8 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    /// Whether the role was handed over, or couldn't or needn't be.
+    /// Whether the command exits with status 0: the role was handed over, or a switchover was unnecessary or
+    /// couldn't be requested.
     #[must_use]
     pub const fn is_success(&self) -> bool {
         match self {
@@ -157,7 +158,7 @@ impl Log {
 struct Wait {
     /// After `--within`.
     end: Instant,
-    /// When a replica that can take the role after its synchronization was last seen.
+    /// When a synchronizing replica was last seen. It can become the primary once it is in sync.
     replica_seen_at: Instant,
     logged_at: Option<Instant>,
 }
@@ -167,7 +168,7 @@ impl Wait {
         Self { end: now + within, replica_seen_at: now, logged_at: None }
     }
 
-    /// Notes that a replica synchronizes; whether a log line about it is due.
+    /// Records that a replica is synchronizing. Returns whether a progress line is due.
     fn replica_synchronizes(&mut self, now: Instant) -> bool {
         self.replica_seen_at = now;
         let is_due = self.logged_at.is_none_or(|at| now - at >= LOG_INTERVAL);

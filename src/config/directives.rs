@@ -27,7 +27,7 @@ pub struct Directives {
     pub admin_tokens: Option<PathBuf>,
     /// `history`.
     pub history: KeepHistory,
-    /// `notify-file`: who receives a message after a failover.
+    /// `notify-file`: the receivers of the message after a failover.
     pub receivers: Vec<MessageReceiver>,
     /// `log-format`.
     pub log_format: LogFormat,
@@ -86,9 +86,9 @@ impl HistoryPlace {
 /// A line `notify-file FORM PATH`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MessageReceiver {
-    /// What the receiver understands.
+    /// The format that the receiver expects.
     pub form: MessageForm,
-    /// The file with the receiver's URL. The URL is a secret: everybody who has it can send messages.
+    /// The file with the receiver's URL. The URL is a secret: it alone authorizes a message to the receiver.
     pub file: PathBuf,
 }
 

@@ -153,7 +153,7 @@ impl FleetLines {
         }
         if replicas == Some(primary) {
             return Err(format!(
-                "vedette service needs another Service for the replicas than for the primary, not twice '{primary}'"
+                "vedette service needs different Services for the primary and the replicas, but both are '{primary}'"
             ));
         }
         let routes = Routes { primary: primary.to_owned(), replicas: replicas.map(str::to_owned) };

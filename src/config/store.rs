@@ -246,7 +246,7 @@ impl<D: Disk> Store<D> {
             move |source| WriteError { step, source }
         };
         let mut file = self.disk.create(temporary).map_err(failed("Could not create tmp config file"))?;
-        // Before the contents are written, because they can include passwords.
+        // Set the owner and mode first, because the contents can include passwords.
         self.disk.copy_owner(&file, path).map_err(failed("Could not chmod config file"))?;
         if let Err(error) = self.write_all(&mut file, text) {
             let written = file.stream_position().unwrap_or_default();

@@ -17,7 +17,7 @@ impl Clock {
         Time::from_micros(seconds.saturating_mul(1_000_000).saturating_add(nanos / 1000))
     }
 
-    /// Milliseconds since 1970, UTC. Only for people: this clock can be set back.
+    /// Milliseconds since 1970, UTC. Only for display: this clock can be set back.
     #[must_use]
     pub fn since_1970(self) -> u64 {
         let reading = rustix::time::clock_gettime(rustix::time::ClockId::Realtime);

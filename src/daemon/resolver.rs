@@ -96,7 +96,7 @@ impl Lookups {
 impl Lookups {
     fn remember_slow(&self, host: &str) {
         let mut names = self.slow_names.borrow_mut();
-        // Names that are no longer resolved would stay for ever.
+        // Limit the set: names that are no longer looked up would otherwise stay in it for ever.
         if names.len() >= MAX_PENDING {
             names.clear();
         }

@@ -22,8 +22,8 @@ pub(crate) struct Timer {
 }
 
 impl Timer {
-    /// Sets the next deadline. The task is woken only if it is earlier than the present one; after a later
-    /// one it sleeps again.
+    /// Sets the next deadline. An earlier deadline wakes the task. With a later one, the task wakes at the
+    /// old deadline and sleeps again.
     pub(crate) fn arm(&self, deadline: Option<Time>) {
         let Some(deadline) = deadline else { return };
         if self.armed.get().is_none_or(|armed| deadline < armed) {

@@ -40,7 +40,7 @@ async fn start_group(session: &mut Session<'_>) -> Result<(), Error> {
     }
     let primary = session.map.nodes[0];
     session
-        .wait("the replicas to be in step", START_LIMIT, |scene, _, _| scene.all_follow(primary.port, None))
+        .wait("the replicas to be in sync", START_LIMIT, |scene, _, _| scene.all_follow(primary.port, None))
         .await?;
     session.done();
 

@@ -24,15 +24,15 @@ use crate::types::time::Time;
 pub(crate) struct Plan {
     /// The replicas in the order in which they would be promoted, with what prevents the promotion of each.
     pub(crate) ranking: Vec<(Candidate, Option<Obstacle>)>,
-    /// What is done for the group, or waited for.
+    /// The current step for the group, or what the coordination waits for.
     pub(crate) activity: Activity,
-    /// Daemons that a failover needs.
+    /// Number of daemons that a failover needs.
     pub(crate) majority: usize,
     /// What prevents a failover although enough daemons are up.
     pub(crate) problems: Vec<String>,
 }
 
-/// A coordination. What only one of the two needs does nothing by default.
+/// A coordination. Methods that only one implementation needs do nothing by default.
 pub(crate) trait Coordination: std::fmt::Debug {
     // === After each input ===
 
@@ -73,10 +73,10 @@ pub(crate) trait Coordination: std::fmt::Debug {
     /// A reply on a connection that the coordination opened itself.
     fn on_own_reply(&mut self, state: &mut State, conn: ConnId, reply: &Reply, now: Time, out: &mut Actions);
 
-    /// Such a connection has ended.
+    /// A connection that the coordination opened itself has ended.
     fn on_own_disconnect(&mut self, state: &mut State, conn: ConnId, now: Time, out: &mut Actions);
 
-    /// What the coordination decided is in the configuration file, or could not be written.
+    /// The save of a vote, a promotion or a newer configuration has succeeded or failed.
     fn on_saved(&mut self, _group: &mut Group, _what: Saved, _cx: &mut Context<'_>) {}
 
     /// A watch of the Kubernetes API reported something.
@@ -99,8 +99,8 @@ pub(crate) trait Coordination: std::fmt::Debug {
     /// SENTINEL CKQUORUM: whether the group could fail over now.
     fn check_quorum(&self, group: &Group, now: Time) -> Reply;
 
-    /// SENTINEL EXPLAIN, and pages: who would be promoted, and what is done for the group. Everything comes from
-    /// the functions that decide it.
+    /// For SENTINEL EXPLAIN and the admin pages: which replica would be promoted, and the current step.
+    /// Everything comes from the functions that decide it.
     fn explain(&self, group: &Group, cx: &Context<'_>) -> Plan;
 
     /// The finished failovers that the coordination has recorded, of one group or of all.

@@ -1,5 +1,5 @@
-//! Explains groups: can clients write, what is done or waited for and until when, who would be promoted. Each
-//! answer comes from the function that decides it.
+//! Explains groups: whether clients can write, the current step and its deadline, and which replica would be
+//! promoted. Each answer comes from the function that decides it.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -23,10 +23,10 @@ use crate::types::machine::Selection;
 use crate::types::text::with_port;
 use crate::types::time::Time;
 
-/// Replies take milliseconds. One that is late by this time is worth mentioning.
+/// A reply that is overdue by this time is reported. Replies normally take milliseconds.
 const LATE_REPLY: Duration = Duration::from_secs(1);
 
-/// Hellos come every two seconds.
+/// How long a hello from another daemon with this daemon's id is reported. Hellos come every two seconds.
 const OWN_ID_VALIDITY: Duration = Duration::from_secs(10);
 
 /// A new daemon is asked for its id, and replies within this time.
@@ -206,7 +206,7 @@ impl<'a> Acknowledged<'a> {
         Self { own: Some(info.sent), replicas: replicas.collect() }
     }
 
-    /// Whether the primary has it as a replica that is online.
+    /// Whether the primary lists this replica as online.
     fn has(&self, replica: &Instance, cx: &Context<'_>) -> bool {
         let names = &cx.shared.names;
         self.replicas.iter().any(|(host, port, _)| names.equals(&replica.address, host, *port))
@@ -217,7 +217,7 @@ impl<'a> Acknowledged<'a> {
         let names = &cx.shared.names;
         let listed = self.replicas.iter().find(|(host, port, _)| names.equals(&replica.address, host, *port));
         let reported = replica.data().filter(|data| data.info_at.is_some()).map(|data| data.offset);
-        // Offsets only rise, so it has at least as much as either report says.
+        // Offsets only rise, so the replica has at least as much as either report says.
         let offset = listed.map(|(_, _, offset)| *offset).max(reported)?;
         Some(self.own?.saturating_sub(offset))
     }

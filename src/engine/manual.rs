@@ -1,5 +1,5 @@
-//! SENTINEL FAILOVER, as far as it is the same for votes and Leases: whether it may begin, and for how long
-//! writes are blocked.
+//! The part of SENTINEL FAILOVER that votes and Leases share: whether it may begin, and for how long writes
+//! are blocked.
 
 use std::time::Duration;
 

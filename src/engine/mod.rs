@@ -274,7 +274,7 @@ impl Engine {
         let next = if self.state.groups.is_empty() {
             end
         } else {
-            // A wake-up that is soon enough stays, so that not every input moves it.
+            // Keep a wake-up that is early enough, so that the timer isn't reset on every input.
             let beat = self
                 .state
                 .shared
@@ -306,7 +306,8 @@ impl Machine for Engine {
         }
         cx.log(Level::Notice, None, format!("Sentinel ID is {id}"));
         for group in groups.values() {
-            // Otherwise it is announced when the coordination has found the primary.
+            // A group without a known primary is announced later, when the coordination has found the
+            // primary.
             if group.primary.address.is_known() {
                 registry::announce_monitor(group, &mut cx);
             }

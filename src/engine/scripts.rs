@@ -70,7 +70,8 @@ pub(crate) fn run(cx: &mut Context<'_>) {
                 cx.wake_at(cx.now + limit, "script-max-runtime");
             }
             JobState::Running { killed: true, .. } => {}
-            // It can't be killed before its pid is known. The pid comes soon, and leads here again.
+            // The script can't be killed before its pid is known. This function runs again when the pid
+            // arrives.
             JobState::Running { pid: None, since, .. } => cx.wake_at(since + limit, "script-max-runtime"),
             JobState::Running { job: id, since, pid: Some(pid), .. } => {
                 if since + limit > cx.now {

@@ -24,9 +24,9 @@ pub(crate) struct Candidate {
     pub(crate) unfit: bool,
 }
 
-/// The best candidate. In this order it is preferred if the primary follows it, if it reports itself as a
-/// replica, if it has its data, by the lowest priority number (0 is never chosen), by the highest offset, and
-/// by the smallest run id. An unknown run id comes last.
+/// The best candidate. The criteria, in order: the primary replicates from it; it reports itself as a
+/// replica; it has its data; lowest priority number (0 is never chosen); highest replication offset; smallest
+/// run id. An unknown run id comes last.
 pub(crate) fn best(candidates: &[Candidate]) -> Option<&Candidate> {
     candidates.iter().filter(|candidate| candidate.is_eligible()).min_by_key(|candidate| candidate.rank())
 }

@@ -22,7 +22,7 @@ pub(super) enum Stream {
 
 impl Stream {
     /// Reads bytes into `scratch` and returns their number. Zero means that the other side closed the
-    /// connection. Redis closes TLS connections without a word (`close_notify`), so that is no error; an
+    /// connection. Redis closes TLS connections without sending `close_notify`, so that is no error; an
     /// incomplete reply is discarded in any case.
     pub(super) fn poll_read(&mut self, cx: &mut Context<'_>, scratch: &mut [u8]) -> Poll<io::Result<usize>> {
         let mut buf = ReadBuf::new(scratch);

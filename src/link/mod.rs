@@ -118,7 +118,7 @@ impl Outbox {
 }
 
 impl Links {
-    /// Without connections.
+    /// Creates an empty set of connections.
     #[must_use]
     pub fn new(config: LinkConfig, metrics: LinkMetrics, deliver: Deliver) -> Self {
         Self {

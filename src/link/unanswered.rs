@@ -33,7 +33,7 @@ pub(super) struct UnansweredLinks {
     /// answer.
     untried: BTreeMap<ConnId, SocketAddr>,
     silent: BTreeMap<ConnId, SocketAddr>,
-    /// Whether the task runs that closes connections after the timeout.
+    /// Whether the task that closes timed-out connections is running.
     watched: bool,
     warned_at: Option<Instant>,
 }

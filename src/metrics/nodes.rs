@@ -195,7 +195,7 @@ fn escaped(text: &str) -> String {
     text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
 }
 
-/// The metrics of all data nodes for which this daemon answers.
+/// The metrics of the data nodes, for the groups that this daemon exports.
 pub(super) fn text(view: &View) -> String {
     let mut families = Families::default();
     for group in view.groups.iter().filter(|group| is_answered_here(view, group)) {
@@ -219,7 +219,8 @@ pub(super) fn text(view: &View) -> String {
     text
 }
 
-/// Each group has one daemon that answers for its data nodes: the one with the lowest id of those that aren't down.
+/// Whether this daemon exports the metrics of the group's data nodes. Of the daemons that aren't down, the
+/// one with the lowest id exports them.
 fn is_answered_here(view: &View, group: &GroupView) -> bool {
     let is_lower =
         |other: &&InstanceView| !other.down && !other.run_id.is_empty() && other.run_id < view.my_id;

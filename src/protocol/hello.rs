@@ -9,7 +9,7 @@ pub const ABSURD_EPOCH: u64 = u64::MAX / 2;
 /// The channel on data nodes. Daemons accept PUBLISH only for this channel.
 pub(crate) const CHANNEL: &str = "__sentinel__:hello";
 
-/// Longer texts are no hello. Sentinel's are shorter, even with vedette's signature.
+/// Maximum length of a hello. Real hellos are shorter, even with vedette's signature.
 const LONGEST: usize = 1500;
 
 /// The eight fields.

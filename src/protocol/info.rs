@@ -8,8 +8,8 @@ const MAX_INFO: usize = 1 << 20;
 /// Most replicas that are read from one reply, and that a group may have. Each costs the daemon two
 /// connections, and a primary can list any number.
 pub(crate) const MAX_REPLICAS: usize = 256;
-/// No link is down for so many seconds. For a link that was never up, servers report -1, or before Redis 7 the
-/// time since 1970.
+/// Threshold for an implausible link downtime, in seconds. For a link that was never up, servers report -1,
+/// or before Redis 7 the time since 1970.
 const SINCE_1970: u64 = 1_000_000_000;
 /// A replication id that is not set.
 const NO_HISTORY: &str = "0000000000000000000000000000000000000000";
@@ -129,7 +129,7 @@ impl<'a> Info<'a> {
     }
 }
 
-/// The names and values of all lines. Left out are those with bytes that are no text: paths may contain any.
+/// The names and values of all lines. Skips lines that aren't UTF-8: a path can contain any bytes.
 pub(crate) fn fields(info: &[u8]) -> impl Iterator<Item = (&str, &str)> {
     info.split(|byte| *byte == b'\n').filter_map(|line| {
         let line = std::str::from_utf8(line).ok()?;

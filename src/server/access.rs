@@ -100,7 +100,7 @@ pub(super) fn reload(server: &Inner) -> Option<String> {
     let job = server.acl.borrow().load_job()?;
     let read = job.run();
     let (reply, effect) = server.acl.borrow_mut().loaded(&job, read);
-    // No client sent a command that must still be answered, and no client has the id 0.
+    // A reload has no calling client. The id 0 matches no client.
     apply(server, ClientId(0), effect.as_ref());
     if let Reply::Error(text) = reply {
         // The error code is meant for clients.

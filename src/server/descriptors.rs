@@ -2,8 +2,8 @@
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// One of four descriptors is reserved for files, the admin port, and connections to data nodes and other
-/// daemons, but at least [`MIN_RESERVED`] and at most [`MAX_RESERVED`].
+/// A quarter of the descriptors is reserved for files, the admin port, and connections to data nodes and
+/// other daemons, but at least [`MIN_RESERVED`] and at most [`MAX_RESERVED`].
 const RESERVED_SHARE: u64 = 4;
 const MIN_RESERVED: u64 = 32;
 const MAX_RESERVED: u64 = 1024;

@@ -36,7 +36,7 @@ impl Slots {
         self.unauthenticated.add(host, client.id);
     }
 
-    /// A connection has logged in, or needn't.
+    /// A connection has logged in, or needs no login.
     pub(super) fn mark_authenticated(&mut self, client: &Client) {
         self.unauthenticated.remove(client.peer.host_key(), client.id);
     }

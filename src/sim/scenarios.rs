@@ -196,9 +196,8 @@ fn a_reset_during_a_failover_keeps_the_promotion() {
     }
 }
 
-/// A daemon that had lost its file received its own earlier hello, and registered itself as a peer.
-/// Writes take a second. So the leader has promoted a replica, but has not saved it, when an operator removes the
-/// group from it.
+/// A disk write takes one second. An operator removes the group from the leader after the leader has promoted
+/// a replica, and before it has saved the promotion.
 #[test]
 fn a_daemon_follows_a_switchover_that_nobody_recorded() {
     run_all(|plan| {
@@ -210,6 +209,7 @@ fn a_daemon_follows_a_switchover_that_nobody_recorded() {
     });
 }
 
+/// A daemon that had lost its file received its own earlier hello, and registered itself as a peer.
 #[test]
 fn a_daemon_that_lost_its_file_is_not_its_own_peer() {
     let figures = run_all(|plan| {

@@ -1,4 +1,4 @@
-//! How others reach the daemon: clients of the server, and the admin port.
+//! The driver's interface for the server's clients and for the admin port.
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,7 +26,7 @@ use crate::types::outside::OutsideAddresses;
 pub(crate) const PER_TURN: usize = 16;
 /// Most failovers in the reply to SENTINEL HISTORY.
 const MOST_RECORDS: usize = 1000;
-/// Most groups that are remembered as changed. If there are more, all count as changed.
+/// Maximum number of groups that are remembered as changed. Further groups aren't recorded.
 const MOST_CHANGED: usize = 4096;
 
 /// What the admin port and its pages need.
@@ -39,7 +39,7 @@ pub(super) struct Visitors {
     store: OnceCell<History>,
     /// Announces the failovers that this daemon led.
     notifier: OnceCell<Notifier>,
-    /// Groups with an event since they were last taken.
+    /// Groups that had an event since the last call of `take_changed`.
     changed: RefCell<BTreeSet<String>>,
     /// Counts the events of groups.
     events: watch::Sender<u64>,
@@ -185,7 +185,7 @@ impl Driver {
         self.visitors.events.send_modify(|count| *count += 1);
     }
 
-    /// Answers the commands that concern only people: SENTINEL EXPLAIN and HISTORY. Returns false for others.
+    /// Answers the diagnostic commands SENTINEL EXPLAIN and HISTORY. Returns false for others.
     fn answer(&self, client: ClientId, args: &[Bytes]) -> bool {
         let group = args.get(2).map(|name| String::from_utf8_lossy(name).into_owned());
         match commands::requested(args).map_or("", |spec| spec.full_name) {

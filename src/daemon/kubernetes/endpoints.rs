@@ -31,7 +31,8 @@ const CHECK_DELAYS: [Duration; 4] = [
     Duration::from_millis(900),
     Duration::from_millis(1800),
 ];
-/// The label's value in the controller's slices. Those of others can have other Pods.
+/// The label value that marks the slices of Kubernetes' own controller. Slices of other managers can list
+/// other Pods.
 const CONTROLLER: &str = "endpointslice-controller.k8s.io";
 /// Maximum number of Services that are checked at the same time. If many selectors change at once, the
 /// controller is slow anyway, and more requests would slow it down further.

@@ -55,7 +55,7 @@ pub(crate) struct EventContext<'a> {
     /// The uid of the object that the Event is about, if known.
     pub(crate) uid: Option<String>,
     pub(crate) now: Time,
-    /// The time of day, for people.
+    /// The time of day, for display only.
     pub(crate) date: MicroTime,
     /// A random number that makes the Event's name unique.
     pub(crate) chance: u64,

@@ -62,7 +62,7 @@ pub(crate) struct ClusterView {
     pods: BTreeMap<String, Pod>,
     services: BTreeMap<String, Service>,
     slices: BTreeMap<String, EndpointSlice>,
-    /// Services with a selector, which were logged as a mistake.
+    /// Services for replicas that wrongly have a selector. Each is logged once.
     logged: Vec<String>,
 }
 

@@ -44,8 +44,8 @@ impl WatchState {
         self.open.replace(true) == Some(false)
     }
 
-    /// The watch is interrupted. Returns whether the engine doesn't know it yet, and whether to log it. A
-    /// missing right is also logged if it only shows after the API server was unreachable.
+    /// Records that the watch is interrupted. Returns whether to notify the engine, and whether to log it. A
+    /// missing right is logged even if the watch was already interrupted for another reason.
     fn lost(&mut self, without_right: bool) -> (bool, bool) {
         let lost = self.open.replace(false) != Some(false);
         let refused = without_right && !self.without_right;

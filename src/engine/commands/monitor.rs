@@ -64,7 +64,7 @@ pub(crate) fn monitor(
     }
     if state.groups.len() >= MAX_GROUPS {
         return Reply::error(format!(
-            "ERR {MAX_GROUPS} masters are the limit for clients: add more in the configuration file"
+            "ERR SENTINEL MONITOR allows at most {MAX_GROUPS} masters: add more in the configuration file"
         ))
         .into();
     }

@@ -107,7 +107,7 @@ pub(crate) fn carry_out(
     None
 }
 
-/// The call that lets a Service select another Pod.
+/// The call that changes a Service's selector to another Pod.
 pub(crate) fn lead_to(name: String, wanted: Service) -> Call {
     let selector = [(POD_KEY.to_owned(), Some(wanted.pod))].into();
     let annotations = [(EPOCH.to_owned(), Some(wanted.epoch.to_string()))].into();

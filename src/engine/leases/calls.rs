@@ -19,7 +19,7 @@ const MOST_EVENTS: usize = 20;
 /// about five calls, one after the other. At the rate limit for writes, the last of them is sent well before
 /// the claim expires.
 const CROWD: usize = 32;
-/// With this many, only a claim begins that an operator asked for ([`Room::None`]).
+/// With this many calls in transit, only claims that an operator requested begin ([`Room::None`]).
 const FULL: usize = 64;
 
 /// What a claim asks of the API server.
@@ -68,7 +68,7 @@ impl Calls {
         recipient
     }
 
-    /// How many more calls may be made by claims that need this much room.
+    /// How many more calls fit below the limit for claims of this priority.
     pub(crate) const fn places(&self, needed: Room) -> usize {
         let most = match needed {
             Room::Any => CROWD,

@@ -69,7 +69,7 @@ pub(crate) fn discover(fleet: &mut Leases, state: &mut State, now: Time, out: &m
     }
 }
 
-/// Whether a Service's annotation changes who decides about its group.
+/// Whether a Service's annotation switches its group into or out of observe mode.
 fn starts_again(fleet: &Leases, state: &State, service: &str) -> bool {
     let group = fleet.by_service.get(service).filter(|group| fleet.leads(group, service));
     let group = group.and_then(|group| state.groups.get(&state.find(group.as_str())?));
@@ -81,7 +81,8 @@ fn has_duties(group: &Group, service: &Service, config: &Fleet) -> bool {
     group.duties.observe == is_observed(service, config)
 }
 
-/// A group whose Service changes who decides about it is removed and added again, as if this daemon had restarted.
+/// A group that switches into or out of observe mode is removed and added again, as if this daemon had
+/// restarted.
 fn take_groups_from_services(fleet: &mut Leases, state: &mut State, now: Time, out: &mut Actions) {
     let labelled = labelled(&fleet.objects);
     let names = |services: &[&Service]| services.iter().map(|service| service.name.clone()).collect();

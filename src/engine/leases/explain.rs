@@ -33,7 +33,7 @@ fn activity(fleet: &Leases, group: &Group) -> Option<Activity> {
     let step = match leased.progress.as_ref().map(|progress| progress.step) {
         None | Some(Step::Claimed) => "Disconnecting other daemons, and choosing a replica",
         Some(Step::Chosen) => "Promoting the chosen replica",
-        Some(Step::Committed) => "Sending the replicas to the new primary",
+        Some(Step::Committed) => "Making the replicas follow the new primary",
     };
     Some(Activity::Running { step: step.to_owned() })
 }

@@ -67,7 +67,7 @@ pub(crate) struct Membership {
     /// The highest committed epoch that an earlier run of this process stored.
     earlier: u64,
     down: BTreeMap<GroupName, Opinion>,
-    /// Since when something waits to be written.
+    /// Time of the oldest change that isn't written yet.
     news_at: Option<Time>,
     /// When the last successful write began.
     renewed_at: Option<Time>,

@@ -1,10 +1,12 @@
-//! The finished failovers in the groups' Leases, for people. A member that starts anew has no other memory.
+//! Reads the finished failovers from the groups' Leases. A restarted member knows earlier failovers from
+//! there.
 
 use super::failover::{GroupLease, Outcome, Past, SWITCHOVER};
 use super::state::Leases;
 use crate::types::history::{FailoverRecord, FailoverStep, Reason, StepName};
 
-/// The failovers of one group, or of all. The first commit of a new group is none: it replaced no primary.
+/// The failovers of one group, or of all. The first commit of a new group is left out: it replaced no
+/// primary.
 pub(super) fn records(fleet: &Leases, group: Option<&str>) -> Vec<FailoverRecord> {
     let leases = fleet.groups.values().filter_map(|leased| Some(&leased.machine.sight()?.lease));
     let wanted = leases.filter(|lease| group.is_none_or(|group| lease.group.as_str() == group));

@@ -86,7 +86,7 @@ impl Coordination for Leases {
         if !is_in_tilt {
             former::resume_discovery(group, cx);
         }
-        // What the group's claim waits for has a timer of its own.
+        // The group's claim has a separate timer for its deadlines.
         let mut base = Context { shared: &mut *cx.shared, now: cx.now, out: &mut *cx.out, wake: None };
         self.on_group(group, &mut base, reconcile);
     }

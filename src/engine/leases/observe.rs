@@ -69,7 +69,7 @@ pub(crate) fn follow_sentinels(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_
             other.map(|known| {
                 format!(
                     "Sentinels name Pod '{}' as primary, but the group's Lease '{}' names '{}'. The Lease \
-                     counts: the Sentinels are ignored as long as it exists",
+                     takes precedence: the Sentinels are ignored as long as it exists",
                     named.pod, leased.lease, known.pod
                 )
             })

@@ -137,8 +137,8 @@ fn publish_opinion(held: Option<&Primary>, cx: &mut LeaseContext<'_, '_>) {
         rest: Rest::new(),
     });
     if !cx.membership.set_opinion(&cx.group.name, opinion, cx.base.now) {
-        let text = "This member's Lease has no room to report another primary as down. Members that ask \
-                    still get the answer";
+        let text = "This member's Lease has no room to report another primary as down. Other members \
+                    still get this opinion on request";
         cx.base.log(Level::Debug, Some(cx.group), text.to_owned());
     }
 }

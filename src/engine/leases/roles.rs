@@ -60,7 +60,7 @@ fn roles_are_wrong(leased: &LeaseGroup, cx: &LeaseContext<'_, '_>) -> Option<Str
     let (Some(primary), Some(sight)) = (leased.machine.committed(), leased.machine.sight()) else {
         return None;
     };
-    // While a claim is held, its work is in progress and nothing is wrong.
+    // While a claim is held, roles are expected to differ: its holder is still changing them.
     if sight.lease.holder.is_some() || leased.machine.claimed().is_some() || group.down_evidence.is_some() {
         return None;
     }

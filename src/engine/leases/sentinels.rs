@@ -148,8 +148,8 @@ impl Sentinels {
         };
         self.agreed = since.map(|since| (said.clone(), since));
         let sure = since.is_some_and(|since| now >= since + AGREED);
-        // An epoch that no Sentinel sent counts as one lower, so that a hello message with the same epoch
-        // wins.
+        // If the known epoch didn't come from a Sentinel, subtract one, so that a hello message with the same
+        // epoch takes precedence.
         let theirs =
             self.followed.as_ref().filter(|theirs| known.is_some_and(|known| known.pod == theirs.pod));
         let before = theirs.map(|theirs| theirs.epoch).or(known.and_then(|known| known.epoch.checked_sub(1)));
@@ -161,7 +161,7 @@ impl Sentinels {
                 Verdict::Follow(PrimaryPod { pod: said, epoch })
             }
             None => {
-                // The Sentinels may have agreed for long enough before that.
+                // Evaluate earlier if the Sentinels' agreement reaches `AGREED` before the next check.
                 let agreed = since.map(|since| since + AGREED).filter(|at| *at > now);
                 self.recheck_at = agreed.into_iter().chain(self.recheck_at).min();
                 Verdict::Unclear

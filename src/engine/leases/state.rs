@@ -388,7 +388,7 @@ pub(crate) struct Progress {
 pub(crate) struct WrongRoles {
     /// Since when roles are wrong.
     pub(crate) since: Option<Time>,
-    /// The state machine knows of it.
+    /// The wrong roles were reported to the state machine.
     pub(crate) reported: bool,
     /// When the next repair is requested.
     pub(crate) due_at: Option<Time>,

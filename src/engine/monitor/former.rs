@@ -23,7 +23,8 @@ pub(crate) fn resume_discovery(group: &mut Group, cx: &mut Context<'_>) {
     }
 }
 
-/// Such a replica has answered INFO. It is added again if it follows the primary, and forgotten otherwise.
+/// A replica that SENTINEL RESET removed has answered INFO. It is added again if it follows the primary, and
+/// forgotten otherwise.
 pub(crate) fn on_info_reply(group: &mut Group, name: &str, cx: &mut Context<'_>) {
     let Some(former) = group.former.get(name) else { return };
     let follows = former.data().filter(|data| data.role == Role::Replica).is_some_and(|data| {
@@ -38,7 +39,7 @@ pub(crate) fn on_info_reply(group: &mut Group, name: &str, cx: &mut Context<'_>)
     }
 }
 
-/// The primary replies and lists its replicas itself, so these are no longer needed.
+/// The primary replies and lists its replicas itself, so the removed replicas are no longer needed.
 pub(crate) fn forget_all(group: &mut Group, cx: &mut Context<'_>) {
     let answers = group.primary.data().is_some_and(|data| data.role == Role::Primary);
     if answers && group.former.len() > 0 {

@@ -142,7 +142,7 @@ fn note_run_id(group: &mut Group, which: &InstanceRef, run_id: &str, cx: &mut Co
         }
         cx.event(Level::Notice, "+reboot", group, which, "");
         if watch_reboots || (*which == InstanceRef::Primary && group.duties.compare_data) {
-            // Their data show whether the primary has lost its own.
+            // The replicas' INFO shows whether the primary has lost its data.
             requests::ask_replicas_info(group, cx);
         }
         if watch_reboots {

@@ -91,7 +91,7 @@ fn reconnect(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>) {
     }
     if command_missing {
         connect(group, which, id, Channel::Command, cx);
-        // Another process than before may reply at that address now.
+        // A different process may now reply at that address.
         requests::ask_info(group, which, cx);
     }
     if pubsub_missing {
@@ -400,9 +400,8 @@ pub(crate) fn on_ping_reply(group: &mut Group, which: &InstanceRef, text: &str, 
     }
 }
 
-/// When a periodic request is due again: up to a tick before the period is over, so that many connections
-/// share the moments at which the process wakes. Each connection keeps its tick, because rounding removes the
-/// time that a reply takes.
+/// When a periodic request is due again. The time is rounded down to a tick, so that one wake-up serves many
+/// connections. The rounding also removes the reply's latency, so each connection keeps its tick.
 pub(crate) fn turn_after(last: Time, period: Duration) -> Time {
     (last + period).floored((period / TICKS_PER_PERIOD).min(MAX_TICK))
 }

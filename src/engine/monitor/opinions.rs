@@ -137,8 +137,8 @@ pub(crate) fn ask_peers(group: &mut Group, about: Option<(u64, String)>, cx: &mu
         if state.pending() >= MAX_PENDING * state.users {
             continue;
         }
-        // A request without a reply is not repeated early, because that brings no better reply. Two daemons
-        // that ask each other because they were asked would otherwise do so as fast as they can.
+        // Don't repeat an unanswered request early. A question from a peer triggers a question in return, so
+        // two daemons would otherwise query each other in a tight loop.
         let awaited = peer.asked_at.is_some_and(|at| at >= opened_at && peer.answered_at < Some(at));
         let gap = if peer.urgent && !awaited && !cx.shared.faults.slow() { MIN_ASK } else { period };
         if peer.asked_at.is_some_and(|at| !cx.due(at + gap, "ask")) {

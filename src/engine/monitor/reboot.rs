@@ -18,8 +18,7 @@ const FIRST_RETRY: Duration = Duration::from_millis(20);
 /// A restarted primary is compared with its replicas for this time after it has loaded its data. Later a
 /// replica that could not reach it may still have data that clients have deleted since.
 const CHECK_TIME: Duration = Duration::from_secs(10);
-/// The wait between two attempts grows with the number of groups: it is doubled from this number on, and
-/// tripled from twice this number on.
+/// The wait between two attempts is multiplied by `1 + groups / GROUPS_PER_SHARE`.
 const GROUPS_PER_SHARE: usize = 16;
 
 /// Whether a replica has the data of the primary's earlier process, and can replace the primary.

@@ -16,10 +16,9 @@ use crate::types::time::Time;
 /// How often a replaced primary that reports itself as a primary again is asked for its role and sent
 /// SLAVEOF.
 const DISPLACED_PACE: Duration = Duration::from_millis(100);
-/// The longer a change takes, the less often it is checked: the period is the time since it is expected,
-/// divided by this.
+/// Back-off for an expected role change: the polling period is the time waited so far, divided by this.
 const PACE_DIVISOR: u32 = 50;
-/// The longest such period.
+/// The longest polling period.
 const SLOWEST: Duration = Duration::from_millis(1000);
 
 /// The role that a data node has reported.

@@ -59,7 +59,7 @@ impl Ballot {
     }
 }
 
-/// The epoch of an attempt that begins now. None follows `ABSURD_EPOCH`: further attempts at that epoch get
+/// The epoch of an attempt that begins now. Epochs stop at `ABSURD_EPOCH`: further attempts at that epoch get
 /// no votes, not even this daemon's own, and fail.
 #[must_use]
 pub fn next(current_epoch: u64) -> u64 {

@@ -177,7 +177,7 @@ impl Context<'_> {
         self.out.push(Action::Reply { client, reply });
     }
 
-    /// A log line that is no event.
+    /// Logs a plain line, without an event.
     pub(crate) fn log(&mut self, level: Level, group: Option<&Group>, text: String) {
         self.out.push(Action::Log { level, group: group.map(|group| group.name.clone()), text });
     }

@@ -17,7 +17,7 @@ pub(crate) struct Duties {
     /// Asks the replicas for INFO every second as soon as the primary is subjectively down: it shows whether
     /// they still have contact with the primary.
     pub(crate) question_replicas: bool,
-    /// Others decide about this group. This daemon sends its data nodes nothing that changes them.
+    /// Sentinels manage this group. This daemon sends no command that changes its data nodes.
     pub(crate) observe: bool,
 }
 

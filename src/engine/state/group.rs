@@ -222,8 +222,8 @@ impl Group {
         if self.options.majority_quorum { u32::try_from(self.majority()).unwrap_or(u32::MAX) } else { 1 }
     }
 
-    /// An operator has removed a daemon for good: a quorum that follows the number of daemons becomes a
-    /// majority of the rest.
+    /// Called when an operator has removed a daemon. With `vedette quorum NAME majority`, the quorum becomes
+    /// a majority of the remaining daemons.
     pub(crate) fn lower_quorum(&mut self) {
         if self.options.majority_quorum {
             self.options.quorum = self.least_quorum();
@@ -283,7 +283,7 @@ pub(crate) struct Confirmation {
 pub(crate) struct Answer {
     /// From SENTINEL MASTER.
     pub(crate) view: Option<PrimaryView>,
-    /// Its last vote was in no later epoch.
+    /// The epoch of its last vote isn't later than that of this daemon's configuration.
     pub(crate) voted_no_later: Option<bool>,
 }
 

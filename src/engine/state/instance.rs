@@ -116,8 +116,8 @@ pub(crate) struct DataNode {
     pub(crate) full_syncs: Rise,
     /// Replicas: this process was linked to the group's present primary, so it holds that primary's data.
     pub(crate) was_linked: bool,
-    /// The run id of its process that was last linked, as a replica, to another node of this group. It is kept
-    /// when another node becomes the primary. Empty if there was none.
+    /// The run id that it had when it was last linked, as a replica, to another node of this group. It is
+    /// kept when another node becomes the primary. Empty if there was none.
     pub(crate) linked_run_id: String,
     /// Replicas: they received something from their primary at this time or later.
     pub(crate) primary_contact_at: Option<Time>,
@@ -145,7 +145,7 @@ pub(crate) struct DataNode {
     pub(crate) alive_at: Option<Time>,
     /// Hellos on its channel that name another group's primary.
     pub(crate) sign: Option<Sign>,
-    /// A replica that it has as a primary, and that this group doesn't have.
+    /// Set if this node is a primary and lists a replica that isn't in this group.
     pub(crate) other_replica: Option<String>,
     /// The log already shows why it is left unchanged.
     pub(crate) left_unchanged: bool,
@@ -373,7 +373,7 @@ impl Freshness {
             return;
         }
         // This request was sent after a slow reply had arrived, and its own reply is slow, too. So the
-        // latency is high; no cut delayed the reply.
+        // latency is high; no network partition delayed the reply.
         let slow_since = *self.slow_since.get_or_insert(now);
         let high_latency = asked_at >= slow_since && now.since(asked_at) <= ROLE_TIMEOUT;
         self.until = high_latency.then_some(now + FRESH_FOR);

@@ -1,13 +1,13 @@
-//! What happened within the last hour or so, for `vedette doctor`. Each takes some bytes, whatever happens.
+//! Statistics of about the last hour, for `vedette doctor`. Each uses a small, constant amount of memory.
 
 use std::time::Duration;
 
 use crate::types::time::Time;
 
-/// Half of the time that is looked back at. The answers are about one to two of these periods.
+/// Length of one time window. A result covers the current window and the previous one.
 const PERIOD: Duration = Duration::from_secs(1800);
 
-/// The longest of some times.
+/// The maximum of the recently recorded durations.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Longest {
     since: Time,
@@ -23,7 +23,7 @@ impl Longest {
         self.now = self.now.max(took);
     }
 
-    /// `None` if nothing was noted within the time.
+    /// `None` if no duration was recorded recently.
     pub(crate) fn get(&self, now: Time) -> Option<Duration> {
         let is_recent = now.since(self.since) < PERIOD * 2;
         Some(self.now.max(self.before)).filter(|longest| is_recent && !longest.is_zero())
@@ -40,7 +40,7 @@ pub(crate) struct Rise {
 }
 
 impl Rise {
-    /// The counter has this value. A lower one than before belongs to a new process, and counts from zero.
+    /// Records the counter's value. A decrease means that the process restarted and counts from zero again.
     pub(crate) fn note(&mut self, value: u64, now: Time) {
         if now.since(self.since) >= PERIOD {
             (self.since, self.now, self.before) = (now, 0, self.now);

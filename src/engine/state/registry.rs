@@ -104,7 +104,7 @@ pub(crate) fn add_group(state: &mut State, settings: GroupSettings, now: Time) -
     };
     let mut out = Actions::new();
     let (mut cx, _) = state.split(now, &mut out);
-    // Like `add_replica`, but a file may list too many replicas to compare each with all others.
+    // Like `add_replica`, but finds duplicates with sets: comparing all pairs is too slow for a long file.
     let (mut ips, mut hosts) = (BTreeSet::new(), BTreeSet::new());
     for replica in settings.known_replicas {
         let at = address(&replica.host, replica.port, &cx.shared.names);

@@ -1,4 +1,4 @@
-//! Waits between attempts to restore a connection: none at first, then longer and longer ones.
+//! Exponential back-off for reconnecting. The first retry is immediate.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ const DOUBLINGS: u32 = 16;
 pub(crate) struct Retry {
     /// When the last attempt was made.
     pub(crate) tried_at: Option<Time>,
-    /// Attempts since a connection last lasted for a while.
+    /// Number of attempts since the last stable connection.
     pub(crate) tries: u32,
     /// The last connection was closed because of an error reply.
     refused: bool,
@@ -54,7 +54,7 @@ impl Retry {
         self.refused = true;
     }
 
-    /// Lets the next attempt be made at once, because the reason for the waits has changed.
+    /// Resets the back-off, because its cause has changed. The next attempt is immediate.
     pub(crate) const fn begin_anew(&mut self) {
         *self = Self { tried_at: None, tries: 0, refused: false };
     }

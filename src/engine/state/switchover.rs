@@ -71,7 +71,7 @@ pub(crate) struct Switchover {
     pub(crate) wanted: Wanted,
     /// The steps up to the promotion.
     pub(crate) hand_over: HandOver,
-    /// Since when the old primary is to become the primary again, because the candidate was not promoted.
+    /// When this daemon began to restore the old primary, because the candidate was not promoted.
     pub(crate) restoring_since: Option<Time>,
     pub(crate) primary: Side,
     pub(crate) candidate: Side,

@@ -18,7 +18,7 @@ pub(crate) enum Key {
     Scripts,
     /// Everything that a group waits for.
     Group(GroupId),
-    /// What the coordination itself waits for, besides the above: for one group or for the daemon.
+    /// A deadline of the coordination itself, for one group or for the whole daemon.
     Coordination(Option<GroupId>),
 }
 

@@ -47,7 +47,7 @@ pub(crate) fn enter(group: &mut Group, state: FailoverState, cx: &Context<'_>) {
     }
 }
 
-/// Reports to the metrics how long the phase took that has just ended.
+/// Reports the duration of the finished phase to the metrics.
 pub(crate) fn end_phase(group: &mut Group, phase: Phase, cx: &mut Context<'_>) {
     if let Some(failover) = &mut group.failover {
         let took = cx.now.since(failover.phase_at);
@@ -95,7 +95,7 @@ pub(crate) fn abort(group: &mut Group, result: FailoverResult, cx: &mut Context<
     if let Some(failover) = group.failover.take() {
         observe_end(&failover, result, cx);
     }
-    // This daemon needs no further turn: its next attempt only waits for the time between two attempts.
+    // Skip the delay by rank: the next attempt waits only for the pause between two attempts.
     group.turn_at = group.odown_since.map(|_| cx.now);
     cx.shared.marked.insert(group.id);
 }

@@ -11,7 +11,8 @@ use crate::engine::switchover::Order;
 use crate::protocol::role::Role;
 use crate::types::explanation::Obstacle;
 
-/// A candidate's last reply may be this many PING periods old. So may its INFO while the primary is down.
+/// Maximum age of a candidate's last reply, in PING periods. While the primary is down, it also limits the
+/// age of the candidate's INFO.
 pub(crate) const PING_VALIDITY: u32 = 5;
 
 /// A candidate's INFO may be this many INFO periods old while the primary is up.
@@ -48,7 +49,7 @@ fn last_resort(group: &Group, replica: &Instance, cx: &Context<'_>) -> Option<bo
     Some(group.primary.data()?.alive_at.is_none_or(|alive_at| alive_at < broke_at))
 }
 
-/// What the promotion of a last resort may lose, for the log. `None` for other replicas.
+/// The warning about lost writes if this replica is a last resort. `None` for other replicas.
 pub(crate) fn possible_loss(group: &Group, which: &InstanceRef, cx: &Context<'_>) -> Option<String> {
     let replica = group.get(which)?;
     last_resort(group, replica, cx)?;
@@ -62,8 +63,8 @@ pub(crate) fn possible_loss(group: &Group, which: &InstanceRef, cx: &Context<'_>
 }
 
 /// How long a last resort may have been disconnected, in ms. Only the replicas that lost the primary last are
-/// used. `None` while a replica is up that was not disconnected for too long, even if it can't be used at
-/// this moment.
+/// used. `None` while any replica is up and within the normal limit, even if it can't be promoted at this
+/// moment.
 fn last_resort_limit(group: &Group, cx: &Context<'_>) -> Option<u64> {
     let at_stake = reboot::is_data_at_stake(group, cx.now);
     let mut limit: Option<u64> = None;

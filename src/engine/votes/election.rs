@@ -253,8 +253,8 @@ pub(crate) fn asked(question: &Question<'_>, client: ClientId, groups: &mut Grou
     let Some(run_id) = question.run_id.filter(|_| question.epoch < ABSURD_EPOCH) else {
         return cx.reply(client, opinions::answer(down, None));
     };
-    // An unknown id may be invented. A vote for it would be lost. And no other daemon requests votes for this
-    // one.
+    // Vote only for known daemons. An unknown id may be forged, and would use up the vote. This daemon's own
+    // id counts as unknown: no other daemon requests votes for it.
     let is_known = group.peers.contains(run_id) || cx.shared.introductions.names(run_id);
     // If the fleet has a key, only signed requests get a vote.
     if is_known && question.is_signed {

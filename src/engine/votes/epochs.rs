@@ -24,7 +24,7 @@ pub(crate) fn of_new_attempt(group: &Group, forced: bool, cx: &mut Context<'_>) 
     epoch
 }
 
-/// Whether this group may elect a leader in the current epoch, which another group has brought.
+/// Whether this group may elect a leader in the current epoch, which an election of another group began.
 pub(crate) fn may_share(group: &Group, epoch: u64, cx: &Context<'_>) -> bool {
     cx.shared.index.len() > 1
         && !cx.shared.faults.slow()

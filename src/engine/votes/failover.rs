@@ -59,7 +59,7 @@ pub(crate) fn select_replica(group: &mut Group, cx: &mut Context<'_>) -> bool {
     true
 }
 
-/// Promotes it.
+/// Promotes the chosen replica.
 pub(crate) fn send_no_one(group: &mut Group, cx: &mut Context<'_>) -> bool {
     let Some((which, state_at)) = group.chosen() else { return false };
     if attempt::reconfigure(group, &which, None, cx) {
@@ -72,7 +72,7 @@ pub(crate) fn send_no_one(group: &mut Group, cx: &mut Context<'_>) -> bool {
     false
 }
 
-/// Waits for its report that it is a primary, which is the commit ([`attempt::commit`]).
+/// Waits until the chosen replica reports that it is a primary. That report triggers [`attempt::commit`].
 pub(crate) fn wait_promotion(group: &mut Group, cx: &mut Context<'_>) -> bool {
     let Some((_, state_at)) = group.chosen() else { return false };
     if group.failover.as_ref().is_some_and(|failover| failover.committing.is_none()) {

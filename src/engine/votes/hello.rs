@@ -1,4 +1,4 @@
-//! Hello messages: by them daemons find each other, and learn of newer configurations.
+//! Hello messages. Daemons use them to discover each other and newer configurations.
 
 use std::time::Duration;
 
@@ -39,7 +39,7 @@ fn send_early_hello(group: &mut Group, cx: &mut Context<'_>) {
 /// Handles a hello that came by a subscription or by PUBLISH.
 pub(crate) fn hello(state: &mut State, text: &str, now: Time, out: &mut Actions) {
     let Some(hello) = state.shared.verified(CHANNEL, text).and_then(Hello::parse) else { return };
-    // A daemon is no peer of its own, even if its hello is published here.
+    // Never add this daemon as its own peer, even if it receives its own hello.
     if hello.run_id == state.shared.my_id {
         access::hello_with_own_id(&hello, &mut state.split(now, out).0);
         return;
@@ -50,7 +50,7 @@ pub(crate) fn hello(state: &mut State, text: &str, now: Time, out: &mut Actions)
     if group.discovery_paused_until.is_some_and(|until| now < until) {
         return;
     }
-    // A host name without an address is looked up from now on. What needs the address waits for the next
+    // Start to resolve a host name that has no address yet. Steps that need the address wait for the next
     // hello.
     let mut at = |host: &str, port| {
         if cx.shared.names.running_lookups() < MAX_LOOKUPS {
@@ -99,7 +99,8 @@ fn note_sender(
     if group.peers.get(run_id).is_some_and(is_at) {
         return;
     }
-    // This is a late hello of this daemon itself, from before it lost its file and with it its id.
+    // This is a delayed hello from this daemon itself. It has the id that this daemon had before it lost its
+    // file.
     if !group.peers.contains(run_id) && cx.is_own_address(&at) {
         return;
     }
@@ -184,7 +185,7 @@ fn add_peer(cx: &mut Context<'_>, groups: &mut Groups, id: GroupId, run_id: &str
 
 /// The newer configuration is on the disk, or its save has failed. Follows it.
 pub(crate) fn adopted(group: &mut Group, cx: &mut Context<'_>) {
-    // A still newer one may have taken its place, and waits for a save of its own.
+    // An even newer configuration may have replaced it, and waits for its own save.
     if group.adoption.as_ref().is_none_or(|adoption| cx.shared.saves.is_waiting(adoption.save)) {
         return;
     }

@@ -1,5 +1,6 @@
-//! Asks a daemon that a hello names for its id, at its address. Only when it has confirmed its id it becomes
-//! a peer: it counts for the majority, is shown and saved. From then on it counts even while it is down.
+//! Asks a daemon that a hello names for its id, at its address. The daemon becomes a peer only after it has
+//! confirmed its id: it counts for the majority, is shown and saved. From then on it counts even while it is
+//! down.
 
 use std::time::Duration;
 

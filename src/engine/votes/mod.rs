@@ -96,7 +96,7 @@ impl Coordination for Votes {
         cx: &mut Context<'_>,
     ) {
         let is_confirmed = match request {
-            // It counts when the address has come, too.
+            // The epoch is evaluated when the reply with the address has arrived, too.
             Request::ConfigEpoch => return newer_config::on_epoch(group, which, reply),
             Request::ConfigAddress => {
                 newer_config::on_address(group, which, reply, cx);
@@ -110,7 +110,7 @@ impl Coordination for Votes {
             }
         };
         if is_confirmed {
-            // Replaced primaries that act as primaries waited for this.
+            // Replaced primaries that still act as primaries can be demoted after this confirmation.
             for name in group.replicas.names().cloned().collect::<Vec<_>>() {
                 if strays::is_displaced_primary(group, &name) {
                     self.on_role(group, &InstanceRef::Replica(name), Role::Primary, cx);

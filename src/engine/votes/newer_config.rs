@@ -255,9 +255,9 @@ fn confirmed_by_majority(
     })
 }
 
-/// A newer configuration that is held by the daemon for which this one voted in that epoch. Besides, either
-/// the present primary must not work as a primary, or the named node must do so. Any daemon may confirm a
-/// later epoch of the present primary, because this changes no role.
+/// A newer configuration that the leader holds. The leader is the daemon that got this daemon's vote in that
+/// epoch. The configuration counts only if the present primary doesn't work as a primary, or if the named
+/// node does. Any daemon may confirm a later epoch of the present primary, because this changes no role.
 fn confirmed_by_leader(
     group: &Group,
     answers: &[ConfigAnswer<'_>],

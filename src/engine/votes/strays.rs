@@ -1,4 +1,4 @@
-//! A data node in the wrong role is given the right one.
+//! Reconfigures data nodes that have the wrong role.
 
 use std::time::Duration;
 
@@ -186,7 +186,7 @@ fn repoint(group: &mut Group, name: &str, event: &'static str, cx: &mut Context<
     let which = InstanceRef::Replica(name.to_owned());
     let target = group.primary.address.clone();
     if attempt::reconfigure(group, &which, Some(&target), cx) {
-        // The waits start again, so that a role that it is given later is not corrected too early.
+        // Restart the waits, so that a later role change of this node is not reverted too early.
         if let Some(data) = group.get_mut(&which).and_then(Instance::data_mut) {
             data.role_at = cx.now;
             data.primary_changed_at = cx.now;

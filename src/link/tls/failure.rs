@@ -99,7 +99,7 @@ fn certificate_cause(error: &CertificateError) -> String {
             "its certificate is not signed by a CA of 'tls-ca-cert-file' or 'tls-ca-cert-dir'"
         }
         CertificateError::BadSignature => {
-            "its certificate is signed by a CA with the name, but not the key, of that in 'tls-ca-cert-file'"
+            "its certificate's CA has the same name as the CA in 'tls-ca-cert-file', but a different key"
         }
         CertificateError::Expired | CertificateError::ExpiredContext { .. } => "its certificate has expired",
         CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. } => {

@@ -40,7 +40,7 @@ impl Default for RequestLimits {
     }
 }
 
-/// Why a client's bytes are no valid request. The connection must be closed, except after
+/// Why a client's bytes aren't a valid request. The connection must be closed, except after
 /// [`ProtocolError::RequestTooLong`].
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
 pub enum ProtocolError {
@@ -53,7 +53,7 @@ pub enum ProtocolError {
     /// The line with the number of words has no end within the limit.
     #[error("too big mbulk count string")]
     CountTooBig,
-    /// The number of words is no number, or above the limit.
+    /// The word count isn't an integer, or exceeds the limit.
     #[error("invalid multibulk length")]
     InvalidCount,
     /// The number of words is above the limit for a client that must authenticate first.
@@ -65,7 +65,7 @@ pub enum ProtocolError {
     /// A word doesn't begin with `$`.
     #[error("expected '$', got '{}'", char::from(*.0))]
     ExpectedBulk(u8),
-    /// The length of a word is no number, or above the limit.
+    /// The length of a word isn't an integer, or exceeds the limit.
     #[error("invalid bulk length")]
     InvalidLength,
     /// The length of a word is above the limit for a client that must authenticate first.
@@ -77,7 +77,7 @@ pub enum ProtocolError {
 }
 
 impl ProtocolError {
-    /// The error reply for the client. It is no `String`, because it can quote any byte.
+    /// The error reply for the client. It isn't a `String`, because it can quote any byte.
     #[must_use]
     pub fn line(self) -> Vec<u8> {
         let mut line = b"ERR Protocol error: ".to_vec();

@@ -45,8 +45,8 @@ impl Invariant for Majority {
         }
         let key = (known.name.as_str().to_owned(), attempt.epoch, id.as_str().to_owned());
         let have = self.votes.get(&key).map_or(0, BTreeSet::len);
-        // Sentinel's majority is one of the known daemons: one that lost its list of peers counts those that
-        // it has found again.
+        // Sentinel computes the majority from the known daemons. A daemon that lost its list of peers counts
+        // only those that it has discovered again.
         let fleet =
             if seen.ledger.ever_forgot(seen.daemon) { known.known_sentinels.len() + 1 } else { self.fleet };
         let need = (fleet / 2 + 1).max(usize::try_from(known.quorum).unwrap_or(usize::MAX));

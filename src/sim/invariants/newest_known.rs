@@ -75,8 +75,9 @@ impl Invariant for NewestKnown {
                     .and_then(|attempt| attempt.handover.as_ref())
                     .is_some_and(|(old, new)| old == node && new == target);
                 match self.newest.get(&(d, group.clone())) {
-                    // The first step of a planned switchover: from the newest primary, or in a newer epoch, where
-                    // an operator requests it of a daemon that could not confirm the newest one.
+                    // The first step of a planned switchover is allowed if it demotes the newest primary, or
+                    // if its epoch is newer. In the second case an operator requested it from a daemon that
+                    // could not confirm the newest primary.
                     Some(newest)
                         if hands_over
                             && (newest.primary == *node

@@ -102,8 +102,8 @@ impl Invariant for SavedBeforeSent {
                     "d{d} makes {node} follow {target} in {group}, its file has the primary {held:?}"
                 ))
             }
-            // The daemon may follow this primary for longer than until the next write, if that write already has the
-            // newer configuration that it adopts.
+            // The next write may already hold a newer configuration that the daemon is adopting. The daemon
+            // may then still follow this primary after that write.
             Fact::AddressSent { group, address } if by_hand(group) => {
                 self.in_memory.insert((d, group.clone(), address.clone()));
                 Ok(())

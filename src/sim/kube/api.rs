@@ -79,8 +79,8 @@ impl Api {
         }
     }
 
-    /// Stores a Service. This and the following functions are the writes of others than the fleet; they
-    /// ignore versions.
+    /// Stores a Service. This and the following functions simulate writes by other API clients; they ignore
+    /// versions.
     pub(crate) fn put_service(&mut self, mut service: Service) -> Seen {
         service.version = as_version(self.next());
         self.services.insert(service.name.clone(), service.clone());

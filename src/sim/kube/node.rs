@@ -67,7 +67,7 @@ impl World {
     /// Starts the container with the data on its volume, or without data if `empty`.
     pub(super) fn start_container(&mut self, at: usize, empty: bool) {
         let seed = self.rng.next();
-        // Large data need long to reach a replica.
+        // A large data set takes a long time to reach a replica.
         let slow = self.loads && self.rng.chance(200);
         let transfer = Duration::from_millis(if slow { self.rng.range(1000, 10_000) } else { 50 });
         let pod = &mut self.pods[at];

@@ -166,7 +166,7 @@ impl World {
                 let mine = self.pods[pod].redis.as_ref().map(|redis| redis.durable().history);
                 other.shares_history(history) && mine.is_some_and(|mine| other.shares_history(&mine))
             });
-        // Without an order a node follows the primary that its own configuration names.
+        // Without a SLAVEOF command, a node follows the primary that its own configuration names.
         let order = format!("redis-{pod} SLAVEOF ");
         let is_ordered = self.rules.commands.iter().any(|command| command.starts_with(&order));
         if held > 0 && !related && is_ordered && !self.is_recorded(pod) {

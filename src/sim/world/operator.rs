@@ -125,8 +125,8 @@ impl World {
         }
     }
 
-    /// Makes nodes replicas that no daemon knows as replicas. A daemon that lost its file may know only such
-    /// a node, and can't discover the others through it.
+    /// Sends SLAVEOF to the nodes that no daemon lists as replicas. A daemon that lost its file may know only
+    /// such a node, and can't discover the others through it.
     fn demote_unknown_nodes(&mut self, at: usize, held: &[(usize, GroupSettings)], primary: &str) {
         for node in self.plan.groups[at].nodes.clone() {
             let own = self.node_address(node);

@@ -169,7 +169,7 @@ pub(super) fn activity(facts: &Facts) -> Answer {
         ),
         Activity::Reconfiguring { replica, done, all, .. } => both(
             Tone::Acting,
-            Text::new("Sending the replicas to the new primary"),
+            Text::new("Making the replicas follow the new primary"),
             Text::new(format!("{done} of {all} follow {replica}. Clients have the new address.")),
         ),
         Activity::Adopting { primary } => both(

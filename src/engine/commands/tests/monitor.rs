@@ -54,7 +54,7 @@ fn clients_can_add_a_bounded_number_of_groups() {
     for index in 1..4096 {
         assert_eq!(harness.ask(&format!("sentinel monitor g{index} 127.0.0.1 0 1")), OK);
     }
-    let refusal = "-ERR 4096 masters are the limit for clients: add more in the configuration file";
+    let refusal = "-ERR SENTINEL MONITOR allows at most 4096 masters: add more in the configuration file";
     harness.check(&[
         ("sentinel monitor more 127.0.0.1 0 1", refusal),
         ("sentinel monitor g1 127.0.0.1 0 1", OK),

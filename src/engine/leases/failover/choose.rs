@@ -166,7 +166,7 @@ pub(crate) fn choose_restarted(
 }
 
 /// Chooses the target of a planned switchover: a replica of the primary's own history whose link is up and
-/// which isn't far behind. If a person named one, only that one.
+/// which isn't far behind. If an operator requested a target, only that node is considered.
 pub(crate) fn switchover_target(
     hold: &HeldLease,
     nodes: &BTreeMap<PodUid, Listed>,
@@ -189,7 +189,7 @@ pub(crate) fn switchover_target(
     }
 }
 
-/// The node that a person named, unless it is `unfit` or must never be promoted.
+/// The node that an operator requested, unless it is `unfit` or must never be promoted.
 fn named(
     hold: &HeldLease,
     target: &Target,
@@ -200,8 +200,9 @@ fn named(
     (status.priority != 0 || target.accepts_loss).then(|| instance(&target.uid, status, nodes)).flatten()
 }
 
-/// The replica for the place of a primary that is down. If a person named one, only that one. If they also
-/// accept a loss, its data may be old, but not missing.
+/// Chooses the replica that replaces a primary that is down. If an operator requested a target, only that
+/// node is considered. With ACCEPT-LOSS the target may lack writes, but it may not be empty while another
+/// node has data.
 fn replacement(
     hold: &HeldLease,
     nodes: &BTreeMap<PodUid, Listed>,
@@ -370,8 +371,8 @@ pub(crate) fn tried_cannot_be_promoted(
     !machine.config.rules.applies(Rule::Tried) || failover.tried.iter().all(cannot_be_promoted)
 }
 
-/// Whether a process is known to have ended: another one answers in its place. Or its Pod is no longer
-/// listed, and no command of an earlier claim can still be on its way to it.
+/// Whether a process is known to have ended: either another process answers in its place, or its Pod is no
+/// longer listed, and no command of an earlier claim can still be on its way to it.
 pub(crate) fn is_gone(machine: &FailoverMachine, hold: &HeldLease, candidate: &Instance, now: Time) -> bool {
     match hold.fences.status(&candidate.uid) {
         Some(status) => status.run_id != candidate.run_id,

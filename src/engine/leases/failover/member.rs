@@ -30,7 +30,7 @@ pub struct Opinion {
     pub run_id: RunId,
     /// The committed epoch at which it is primary.
     pub epoch: u64,
-    /// Why the member considers it down, for people: for example `silent` or `refused`.
+    /// Why the member considers it down, for display: for example `silent` or `refused`.
     pub evidence: String,
     /// Keys that this version doesn't know.
     pub rest: Rest,

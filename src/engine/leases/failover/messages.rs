@@ -24,7 +24,7 @@ pub struct Listed {
     pub leaving: bool,
 }
 
-/// The node that a person wants as the next primary.
+/// The node that an operator requested as the next primary.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Target {
     /// Its Pod.
@@ -246,7 +246,7 @@ pub enum Output {
 }
 
 impl Gathered {
-    /// Whether the opinions are about this very primary: the same process at the same epoch.
+    /// Whether the opinions are about exactly this primary: the same process at the same epoch.
     pub(crate) fn is_about(&self, primary: &Primary) -> bool {
         self.about.epoch == primary.epoch && self.about.instance.same(&primary.instance)
     }

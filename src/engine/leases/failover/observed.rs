@@ -9,8 +9,8 @@ use std::time::Duration;
 use crate::types::ids::Version;
 use crate::types::time::Time;
 
-/// How many replaced versions are remembered. A read takes less time than this many writes, and can't return
-/// an older version.
+/// How many replaced versions are remembered. Fewer writes than this happen during one read, so a read can't
+/// return a version that was already forgotten.
 const MOST_EARLIER: usize = 4;
 
 /// A Lease as this reader last saw it, and since when it is unchanged.

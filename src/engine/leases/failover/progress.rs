@@ -82,7 +82,7 @@ pub struct Failover {
     pub kind: Purpose,
     /// The epoch to be committed; for a repair, the committed one.
     pub epoch: u64,
-    /// The reason, for people.
+    /// The reason, for display.
     pub why: String,
     /// The primary to be replaced.
     pub from: Option<Instance>,
@@ -107,7 +107,7 @@ pub struct Failover {
 pub struct Past {
     /// Its epoch.
     pub epoch: u64,
-    /// The reason, for people.
+    /// The reason, for display.
     pub why: String,
     /// How it ended.
     pub outcome: Outcome,

@@ -24,7 +24,7 @@ impl FailoverMachine {
         Some(sight.changed_at + self.claim_time() * 2)
     }
 
-    /// Until when all members leave postponed work alone.
+    /// The end of the back-off after a postponed claim. It applies to all members.
     pub(crate) fn postponed_until(&self) -> Option<Time> {
         let sight = self.sight()?;
         let left = sight.lease.failover.as_ref().filter(|_| sight.lease.holder.is_none())?;
@@ -85,7 +85,7 @@ impl FailoverMachine {
         self.room = room;
     }
 
-    /// The limit that a waiting claim needs; `None` if no claim waits.
+    /// The [`Room`] that the waiting claim needs to begin; `None` if no claim waits.
     #[must_use]
     pub const fn queues(&self) -> Option<Room> {
         self.queues
@@ -255,7 +255,7 @@ pub struct Config {
     pub fence_wait: Duration,
     /// How long to wait for all listed nodes when no Lease names the primary.
     pub cold_start_wait: Duration,
-    /// How long to leave a primary alone after an undone failover: the obstacle may still exist.
+    /// Back-off after an undone failover: the obstacle may still exist.
     pub retry_after: Duration,
     /// How many replicas may be in a full synchronization at the same time; at least 1.
     pub parallel_syncs: usize,
@@ -282,7 +282,7 @@ pub(crate) struct FailoverRequest {
 pub(crate) enum View {
     /// Nothing was seen yet.
     Unknown,
-    /// The Lease doesn't exist, as far as this member has known since this time.
+    /// The Lease doesn't exist. Holds the time when this member noticed that.
     Missing {
         since: Time,
     },
@@ -295,7 +295,7 @@ pub(crate) enum View {
 pub enum Room {
     /// Only requested failovers and switchovers.
     None,
-    /// Also those for a primary that is down.
+    /// Requested claims, and failovers of a primary that is down.
     Urgent,
     /// All.
     Any,
@@ -331,7 +331,7 @@ pub struct FailoverMachine {
     /// The read of the Service that precedes the creation of a Lease.
     pub(crate) reading_service: Option<CallNo>,
     pub(crate) room: Room,
-    /// The limit that a waiting claim needs.
+    /// The [`Room`] that the waiting claim needs to begin.
     pub(crate) queues: Option<Room>,
     pub(crate) calls: u64,
     pub(crate) attempts: u64,

@@ -444,8 +444,8 @@ fn reconfigure(machine: &mut FailoverMachine, primary: &Primary, now: Time, out:
     ask_again(machine, now, out);
 }
 
-/// Nothing can be done for now. Releases the claim but keeps the record. All members leave it alone for a
-/// while, and longer each time.
+/// Nothing can be done for now. Releases the claim but keeps the record. All members then back off, longer
+/// each time.
 fn postpone(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Output>) {
     let Some(hold) = &machine.hold else { return };
     let mut lease = hold.released();

@@ -15,8 +15,8 @@ use super::state::FailoverMachine;
 use crate::engine::switchover::{Next, OldPrimary, Reports};
 use crate::types::time::Time;
 
-/// Chooses the candidate of a planned switchover. Nothing is changed yet. Returns false if none is planned,
-/// or not any more.
+/// Chooses the candidate of a planned switchover. Nothing is changed yet. Returns false if no switchover is
+/// planned, or if it was cancelled.
 pub(crate) fn choose_target(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Output>) -> bool {
     let Some(hold) = &machine.hold else { return false };
     let Some(planned) = hold.planned else { return false };

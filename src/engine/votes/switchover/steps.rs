@@ -121,7 +121,8 @@ fn compare(group: &Group, primary: &Report, candidate: &Report, cx: &Context<'_>
 
 fn block_writes(group: &mut Group, cx: &mut Context<'_>) {
     let Some(pause) = sides::switchover(group).map(|switchover| switchover.hand_over.pause) else { return };
-    // From here on nothing is published there: it would block, and with it everything after it.
+    // Publish no hellos on the primary during the pause: PUBLISH would block, and so would every later
+    // command on the connection.
     group.writes_held_until = Some(cx.now + pause);
     let request = ["CLIENT", "PAUSE", &pause.as_millis().to_string(), "WRITE"];
     sides::send(group, Node::Primary, &request, Ask::Command, cx);
@@ -187,7 +188,8 @@ fn follows_candidate(group: &Group, report: &Report, cx: &Context<'_>) -> bool {
 
 /// Promotes the candidate, on the connection on which it has reported that it holds all data.
 fn promote(group: &mut Group, cx: &mut Context<'_>) {
-    // CONFIG REWRITE waits for the disk, while clients wait for the steps before. So it is sent only now.
+    // Send CONFIG REWRITE only now: it waits for the disk, and would delay the earlier steps while clients
+    // are blocked.
     sides::send(group, Node::Primary, &["CONFIG", "REWRITE"], Ask::Ignored, cx);
     let which = sides::which(group, Node::Candidate);
     let Some(which) = which.filter(|which| attempt::reconfigure(group, which, None, cx)) else {
@@ -260,7 +262,7 @@ fn is_down(group: &Group, node: Node) -> bool {
 
 /// The candidate was not promoted. The old primary must become the primary again.
 fn begin_restore(group: &mut Group, cx: &mut Context<'_>) {
-    // Leaves the state in which a report of the candidate is the commit.
+    // Leave the present state, so that the candidate's next role report doesn't trigger the commit.
     attempt::enter(group, FailoverState::SendNoOne, cx);
     sides::forget_replies(group, cx);
     if let Some(switchover) = sides::switchover_mut(group) {
