@@ -14,7 +14,7 @@ use crate::engine::state::addresses::Names;
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef};
-use crate::engine::state::links::LinkId;
+use crate::engine::state::links::{LinkId, Links};
 use crate::engine::state::owners::Owner;
 use crate::engine::state::signs::{Sign, VALID};
 use crate::protocol::hello::Hello;
@@ -66,6 +66,12 @@ fn other_primary<'g>(group: &Group, replica: &'g Instance, names: &Names) -> Opt
 fn is_unrelated(group: &Group, node: &Instance) -> bool {
     let Some(data) = node.data().filter(|_| !group.histories.is_empty()) else { return false };
     data.history.is_some_and(|history| !is_related(&history, node.was_replica(), &group.histories))
+}
+
+/// Whether a node has answered INFO on its present connection. An earlier INFO may describe another process.
+pub(crate) fn is_identified(node: &Instance, links: &Links) -> bool {
+    let command = links.get(node.link).and_then(|link| link.command.as_ref());
+    command.zip(node.data()).is_some_and(|(conn, data)| data.info_at >= Some(conn.opened_at))
 }
 
 /// Whether a node that is listed as a replica may belong to another group: its history is a different one,
@@ -120,6 +126,8 @@ pub(crate) fn note_foreign_hello(state: &mut State, link: LinkId, text: &str, no
         return true;
     }
     let foreign = may_be_foreign(group, replica, names);
+    // The subscription can deliver a hello before INFO shows the node's group. The sender's next hello counts.
+    let too_early = !is_identified(replica, &state.shared.links) && !group.peers.contains(hello.run_id);
     let same_name = hello.group == group.name.as_str();
     // A daemon of this fleet that has missed a switch, or was configured with an old address, holds an older
     // configuration.
@@ -138,7 +146,7 @@ pub(crate) fn note_foreign_hello(state: &mut State, link: LinkId, text: &str, no
             group.foreign_daemons.insert(hello.run_id.to_owned(), now);
         }
     }
-    !outsider
+    !outsider && !too_early
 }
 
 #[cfg(test)]

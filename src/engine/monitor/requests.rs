@@ -59,9 +59,7 @@ pub(crate) fn publish_hello(group: &mut Group, which: &InstanceRef, cx: &mut Con
 
 /// Whether the node that replies at a replica's address now belongs to this group, according to its INFO.
 fn is_in_group(group: &Group, replica: &Instance, cx: &Context<'_>) -> bool {
-    let command = cx.shared.links.get(replica.link).and_then(|link| link.command.as_ref());
-    let opened_at = command.map(|conn| conn.opened_at);
-    replica.data().is_some_and(|data| data.info_at >= opened_at)
+    lineage::is_identified(replica, &cx.shared.links)
         && !lineage::may_be_foreign(group, replica, &cx.shared.names)
 }
 

@@ -106,6 +106,19 @@ fn two_groups_with_the_same_name_stay_separate() {
 }
 
 #[test]
+fn a_hello_before_the_first_info_of_a_node_adds_no_daemon() {
+    let mut world = World::new(settings());
+    world.unknown_daemons_answer = true;
+    world.run(3_000);
+    world.kill(REPLICA_B);
+    // The new connections stay open, but INFO has no reply yet.
+    world.fake(REPLICA_B).refuses = false;
+    world.run(3_000);
+    receive_hello_on_latest(&mut world, REPLICA_B, &hello_of("mymaster", REPLICA_B));
+    assert!(!world.saw("+sentinel"), "{:#?}", world.events);
+}
+
+#[test]
 fn the_address_of_the_old_primary_can_be_reused_too() {
     let mut world = failed_over();
     announce_switch(&mut world);
