@@ -16,6 +16,8 @@ pub(super) struct Majority {
     fleet: usize,
     /// Voters by group, epoch and candidate.
     votes: BTreeMap<(String, u64, String), BTreeSet<DaemonId>>,
+    /// Votes of running daemons for themselves, by group and epoch. A new daemon can vote before its id is saved.
+    own_votes: BTreeSet<(String, u64, DaemonId)>,
 }
 
 impl Invariant for Majority {
@@ -26,13 +28,13 @@ impl Invariant for Majority {
     fn check_fact(&mut self, seen: &Seen<'_>) -> Result<(), String> {
         if let Fact::Started { fleet } = seen.fact {
             self.fleet = *fleet;
+            self.own_votes.retain(|(_, _, daemon)| *daemon != seen.daemon);
         }
         if let Some((group, leader, epoch)) = vote(seen.fact) {
             self.votes.entry((group.to_owned(), epoch, leader.to_owned())).or_default().insert(seen.daemon);
         }
-        if let (Fact::VotedForSelf { group, epoch }, Some(id)) = (seen.fact, &seen.saved.my_id) {
-            let key = (group.clone(), *epoch, id.as_str().to_owned());
-            self.votes.entry(key).or_default().insert(seen.daemon);
+        if let Fact::VotedForSelf { group, epoch } = seen.fact {
+            self.own_votes.insert((group.clone(), *epoch, seen.daemon));
         }
         let Fact::Event { event, known } = seen.fact else { return Ok(()) };
         if event.name != "+elected-leader" {
@@ -44,6 +46,9 @@ impl Invariant for Majority {
             return Ok(());
         }
         let key = (known.name.as_str().to_owned(), attempt.epoch, id.as_str().to_owned());
+        if self.own_votes.contains(&(key.0.clone(), attempt.epoch, seen.daemon)) {
+            self.votes.entry(key.clone()).or_default().insert(seen.daemon);
+        }
         let have = self.votes.get(&key).map_or(0, BTreeSet::len);
         // Sentinel computes the majority from the known daemons. A daemon that lost its list of peers counts
         // only those that it has discovered again.
