@@ -13,7 +13,7 @@ use crate::types::action::Level;
 /// How long a Lease is valid after its last renewal, in seconds.
 const SECONDS: i32 = 15;
 /// Time after which an operator that can't renew its Lease exits. It is shorter than the Lease's duration.
-const RENEW_DEADLINE: Duration = Duration::from_secs(10);
+const RENEW_DEADLINE: Duration = Duration::from_secs(12);
 /// Time between two renewals.
 const RENEW_INTERVAL: Duration = Duration::from_secs(5);
 /// Time between two reads of the Lease of another operator.
@@ -102,24 +102,26 @@ pub(super) async fn acquire(leases: &Leases, candidate: &Candidate, log: &Teleme
 
 /// Renews the Lease. Returns when it is lost.
 pub(super) async fn keep(leases: &Leases, candidate: &Candidate, log: &Telemetry) {
-    let mut renewed_at = Instant::now();
+    let mut deadline = Instant::now() + RENEW_DEADLINE;
     loop {
         let started_at = Instant::now();
-        let renewed = match leases.get(&candidate.lease, LIMIT).await {
+        // No request lasts beyond the deadline: soon after it, another operator may acquire the Lease.
+        let limit = move || LIMIT.min(deadline.saturating_duration_since(Instant::now()));
+        let renewed = match leases.get(&candidate.lease, limit()).await {
             Ok(lease) if holder(&lease) != candidate.identity => {
                 let text =
                     format!("'{}' has acquired the operator's Lease: this operator exits", holder(&lease));
                 return log.line(Level::Warning, None, &text);
             }
-            Ok(lease) => leases.replace(&candidate.lease(&candidate.identity, Some(&lease)), LIMIT).await,
+            Ok(lease) => leases.replace(&candidate.lease(&candidate.identity, Some(&lease)), limit()).await,
             Err(error) => Err(error),
         };
         match renewed {
             Ok(_) => {
-                renewed_at = started_at;
-                sleep(RENEW_INTERVAL).await;
+                deadline = started_at + RENEW_DEADLINE;
+                sleep(RENEW_INTERVAL.saturating_sub(started_at.elapsed())).await;
             }
-            Err(error) if renewed_at.elapsed() > RENEW_DEADLINE => {
+            Err(error) if Instant::now() + POLL_INTERVAL >= deadline => {
                 let text = format!("The operator's Lease can't be renewed, this operator exits: {error}");
                 return log.line(Level::Warning, None, &text);
             }

@@ -158,6 +158,7 @@ impl Site {
                 if is_done(self) {
                     break true;
                 }
+                self.keep_operator_running();
                 assert!(started_at.elapsed() < CRASH_LIMIT, "{}", self.log());
             };
         }
