@@ -10,7 +10,7 @@ use super::{Key, LIMIT, Operator};
 use crate::daemon::random;
 use crate::kubernetes::{Error, FIELD_MANAGER, Failure, ObjectId};
 use crate::operator::plan::{
-    Observed, Plan, Step, adopted, ids, is_certificate, keep_plain_port, live, plan, refused,
+    NewPasswords, Observed, Plan, Step, adopted, ids, is_certificate, keep_plain_port, live, plan, refused,
 };
 use crate::operator::render::{MANAGER, digest, selector};
 use crate::operator::types::{API_GROUP, GroupStatus, KIND, RedisGroup, VERSION};
@@ -123,7 +123,12 @@ impl Operator {
         }
         let changed = self.changed(&objects);
         let now = jiff::Timestamp::now();
-        let new_passwords = [random::hex40(), random::hex40(), random::hex40()];
+        let new_passwords = NewPasswords {
+            default_user: random::hex40(),
+            fleet: random::hex40(),
+            operator: random::hex40(),
+            seed: random::hex40(),
+        };
         let mut seen = Observed { groups, objects, changed, now, new_passwords, ..Observed::default() };
         group.adopted = adopted(&group, &seen);
         let kind =

@@ -47,7 +47,7 @@ impl Operator {
             } else {
                 client.user = Some("vedette-operator".to_owned());
                 client.passwords = vec![live.password.clone().into()];
-                configure(&mut client, live, certificates, &mut applied).await
+                configure(&mut client, live, pod, certificates, &mut applied).await
             };
             if let Err(error) = configured {
                 applied.has_new_certificates = false;
@@ -81,6 +81,7 @@ async fn add_users(client: &mut Client, foreign: &Foreign) -> Result<(), Error> 
 async fn configure(
     client: &mut Client,
     live: &Live,
+    pod: &Value,
     certificates: Option<&Certificates>,
     applied: &mut Applied,
 ) -> Result<(), Error> {
@@ -116,7 +117,7 @@ async fn configure(
     for name in known.filter(|name| !live.users.contains_key(*name) && !name.starts_with("vedette")) {
         client.ask(&["ACL", "DELUSER", name]).await?;
     }
-    for (name, value) in &live.settings {
+    for (name, value) in &live.settings_for(pod) {
         let reply = client.ask(&["CONFIG", "GET", name]).await?;
         let known = reply.field(name);
         if known == Some(value.as_str()) {
@@ -124,10 +125,7 @@ async fn configure(
         }
         match client.ask(&["CONFIG", "SET", name, value]).await {
             Ok(_) => {}
-            // Redis 6.2 says 'Unsupported' for each directive that can't be changed.
-            Err(Error::Refused(text))
-                if known.is_none() || text.contains("immutable") || text.contains("Unsupported") =>
-            {
+            Err(Error::Refused(text)) if needs_restart(name, known.is_some(), &text) => {
                 applied.needs_restart.insert(name.clone(), value.clone());
             }
             Err(Error::Refused(text)) => drop(applied.refused.insert(name.clone(), text)),
@@ -135,4 +133,13 @@ async fn configure(
         }
     }
     Ok(())
+}
+
+/// Whether a server that refuses CONFIG SET with this `error` accepts the directive at its start. An unknown
+/// directive must stay out of redis.conf: no instance would start any more.
+fn needs_restart(name: &str, is_known: bool, error: &str) -> bool {
+    // Redis 6.2 says 'Unsupported' for each directive that can't be changed.
+    let is_fixed = error.contains("immutable") || error.contains("Unsupported");
+    // CONFIG knows no `loadmodule`.
+    (is_known && is_fixed) || name == "loadmodule"
 }

@@ -59,8 +59,19 @@ pub(super) struct Observed {
     pub(super) applied: Applied,
     /// The present time.
     pub(super) now: Timestamp,
-    /// Random passwords for the default user, the fleet and the operator. They are used if there are none yet.
-    pub(super) new_passwords: [String; 3],
+    /// Passwords for the users that have none yet.
+    pub(super) new_passwords: NewPasswords,
+}
+
+/// Independent random texts.
+#[derive(Clone, Debug, Default)]
+pub(super) struct NewPasswords {
+    pub(super) default_user: String,
+    pub(super) fleet: String,
+    pub(super) operator: String,
+    /// The passwords of additional users are derived from it. It is stored nowhere, so that no password
+    /// reveals another one.
+    pub(super) seed: String,
 }
 
 /// The configuration that the operator sends to running instances.
@@ -72,12 +83,30 @@ pub(super) struct Live {
     pub(super) users: BTreeMap<String, String>,
     /// Directives and their values.
     pub(super) settings: BTreeMap<String, String>,
+    /// Whether `maxmemory` follows the memory limit, because `spec.config` doesn't set it.
+    pub(super) derives_maxmemory: bool,
     /// The certificates, with those of former CAs. `None` without TLS.
     pub(super) certificates: Option<Certificates>,
     /// Whether the operator may change the instances that it created.
     pub(super) may_change: bool,
     /// For instances that another program created.
     pub(super) foreign: Foreign,
+}
+
+impl Live {
+    /// The directives for one instance. After the memory limit was raised, an old Pod keeps its `maxmemory`:
+    /// otherwise its data could grow until the kernel kills the server.
+    pub(super) fn settings_for(&self, pod: &Value) -> BTreeMap<String, String> {
+        let mut settings = self.settings.clone();
+        if self.derives_maxmemory
+            && let Some(value) = settings.get_mut(render::MAXMEMORY)
+            && let Some(allowed) = pods::memory_limit(pod).map(render::maxmemory)
+            && value.parse().is_ok_and(|wanted: u64| wanted > allowed)
+        {
+            *value = allowed.to_string();
+        }
+        settings
+    }
 }
 
 /// What instances need before the group can take them over. They stay otherwise unchanged until their Pods are
@@ -202,6 +231,7 @@ pub(super) fn live(group: &RedisGroup, seen: &Observed) -> Option<Live> {
         users,
         password: passwords.operator,
         settings: render::settings(&group.spec),
+        derives_maxmemory: !group.spec.config.contains_key(render::MAXMEMORY),
         certificates,
         may_change: group.may_change(),
         foreign,
@@ -213,8 +243,7 @@ fn user_passwords(group: &RedisGroup, seen: &Observed) -> Vec<String> {
     let password = |user: &User| {
         let name = format!("{}{}", group.name(), render::user_secret(&user.name));
         let known = seen.objects.get(&id(group, "v1", "Secret", &name)).and_then(render::password);
-        // Derive a different password for each user from the same random text.
-        known.unwrap_or_else(|| render::password_hash(&format!("{}{}", seen.new_passwords[0], user.name)))
+        known.unwrap_or_else(|| render::password_hash(&format!("{}{}", seen.new_passwords.seed, user.name)))
     };
     group.spec.users.iter().map(password).collect()
 }
@@ -268,7 +297,7 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
     if fleet_password.is_none() && (!has_own_fleet || secret.is_some()) {
         return Plan::blocked(report(next, Some(without_fleet_password())));
     }
-    let fleet_password = fleet_password.as_ref().unwrap_or(&seen.new_passwords[1]);
+    let fleet_password = fleet_password.as_ref().unwrap_or(&seen.new_passwords.fleet);
     let mut wanted = if has_own_fleet {
         fleet::objects(group.namespace(), &seen.groups, &settings.vedette_image, fleet_password)
     } else {

@@ -20,7 +20,7 @@ pub(super) fn passwords(
 ) -> (Passwords, Option<Duration>) {
     let text = |key| users.and_then(|users| render::text(users, key));
     let current = binding.and_then(render::password).or_else(|| source_password(group, seen));
-    let current = current.unwrap_or_else(|| seen.new_passwords[0].clone());
+    let current = current.unwrap_or_else(|| seen.new_passwords.default_user.clone());
     let hash = render::password_hash(&current);
     let previous = match text(render::CURRENT) {
         Some(known) if known != hash => {
@@ -37,7 +37,7 @@ pub(super) fn passwords(
         is_open: !group.spec.auth.enabled,
         previous,
         fleet: fleet.to_owned(),
-        operator: text(render::OPERATOR).unwrap_or_else(|| seen.new_passwords[2].clone()),
+        operator: text(render::OPERATOR).unwrap_or_else(|| seen.new_passwords.operator.clone()),
     };
     (passwords, ends_in.and_then(|seconds| u64::try_from(seconds).ok()).map(Duration::from_secs))
 }

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::instances::{Instances, Pod};
 use super::{Problem, Step, id};
 use crate::operator::render::GROUP_LABEL;
-use crate::operator::types::RedisGroup;
+use crate::operator::types::{Quantity, RedisGroup};
 use crate::types::objects::LEAVING;
 
 /// The state of all instances.
@@ -49,6 +49,13 @@ pub(super) fn name(pod: &Value) -> &str {
 
 pub(in crate::operator) fn is_ready(pod: &Value) -> bool {
     condition(pod, "Ready").is_some_and(|ready| ready["status"] == "True") && !is_leaving(pod)
+}
+
+/// The memory limit of the server's container, in bytes.
+pub(super) fn memory_limit(pod: &Value) -> Option<u64> {
+    let server =
+        pod["spec"]["containers"].as_array()?.iter().find(|container| container["name"] == "redis")?;
+    Quantity(server["resources"]["limits"]["memory"].as_str()?.to_owned()).units()
 }
 
 fn is_leaving(pod: &Value) -> bool {

@@ -23,7 +23,7 @@ pub(super) use self::pods::{ADOPTED, TRUSTED};
 pub(super) use self::secrets::{
     CURRENT, OPERATOR, PREVIOUS, Passwords, password, password_hash, text, user_rules, user_secret,
 };
-pub(super) use self::server::settings;
+pub(super) use self::server::{MAXMEMORY, maxmemory, settings};
 use super::types::{API_GROUP, KIND, RedisGroup, VERSION};
 use crate::protocol::hex::hex;
 

@@ -15,13 +15,20 @@ const TLS: &str = "tls-port 6380\n\
 /// Part of the memory limit that the data may use. The rest is for buffers and for the copy that a fork
 /// needs.
 const MAXMEMORY_PERCENT: u64 = 75;
+/// The directive that limits the data's memory.
+pub(in crate::operator) const MAXMEMORY: &str = "maxmemory";
+
+/// `maxmemory` for a container with this memory limit. Both are in bytes.
+pub(in crate::operator) const fn maxmemory(limit: u64) -> u64 {
+    limit / 100 * MAXMEMORY_PERCENT
+}
 
 /// The directives that depend on the spec. Running instances get them by CONFIG SET.
 pub(in crate::operator) fn settings(spec: &GroupSpec) -> BTreeMap<String, String> {
     let mut settings = BTreeMap::new();
     settings.insert("min-replicas-to-write".to_owned(), spec.failover.min_replicas.to_string());
     if let Some(limit) = spec.resources.limits.get("memory").and_then(|limit| limit.units()) {
-        settings.insert("maxmemory".to_owned(), (limit / 100 * MAXMEMORY_PERCENT).to_string());
+        settings.insert(MAXMEMORY.to_owned(), maxmemory(limit).to_string());
     }
     if let Some(tls) = &spec.tls {
         // The vedettes and the operator have no certificates of their own.

@@ -10,7 +10,7 @@ use super::{API_GROUP, GroupSpec, GroupStatus, KIND, VERSION};
 const FILE: &str =
     concat!(env!("CARGO_MANIFEST_DIR"), "/deploy/helm/vedette-operator/definition/redisgroups.yaml");
 /// Directives that the operator sets itself.
-const OWN_DIRECTIVES: [&str; 28] = [
+const OWN_DIRECTIVES: [&str; 30] = [
     "port",
     "tls-port",
     "tls-replication",
@@ -29,6 +29,8 @@ const OWN_DIRECTIVES: [&str; 28] = [
     "requirepass",
     "masterauth",
     "masteruser",
+    "primaryauth",
+    "primaryuser",
     "aclfile",
     "user",
     "cluster-enabled",

@@ -78,7 +78,9 @@ impl RedisGroup {
     pub fn may_change(&self) -> bool {
         let annotations = self.metadata.annotations.iter().flatten();
         self.spec.source.is_none()
-            || annotations.into_iter().any(|(name, value)| name == CUTOVER && value != "no")
+            || annotations
+                .into_iter()
+                .any(|(name, value)| name == CUTOVER && matches!(value.as_str(), "yes" | "true"))
     }
 
     /// The name of the Secret with its certificate. `None` without TLS.

@@ -47,6 +47,9 @@ pub struct GroupSpec {
         "x-kubernetes-validations" = [{
             "rule": super::definition::refuse_directives(),
             "message": super::definition::directives_message(),
+        }, {
+            "rule": "self.all(key, key.matches('^[a-z0-9._-]+$'))",
+            "message": "each key of config must be one directive in lower case, such as maxmemory-policy",
         }],
     )))]
     pub config: BTreeMap<String, String>,

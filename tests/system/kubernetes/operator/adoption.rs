@@ -137,7 +137,7 @@ fn a_group_with_sentinels_is_taken_over_without_a_lost_write_and_given_back() {
     writers.end(&site, "cache");
 
     // The way back.
-    cutover(Value::Null);
+    cutover("false".into());
     site.wait_for_reason("cache", "WaitingForCutover");
     let taken = PODS.map(|pod| site.get("v1", "Pod", pod)["metadata"]["uid"].clone());
     site.delete_alone("apps/v1", "StatefulSet", "redis");

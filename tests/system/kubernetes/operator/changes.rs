@@ -57,6 +57,11 @@ pub(super) fn settings_change_and_wrong_ones_are_reported(site: &Site) {
     site.wait_for_reason("cache", "SettingRefused");
     let message = site.status("cache")["conditions"][1]["message"].to_string();
     assert!(message.contains("'maxmemory-policy best'") && message.contains("allkeys-lru"), "{message}");
+
+    // No server would start with a misspelled directive.
+    site.apply("cache", spec(json!({"config": {"maxmemroy": "1gb"}}))).unwrap();
+    site.wait_for_reason("cache", "SettingRefused");
+    assert!(!site.get("v1", "ConfigMap", "cache")["data"].to_string().contains("maxmemroy"));
 }
 
 pub(super) fn users_come_and_go(site: &Site) {

@@ -42,6 +42,9 @@ fn bad_input_is_refused_with_a_sentence_that_says_what_to_do() {
     );
     refused("bad", json!({"failover": {"downAfter": "soon"}}), "spec.failover.downAfter");
     refused("bad", json!({"config": {"port": "1"}}), "config cannot contain these directives");
+    for key in ["ReplicaOf", "replicaof 10.0.0.1"] {
+        refused("bad", json!({"config": {key: "1"}}), "one directive in lower case");
+    }
     refused("bad", json!({"service": {"type": "Other"}}), "ClusterIP");
     refused("bad", json!({"users": [{"name": "default"}]}), "these names are reserved");
     refused("bad", json!({"tls": {"plain": true}}), "tls needs exactly one of secretName and issuer");

@@ -1,6 +1,6 @@
 //! A group without volumes, from its creation to its deletion. The operator is killed after each write in between.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{changes, complete};
 use crate::k8s::site::Site;
@@ -27,6 +27,7 @@ fn a_group_in_memory_loses_no_write_from_its_creation_to_its_deletion() {
     let writers = site.writers("cache");
     a_wrong_image_stops_after_one_replica(&site);
     an_update_replaces_the_primary_last(&mut site);
+    maxmemory_stays_within_the_limit_of_an_old_pod(&site);
     // The second change removes the primary's Pod, if that isn't the first one.
     for replicas in [4, 1] {
         site.apply("cache", json!({"replicas": replicas})).unwrap();
@@ -55,7 +56,8 @@ fn an_update_replaces_the_primary_last(site: &mut Site) {
         (site.pods("cache"), site.primary("cache").unwrap(), site.evictions().len());
     let label = json!({"metadata": {"labels": {"team": "shop"}}});
     // The server can't change this setting at run time.
-    site.apply("cache", json!({"config": {"databases": "32"}, "template": label})).unwrap();
+    let spec = json!({"config": {"databases": "32"}, "template": label, "resources": memory_limit("100M")});
+    site.apply("cache", spec).unwrap();
     site.finish_with_crashes("cache");
     assert!(site.pods("cache").iter().all(|pod| !before.contains(pod)), "all Pods are new");
     let evicted = site.evictions().split_off(evictions);
@@ -66,4 +68,15 @@ fn an_update_replaces_the_primary_last(site: &mut Site) {
         value => Err(value),
     });
     assert_eq!(site.get("v1", "Pod", &primary)["metadata"]["labels"]["team"], "shop");
+}
+
+fn maxmemory_stays_within_the_limit_of_an_old_pod(site: &Site) {
+    // The missing image stops the update before the primary is replaced.
+    site.apply("cache", json!({"image": "missing:1", "resources": memory_limit("1G")})).unwrap();
+    site.wait_for_reason("cache", "ImageUnavailable");
+    assert_eq!(changes::setting(site, &site.primary("cache").unwrap(), "maxmemory"), "75000000");
+}
+
+fn memory_limit(size: &str) -> Value {
+    json!({"limits": {"memory": size}})
 }
