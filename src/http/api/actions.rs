@@ -80,7 +80,8 @@ impl Access {
             }
         }
         actor.ok_or_else(|| {
-            self.failed(peer, true);
+            // Any web page can send a request without a token to localhost. That must not lock out the users.
+            self.failed(peer, !token.is_empty());
             Problem::unauthorized("send it as 'Authorization: Bearer TOKEN'")
         })
     }
