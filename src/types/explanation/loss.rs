@@ -80,6 +80,9 @@ impl Facts {
         if remaining < needed {
             return Aftermath { promoted: None, text: format!("{lost}, nothing is promoted. {daemons}") };
         }
+        if let Some(problem) = self.problems.first() {
+            return Aftermath { promoted: None, text: format!("{lost}, nothing is promoted. {problem}.") };
+        }
         let Some(next) = next else {
             return Aftermath {
                 promoted: None,

@@ -168,6 +168,8 @@ fn a_further_loss_changes_the_choice() {
     let two_down = Facts { daemons: facts.daemons[..2].to_vec(), ..facts.clone() };
     let aftermath = two_down.without(&Lost::Daemon("2".to_owned()));
     assert_eq!(aftermath.promoted, None);
+    let blocked = Facts { problems: vec!["The API server doesn't answer".to_owned()], ..facts.clone() };
+    assert_eq!(blocked.without(&Lost::Host("10.0.2.1".to_owned())).promoted, None);
     assert!(Lost::parse("10.0.2.1").is_err() && Lost::parse("host:").is_err());
 }
 
