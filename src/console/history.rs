@@ -66,6 +66,7 @@ fn cause(record: &FailoverRecord) -> &'static str {
     match record.reason {
         Reason::PrimaryDown => "primary down",
         Reason::Requested => "requested",
+        Reason::Unknown => "unknown",
     }
 }
 

@@ -25,6 +25,8 @@ struct Running {
     began_at: Time,
     /// The primary is down, and no attempt has begun since.
     awaits_attempt: bool,
+    /// The primary is subjectively down.
+    is_down: bool,
     /// Ids and addresses of the daemons.
     daemons: Vec<(String, String)>,
 }
@@ -60,11 +62,9 @@ impl Recorder {
         let about_primary = words.first() == Some(&"master");
         match event.name {
             "+sdown" if about_primary => self.primary_down(name, &words, circumstances),
-            "-sdown"
-                if about_primary && self.running.get(name).is_some_and(|running| running.awaits_attempt) =>
-            {
-                self.running.remove(name);
-            }
+            "-sdown" if about_primary => self.primary_up(name),
+            "-monitor" | "+reset-master" => drop(self.running.remove(name)),
+            "+config-update-from" => self.follow(name, &words, circumstances),
             "+odown" => {
                 self.close(name, now, agreement(&event.payload).unwrap_or_default());
             }
@@ -166,7 +166,8 @@ impl Recorder {
     }
 
     fn primary_down(&mut self, name: &str, words: &[&str], circumstances: &Circumstances<'_>) {
-        if self.running.contains_key(name) {
+        if let Some(running) = self.running.get_mut(name) {
+            running.is_down = true;
             return;
         }
         let now = circumstances.now;
@@ -177,7 +178,7 @@ impl Recorder {
         let wall = circumstances.wall.saturating_sub(silent / 1000);
         self.begin(name, address(words), Reason::PrimaryDown, began_at, wall);
         if let Some(running) = self.running.get_mut(name) {
-            running.awaits_attempt = true;
+            (running.awaits_attempt, running.is_down) = (true, true);
             running.enter(StepName::Detect, began_at);
             if let Some(facts) = facts {
                 running.close(now, format!("down-after-milliseconds is {}", facts.down_after_ms));
@@ -185,6 +186,23 @@ impl Recorder {
                     facts.daemons.into_iter().map(|daemon| (daemon.id, daemon.address)).collect();
             }
             running.enter(StepName::Agree, now);
+        }
+    }
+
+    fn primary_up(&mut self, name: &str) {
+        let Some(running) = self.running.get_mut(name) else { return };
+        running.is_down = false;
+        if running.awaits_attempt {
+            self.running.remove(name);
+        }
+    }
+
+    /// Another daemon announces a new primary. Of a switchover that it led, this daemon has seen nothing else.
+    fn follow(&mut self, name: &str, words: &[&str], circumstances: &Circumstances<'_>) {
+        if let [.., host, port] = words
+            && !self.running.contains_key(name)
+        {
+            self.begin(name, with_port(host, port), Reason::Unknown, circumstances.now, circumstances.wall);
         }
     }
 
@@ -206,7 +224,8 @@ impl Recorder {
             nodes: Vec::new(),
             steps: Vec::new(),
         };
-        let running = Running { record, began_at, awaits_attempt: false, daemons: Vec::new() };
+        let running =
+            Running { record, began_at, awaits_attempt: false, is_down: false, daemons: Vec::new() };
         self.running.insert(name.to_owned(), running);
     }
 
@@ -224,7 +243,9 @@ impl Recorder {
 
     /// The new primary takes writes.
     fn writable(&mut self, name: &str, now: Time) {
-        if let Some(running) = self.running.get_mut(name) {
+        if let Some(running) = self.running.get_mut(name)
+            && running.record.reason != Reason::Unknown
+        {
             let since = micros(now.since(running.began_at));
             running.record.without_primary_us.get_or_insert(since);
         }
@@ -237,8 +258,8 @@ impl Recorder {
         running.close(now, String::new());
         let mut record = running.record;
         record.result = Some(result.to_owned());
-        record.took_us = Some(micros(now.since(running.began_at)));
-        if result != "switched" && record.reason == Reason::PrimaryDown {
+        record.took_us = (record.reason != Reason::Unknown).then(|| micros(now.since(running.began_at)));
+        if result != "switched" && record.reason == Reason::PrimaryDown && running.is_down {
             let early = |step: &&FailoverStep| step.phase <= StepName::Agree;
             let steps = record.steps.iter().filter(early).cloned().collect();
             let next = FailoverRecord {
@@ -254,7 +275,7 @@ impl Recorder {
                 ..record.clone()
             };
             let (began_at, daemons) = (running.began_at, running.daemons);
-            let next = Running { record: next, began_at, awaits_attempt: true, daemons };
+            let next = Running { record: next, began_at, awaits_attempt: true, is_down: true, daemons };
             self.running.insert(name.to_owned(), next);
         }
         self.ended.push(record.clone());
@@ -456,6 +477,19 @@ mod tests {
             (record.leader.as_str(), record.epoch, record.without_primary_us),
             ("abc", 9, Some(30_000))
         );
+    }
+
+    #[test]
+    fn no_record_keeps_running_after_the_outage() {
+        let endings: [&[&str]; 3] =
+            [&["-monitor"], &["+reset-master"], &["-sdown", "-failover-abort-not-elected"]];
+        for ending in endings {
+            let mut recorder = Recorder::default();
+            for name in ["+sdown", "+try-failover"].iter().chain(ending) {
+                play(&mut recorder, &[(1000, name, PRIMARY)]);
+            }
+            assert!(recorder.running.is_empty(), "{ending:?}");
+        }
     }
 
     #[test]

@@ -84,6 +84,7 @@ impl FailoverRecord {
             (true, Reason::Requested) => {
                 format!("{group}: switched over from {from} to {to}. Writes waited {time}.")
             }
+            (_, Reason::Unknown) => format!("{group}: {to} replaced {from}."),
             (false, Reason::PrimaryDown) => format!(
                 "{group}: {from} is down and was not replaced: {result}. 'vedette explain {group}' says what helps."
             ),
@@ -128,6 +129,8 @@ pub enum Reason {
     PrimaryDown,
     /// A client requested it.
     Requested,
+    /// Another daemon led it. This one only learned of the new primary.
+    Unknown,
 }
 
 /// A phase of a failover.

@@ -94,7 +94,8 @@ impl Driver {
     #[must_use]
     pub fn history(&self, group: Option<&str>) -> Vec<FailoverRecord> {
         let mut leased = self.machine.borrow().history(group);
-        leased.retain(|record| record.started_at < self.visitors.began_at);
+        // A failed attempt has no epoch of its own, so it can't be matched with this process's record of it.
+        leased.retain(|record| record.is_switched() || record.started_at < self.visitors.began_at);
         self.visitors.recorder.borrow().records(group, leased, MOST_RECORDS)
     }
 

@@ -23,7 +23,12 @@ function summary(record) {
   const without = record.without_primary_us;
   const switched = record.result === "switched";
   const requested = record.reason === "requested";
-  const could = without === null ? plain("failure", "No", "There was no new primary.")
+  const untimed = switched ? plain("plain", `Afterwards to ${record.to}`, "This daemon didn't measure the pause.")
+    : requested ? plain("plain", `Yes, to ${record.from}`, "The primary didn't change.") : plain("failure", "No", "There was no new primary.");
+  if (record.reason === "unknown") {
+    return [untimed, plain("plain", `Replaced ${record.from}`, "Another daemon led."), plain("plain", "Nothing", "The daemon that led has the reason and the phases.")];
+  }
+  const could = without === null ? untimed
     : plain("plain", requested ? `Yes; writes waited ${millis(without)}` : `Not for ${millis(without)}`, `${requested ? "Since then" : "After that"} to ${record.to}.`);
   const did = switched ? plain("plain", requested ? `Switched over from ${record.from}` : `Replaced ${record.from}, which was down`, `${{ "": "Another daemon", "this daemon": "This daemon" }[record.leader] || record.leader} led. It took ${millis(record.took_us)}.`)
     : record.result ? plain("warning", `Gave up: ${record.result.replaceAll("_", " ")}`, `${record.from} was not replaced.`) : plain("acting", "Still running", `Replaces ${record.from}.`);
@@ -47,7 +52,7 @@ function reports(record) {
 function asText(record) {
   const head = `${record.group}, ${clock(record.started_at)}: ${record.from} -> ${record.to || "no replica"}\n`
     + `${(record.result || "still runs").replaceAll("_", " ")}${record.without_primary_us === null ? "" : `, ${millis(record.without_primary_us)} without a primary`}\n`
-    + `${record.requested?.by ? `by ${record.requested.by}` : { primary_down: "primary down", requested: "requested" }[record.reason]}${record.requested?.why ? `: ${record.requested.why}` : ""}\n\n`;
+    + `${record.requested?.by ? `by ${record.requested.by}` : record.reason.replace("_", " ")}${record.requested?.why ? `: ${record.requested.why}` : ""}\n\n`;
   return head + record.steps.map((step) => `  ${step.phase.padEnd(12)}${tenths(step.at_us).padStart(10)}${(step.took_us === null ? "..." : tenths(step.took_us)).padStart(10)}  ${step.detail}\n`).join("");
 }
 
@@ -70,7 +75,7 @@ export function one(main, name, epoch) {
       h("p", { class: "crumbs" }, h("a", { href: "/failovers" }, "Failovers"), " / ", h("a", { href: path("groups", name) }, name), ` / ${epoch}`),
       h("div", { class: "title-line" }, h("h1", {}, `${name}, ${day(record.started_at, "long")} ${time(record.started_at)}`), h("div", { class: "actions" }, copied, h("a", { class: "button", href: address, "data-plain": true }, "JSON"))),
       answers(["Could clients write?", "What did vedette do?", "What should you do?"], summary(record)),
-      heading("Phases", record.reason === "requested" ? "milliseconds since the request" : "milliseconds since the primary’s last reply"), phases(record), reports(record),
+      ...(record.steps.length ? [heading("Phases", record.reason === "requested" ? "milliseconds since the request" : "milliseconds since the primary’s last reply"), phases(record), reports(record)] : []),
       heading("What this daemon knows"), h("table", { class: "known" }, h("tbody", {}, facts.map(([what, value]) => h("tr", {}, h("th", { scope: "row" }, what), h("td", {}, value))))));
   };
   draw();

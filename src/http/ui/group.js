@@ -8,7 +8,7 @@ import topology from "./topology.js";
 
 const host = (address) => (address || "–").replace(/:6379$/, "");
 
-export const REASONS = { primary_down: "primary down", requested: "switchover" };
+export const REASONS = { primary_down: "primary down", requested: "switchover", unknown: "unknown" };
 
 export function result(record) {
   if (!record.result) return "runs";

@@ -45,7 +45,8 @@ fn a_failover_is_seen_and_a_switchover_loses_nothing() {
     group.node(old).restart();
     group.wait_for_replicas(new);
     group.wait_until_settled();
-    let first = &group.sentinels[0];
+    // A daemon can learn of the new primary before it notices that the old one is down.
+    let first = group.running().find(|sentinel| sentinel.log().contains("+elected-leader")).unwrap();
     let (status, text) = ask(first, &["history", NAME]);
     assert!(status == 0 && text.contains("primary down") && text.contains(&new.to_string()), "{text}");
 
@@ -67,6 +68,13 @@ fn a_failover_is_seen_and_a_switchover_loses_nothing() {
     assert!(status == 0 && text.contains("by m.keller: kernel update"), "{text}");
     let (status, text) = ask(first, &["switchover", NAME, "--yes", "--to", "10.9.9.9:1"]);
     assert!(status == 1 && text.contains("has no replica 10.9.9.9:1"), "{text}");
+
+    // The daemons that only followed know the switchover, too. A shutdown saves it.
+    for sentinel in &mut group.sentinels {
+        sentinel.terminate();
+        sentinel.restart();
+        eventually("the history has the switchover", || ask(sentinel, &["history", NAME, epoch]).0 == 0);
+    }
 }
 
 /// With `PICTURE=docs/console.png` in the environment, the page is saved there for the README.
@@ -221,6 +229,10 @@ fn the_api_says_what_is_wrong_with_a_request() {
         (&settings, &with(TOKEN, "0"), "400", "the body must set quorum"),
         ("POST /api/v1/groups/orders/switchovers", &with(TOKEN, "0"), "404", "no group is named 'orders'"),
     ];
+    // Requests without a token don't count as wrong tokens.
+    for _ in 0..5 {
+        request(&admin, &switch, local, "");
+    }
     for (line, headers, status, detail) in cases {
         let response = request(&admin, line, headers, "");
         assert_eq!(response.split(' ').nth(1), Some(status), "{line}: {response}");
