@@ -137,8 +137,11 @@ impl DeliveryTask {
         if url.scheme_str() == Some("http") {
             return send(&builder.build_http(), request).await;
         }
-        let connector = HttpsConnectorBuilder::new()
-            .with_provider_and_native_roots(provider())
+        // Reading the machine's CA certificates would delay the event loop.
+        let read = || HttpsConnectorBuilder::new().with_provider_and_native_roots(provider());
+        let connector = tokio::task::spawn_blocking(read)
+            .await
+            .unwrap_or_else(|error| Err(error.into()))
             .map_err(|error| format!("no CA certificates: {error}"))?;
         send(&builder.build(connector.https_only().enable_http1().build()), request).await
     }
