@@ -29,7 +29,7 @@ RUN = --config 'target."cfg(unix)".runner="tests/run $(1)"'
 
 # For `make static`: the program contains the C library and runs in any image.
 HOST = $(shell rustc -vV | sed -n 's/^host: //p')
-STATIC_PROFILE ?= dist
+STATIC_PROFILE ?= static
 # Paths of the build machine would make each machine's program different.
 STATIC_FLAGS = -C target-feature=+crt-static $(foreach folder,$(CURDIR)=vedette $(or $(CARGO_HOME),$(HOME)/.cargo)=cargo,--remap-path-prefix=$(folder))
 STATIC = $(TARGET)/$(HOST)/$(if $(filter dev,$(STATIC_PROFILE)),debug,$(STATIC_PROFILE))/vedette

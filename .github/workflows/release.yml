@@ -1,5 +1,5 @@
 # Makes a release of a tag such as v0.2.0: the files of `make dist` for both architectures on the page of the
-# release, and image and chart in GitHub's registry.
+# release, and image and charts in GitHub's registry.
 name: release
 on:
   push:
@@ -23,13 +23,15 @@ jobs:
       - uses: actions/checkout@v4
       - name: Let root use git in the folder of the runner's user
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - name: The tag, the program and the chart must have the same version, and the chart must name this image
+      - name: The tag, the program and the charts must have the same version, and the charts must name this image
         run: |
           version=${GITHUB_REF_NAME#v}
           grep -qx "version = \"$version\"" Cargo.toml
-          grep -qx "version: $version" deploy/helm/vedette/Chart.yaml
-          grep -qx "appVersion: $version" deploy/helm/vedette/Chart.yaml
-          grep -qx "  repository: $IMAGE" deploy/helm/vedette/values.yaml
+          for chart in deploy/helm/*; do
+            grep -qx "version: $version" "$chart/Chart.yaml"
+            grep -qx "appVersion: $version" "$chart/Chart.yaml"
+            grep -qx "  repository: $IMAGE" "$chart/values.yaml"
+          done
       - run: make dist
       - uses: actions/upload-artifact@v4
         with:
@@ -54,10 +56,12 @@ jobs:
           docker buildx imagetools create --tag "$IMAGE:$version" "$IMAGE:$version-amd64" "$IMAGE:$version-arm64"
         env:
           TOKEN: ${{ github.token }}
-      - name: Publish the chart
+      - name: Publish the charts
         run: |
           echo "$TOKEN" | helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
-          helm push "dist/vedette-${GITHUB_REF_NAME#v}.tgz" "oci://ghcr.io/$GITHUB_REPOSITORY_OWNER/charts"
+          for chart in dist/*.tgz; do
+            helm push "$chart" "oci://ghcr.io/$GITHUB_REPOSITORY_OWNER/charts"
+          done
         env:
           TOKEN: ${{ github.token }}
       - name: Publish the files
