@@ -110,7 +110,7 @@ rm -rf /etc/vedette /etc/redis /etc/systemd/system/{vedette,redis-sentinel}.serv
 sed -i '/^vedette:/d; /^redis:/d' /etc/{passwd,group,shadow,gshadow}
 
 # A checkout of the repository, after a build. The outer `make` and `cargo` have no effect on it.
-unset CARGO MAKEFLAGS
+unset CARGO MAKEFLAGS PREFIX DESTDIR
 export HOME=$MACHINE/home CARGO_TARGET_DIR=$MACHINE/target
 mkdir -p "$HOME/vedette" "$CARGO_TARGET_DIR/release"
 ln -s "$SOURCE"/* "$HOME/vedette"
