@@ -16,7 +16,7 @@ const BASE: u64 = 1_000_000;
 /// Lowers a wrong epoch. The files of the daemons are repaired one by one, and the newest configuration must
 /// still have the highest epoch afterwards. So the result is the epoch's base-2 logarithm in millions, plus
 /// its last six decimal digits. Epochs keep their order if they are close to each other, as after a forged
-/// one, or if one is more than twice as high as the other.
+/// one, and no multiple of a million lies between them; or if one is more than twice as high as the other.
 const fn lower(wrong: u64) -> u64 {
     BASE * wrong.ilog2() as u64 + wrong % BASE
 }

@@ -43,9 +43,12 @@ pub(crate) fn select_replica(group: &mut Group, cx: &mut Context<'_>) -> bool {
     if let Some(failover) = &mut group.failover {
         failover.promoted = Some(name.clone());
     }
-    let which = InstanceRef::Replica(name);
+    let which = InstanceRef::Replica(name.clone());
     let loss = if accepts_loss {
-        Some(format!("The replica of '{}' is promoted on request, even if it lacks writes", group.name))
+        Some(format!(
+            "The replica '{name}' of '{}' is promoted on request, even if it lacks writes",
+            group.name
+        ))
     } else {
         candidates::possible_loss(group, &which, cx)
     };
