@@ -179,7 +179,7 @@ impl World {
         }
         if let ("+vote-for-leader", Some(name)) = (event.name, &event.group)
             && let Some((leader, epoch)) = event.payload.split_once(' ')
-            && self.daemons[daemon].disk.saved().my_id.as_ref().is_some_and(|id| id.as_str() == leader)
+            && self.daemons[daemon].engine.as_ref().is_some_and(|engine| engine.my_id().as_str() == leader)
             && let Ok(epoch) = epoch.parse()
         {
             self.check_fact(daemon, &Fact::VotedForSelf { group: name.as_str().to_owned(), epoch });
