@@ -37,7 +37,7 @@ STATIC = $(TARGET)/$(HOST)/$(if $(filter dev,$(STATIC_PROFILE)),debug,$(STATIC_P
 PREFIX ?= /usr/local
 DESTDIR ?=
 
-.PHONY: help build test soak fmt fmt-check lint doc deny unit daemon simulation system conformance fuzz static dist bench bench-table bench-kubernetes demo install clean
+.PHONY: help build test soak fmt fmt-check lint doc deny unit daemon simulation system conformance fuzz static dist bench bench-table bench-console bench-kubernetes demo install clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -95,6 +95,9 @@ bench: ## check that a slow disk and many subscribers delay no PING and no query
 
 bench-table: ## compare vedette with redis-sentinel and valkey-sentinel; ROWS=kill,idle measures only these
 	$(CARGO) $(call RUN,--root) bench --bench table -- $(if $(ROWS),--rows $(ROWS))
+
+bench-console: ## measure the page with 1,000 groups, and what it costs the daemon
+	$(MEMORY) $(CARGO) $(call RUN,--root) bench --bench console
 
 static: ## build a static program and test it without shared libraries; takes minutes, needs root, not part of `make test`
 	RUSTFLAGS="$(STATIC_FLAGS)" $(CARGO) build --locked --bin vedette --target $(HOST) --profile $(STATIC_PROFILE)

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::fleet::{Fleet, local};
 use super::watch::{Answer, Watch};
+use crate::common::fleet::{Fleet, local};
 use crate::common::{Event, Kind, Plan, Sheet, ms, spread};
 use crate::support::group::NAME;
 use crate::support::{Client, Value};

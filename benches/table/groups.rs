@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::fleet::all_local;
-use super::probe::{Pinger, cpu, segments, segments_between};
+use crate::common::fleet::all_local;
+use crate::common::probe::{Pinger, cpu, segments, segments_between};
 use crate::common::{Events, Kind, Plan, Sheet};
 use crate::support::fake::State;
 use crate::support::sentinel::SentinelSpec;

@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use super::fleet::Fleet;
-use super::probe::cpu;
+use crate::common::fleet::Fleet;
+use crate::common::probe::cpu;
 use crate::common::{Kind, Plan, Sheet, ms};
 use crate::support::group::NAME;
 use crate::support::{Process, eventually};

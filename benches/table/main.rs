@@ -19,11 +19,9 @@
 #[path = "../common/mod.rs"]
 mod common;
 mod faults;
-mod fleet;
 mod groups;
 mod load;
 mod moves;
-mod probe;
 mod rows;
 mod short;
 #[path = "../../tests/support/mod.rs"]

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::faults::WRITES;
-use super::fleet::{Fleet, local};
 use super::watch::{Answer, Watch};
+use crate::common::fleet::{Fleet, local};
 use crate::common::timing::longest_gap;
 use crate::common::{Kind, Plan, Sheet, spread};
 use crate::support::eventually;

@@ -6,7 +6,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use super::faults::WRITES;
-use super::fleet::{Fleet, local};
+use crate::common::fleet::{Fleet, local};
 use crate::common::{Events, Kind, Plan, Sheet, ms, spread};
 use crate::support::group::NAME;
 use crate::support::{Client, Value, eventually};

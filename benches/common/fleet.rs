@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use crate::common::discovery::{AskDaemons, FollowEvents};
-use crate::common::{Events, Kind, Writer};
+use super::discovery::{AskDaemons, FollowEvents};
+use super::{Events, Kind, Writer};
 use crate::support::group::NAME;
 use crate::support::node::REDIS;
 use crate::support::{Group, Node, Sentinel, Spec, eventually};
