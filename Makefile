@@ -32,12 +32,15 @@ HOST = $(shell rustc -vV | sed -n 's/^host: //p')
 STATIC_PROFILE ?= static
 # Paths of the build machine would make each machine's program different.
 STATIC_FLAGS = -C target-feature=+crt-static $(foreach folder,$(CURDIR)=vedette $(or $(CARGO_HOME),$(HOME)/.cargo)=cargo,--remap-path-prefix=$(folder))
+# Packed relocations save 0.6 MB, and need glibc 2.36. The history uses no extension of SQLite.
+STATIC_FLAGS += -C link-arg=-Wl,-z,pack-relative-relocs
+SQLITE_FLAGS := $(addprefix -USQLITE_ENABLE_,FTS3 FTS5 RTREE STAT4 DBSTAT_VTAB) -DSQLITE_OMIT_JSON
 STATIC = $(TARGET)/$(HOST)/$(if $(filter dev,$(STATIC_PROFILE)),debug,$(STATIC_PROFILE))/vedette
 
 PREFIX ?= /usr/local
 DESTDIR ?=
 
-.PHONY: help build test soak fmt fmt-check lint doc deny unit daemon simulation system conformance fuzz static dist bench bench-table bench-console bench-kubernetes demo install clean
+.PHONY: help build test soak fmt fmt-check lint doc deny unit daemon simulation system conformance fuzz static-build static dist bench bench-table bench-console bench-kubernetes demo install clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -99,8 +102,11 @@ bench-table: ## compare vedette with redis-sentinel and valkey-sentinel; ROWS=ki
 bench-console: ## measure the page with 1,000 groups, and what it costs the daemon
 	$(MEMORY) $(CARGO) $(call RUN,--root) bench --bench console
 
-static: ## build a static program and test it without shared libraries; takes minutes, needs root, not part of `make test`
-	RUSTFLAGS="$(STATIC_FLAGS)" $(CARGO) build --locked --bin vedette --target $(HOST) --profile $(STATIC_PROFILE)
+static-build: ## build a static program; takes minutes
+	RUSTFLAGS="$(STATIC_FLAGS)" LIBSQLITE3_FLAGS="$(SQLITE_FLAGS)" \
+		$(CARGO) build --locked --bin vedette --target $(HOST) --profile $(STATIC_PROFILE)
+
+static: static-build ## also test it without shared libraries; needs root, not part of `make test`
 	tests/static $(STATIC)
 
 dist: static ## build the files of a release in target/dist: archive, package, image, chart, SBOM, checksums

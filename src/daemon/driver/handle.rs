@@ -188,12 +188,12 @@ impl Driver {
 
     /// Answers the diagnostic commands SENTINEL EXPLAIN and HISTORY. Returns false for others.
     fn answer(&self, client: ClientId, args: &[Bytes]) -> bool {
-        let group = args.get(2).map(|name| String::from_utf8_lossy(name).into_owned());
+        let group = || args.get(2).map(|name| String::from_utf8_lossy(name).into_owned());
         match commands::requested(args).map_or("", |spec| spec.full_name) {
             "sentinel|history" => {
-                self.reply(client, Reply::Array(self.history(group.as_deref()).iter().map(json).collect()));
+                self.reply(client, Reply::Array(self.history(group().as_deref()).iter().map(json).collect()));
             }
-            "sentinel|explain" => match group {
+            "sentinel|explain" => match group() {
                 Some(name) => {
                     let found = self.explain(&Selection::Named(vec![name])).pop();
                     self.reply(client, found.map_or(Reply::NO_SUCH_GROUP, |explanation| json(&explanation)));
