@@ -18,7 +18,7 @@ const DEFAULT: &str = "127.0.0.1:26379";
 
 /// Which daemon to ask, and how to log in.
 #[derive(Args, Clone, Debug)]
-pub struct Reach {
+pub struct ConnectArgs {
     /// Address of a vedette, redis-sentinel or valkey-sentinel. [default: the environment variable VEDETTE_AT,
     /// or 127.0.0.1:26379]
     #[arg(long, value_name = "HOST:PORT", value_parser = address)]
@@ -63,7 +63,7 @@ pub struct StatusArgs {
     pub output: Output,
     /// Which daemon to ask.
     #[command(flatten)]
-    pub reach: Reach,
+    pub connect: ConnectArgs,
 }
 
 /// Arguments of `vedette watch`.
@@ -76,7 +76,7 @@ pub struct WatchArgs {
     pub once: bool,
     /// Which daemon to ask.
     #[command(flatten)]
-    pub reach: Reach,
+    pub connect: ConnectArgs,
 }
 
 /// Arguments of `vedette explain`.
@@ -93,7 +93,7 @@ pub struct ExplainArgs {
     pub output: Output,
     /// Which daemon to ask.
     #[command(flatten)]
-    pub reach: Reach,
+    pub connect: ConnectArgs,
 }
 
 /// Arguments of `vedette doctor`.
@@ -117,7 +117,7 @@ pub struct DoctorArgs {
     pub output: Output,
     /// Which daemon to ask.
     #[command(flatten)]
-    pub reach: Reach,
+    pub connect: ConnectArgs,
 }
 
 /// Arguments of `vedette history`.
@@ -133,7 +133,7 @@ pub struct HistoryArgs {
     pub output: Output,
     /// Which daemon to ask.
     #[command(flatten)]
-    pub reach: Reach,
+    pub connect: ConnectArgs,
 }
 
 /// Arguments of `vedette switchover`.
@@ -158,7 +158,7 @@ pub struct SwitchoverArgs {
     pub timeout: u64,
     /// Which daemon to ask.
     #[command(flatten)]
-    pub reach: Reach,
+    pub connect: ConnectArgs,
 }
 
 /// Arguments of `vedette reset`.
@@ -174,10 +174,10 @@ pub struct ResetArgs {
     pub gone_for: u64,
     /// Which daemon to ask first. It names the others.
     #[command(flatten)]
-    pub reach: Reach,
+    pub connect: ConnectArgs,
 }
 
-impl Reach {
+impl ConnectArgs {
     /// The address of the daemon.
     pub(super) fn address(&self) -> Result<(String, u16), Failure> {
         if let Some(at) = &self.at {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Failure;
-use super::args::Reach;
+use super::args::ConnectArgs;
 use super::source::Source;
 use crate::agent::options::address;
 use crate::types::explanation::{Activity, Checkup, Explanation, Facts, Finding, Severity, daemon_cli_at};
@@ -12,13 +12,13 @@ use crate::types::explanation::{Activity, Checkup, Explanation, Facts, Finding, 
 const MOST_DAEMONS: usize = 32;
 
 /// Compares the view of one daemon with those of the others. Adds what it finds.
-pub(super) async fn compare(own: &mut [Explanation], reach: &Reach) -> Result<(), Failure> {
+pub(super) async fn compare(own: &mut [Explanation], connect: &ConnectArgs) -> Result<(), Failure> {
     let others = own.iter().flat_map(|explanation| explanation.facts.daemons.iter().skip(1));
     let others: BTreeSet<String> =
         others.filter(|daemon| !daemon.down).map(|daemon| daemon.address.clone()).collect();
     for at in others.iter().take(MOST_DAEMONS) {
         let place = address(at).map_err(|error| Failure::Usage(format!("'{at}': {error}")))?;
-        let mut source = Source::new(&Reach { at: Some(place), ..reach.clone() })?;
+        let mut source = Source::new(&ConnectArgs { at: Some(place), ..connect.clone() })?;
         // Its address may be valid only inside of the cluster. Then its view is not checked.
         let found = source.explain(None).await.unwrap_or_default();
         let views: BTreeMap<&str, &Explanation> =

@@ -10,8 +10,8 @@ use crate::types::explanation::{Checkup, Finding, Severity, Tone};
 pub(super) const KUBECTL: &str = "VEDETTE_KUBECTL";
 
 pub(super) async fn run(args: &DoctorArgs, page: &mut Page) -> Result<Exit, Failure> {
-    let mut explanations = Source::new(&args.reach)?.explain(args.group.as_deref()).await?;
-    daemons::compare(&mut explanations, &args.reach).await?;
+    let mut explanations = Source::new(&args.connect)?.explain(args.group.as_deref()).await?;
+    daemons::compare(&mut explanations, &args.connect).await?;
     for explanation in &mut explanations {
         nodes::check(explanation, args).await;
     }

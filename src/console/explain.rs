@@ -8,7 +8,7 @@ use crate::types::explanation::{Explanation, Lost, Obstacle, Preference, Replica
 
 pub(super) async fn run(args: &ExplainArgs, page: &mut Page) -> Result<Exit, Failure> {
     let lost = args.without.as_deref().map(Lost::parse).transpose().map_err(Failure::Usage)?;
-    let explanation = Source::new(&args.reach)?.explain_one(&args.group).await?;
+    let explanation = Source::new(&args.connect)?.explain_one(&args.group).await?;
     if let Some(lost) = lost {
         let aftermath = explanation.facts.without(&lost);
         match args.output {

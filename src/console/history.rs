@@ -8,7 +8,7 @@ use crate::types::explanation::{grouped, millis, size, span};
 use crate::types::history::{FailoverRecord, Reason};
 
 pub(super) async fn run(args: &HistoryArgs, page: &mut Page) -> Result<Exit, Failure> {
-    let mut source = Source::new(&args.reach)?;
+    let mut source = Source::new(&args.connect)?;
     let group = args.group.as_deref();
     let Some(mut records) = source.history(group).await? else {
         let text = "this Sentinel keeps no history; its log has the events +switch-master and +failover-end";

@@ -21,7 +21,8 @@ mod watch;
 use std::future::Future;
 
 pub use self::args::{
-    DoctorArgs, ExplainArgs, HistoryArgs, Output, Reach, ResetArgs, StatusArgs, SwitchoverArgs, WatchArgs,
+    ConnectArgs, DoctorArgs, ExplainArgs, HistoryArgs, Output, ResetArgs, StatusArgs, SwitchoverArgs,
+    WatchArgs,
 };
 pub use self::kubectl::run_as_plugin;
 use self::table::{Page, WIDTH, wrap};

@@ -1,6 +1,6 @@
 //! Checks that need a login at the data nodes: `vedette doctor --node-user`. They only read.
 
-use super::args::{DoctorArgs, Reach};
+use super::args::{ConnectArgs, DoctorArgs};
 use super::daemons::add;
 use crate::agent::options::address;
 use crate::link::client::Client;
@@ -31,13 +31,13 @@ pub(super) async fn check(explanation: &mut Explanation, args: &DoctorArgs) {
     for at in nodes {
         let results = match (&args.node_user, address(&at)) {
             (Some(user), Ok(place)) => {
-                let reach = Reach {
+                let connect = ConnectArgs {
                     at: Some(place),
                     sentinel_user: Some(user.clone()).filter(|user| user != "default"),
                     sentinel_pass_file: args.node_pass_file.clone(),
-                    ..args.reach.clone()
+                    ..args.connect.clone()
                 };
-                match reach.client() {
+                match connect.client() {
                     Ok(mut client) => ask(&mut client, &group, &at).await,
                     Err(_) => None,
                 }

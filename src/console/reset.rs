@@ -1,6 +1,6 @@
 //! `vedette reset --stale`: every daemon forgets the members that are gone.
 
-use super::args::{Reach, ResetArgs};
+use super::args::{ConnectArgs, ResetArgs};
 use super::source::Source;
 use super::table::Page;
 use super::{Exit, Failure};
@@ -9,7 +9,7 @@ use crate::protocol::glob;
 use crate::protocol::resp::Reply;
 
 pub(super) async fn run(args: &ResetArgs, page: &mut Page) -> Result<Exit, Failure> {
-    let mut source = Source::new(&args.reach)?;
+    let mut source = Source::new(&args.connect)?;
     let facts = source.explain_one(&args.group).await?.facts;
     if source.is_genuine {
         return Err(Failure::Refused(by_hand(&args.group)));
@@ -18,7 +18,7 @@ pub(super) async fn run(args: &ResetArgs, page: &mut Page) -> Result<Exit, Failu
     let mut exit = Exit::Done;
     for daemon in facts.daemons.iter().skip(1).filter(|daemon| !daemon.down) {
         let at = address(&daemon.address).map_err(|error| Failure::Usage(error.to_owned()))?;
-        let mut other = Source::new(&Reach { at: Some(at), ..args.reach.clone() })?;
+        let mut other = Source::new(&ConnectArgs { at: Some(at), ..args.connect.clone() })?;
         match forget(&mut other, args).await {
             Ok(text) => page.line(&text)?,
             Err(error) => {

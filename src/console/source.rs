@@ -1,6 +1,6 @@
 //! One daemon as the source of all answers: a vedette, or a genuine Sentinel.
 
-use super::args::Reach;
+use super::args::ConnectArgs;
 use super::{Failure, sentinel};
 use crate::link::client::{Client, Error};
 use crate::protocol::resp::Reply;
@@ -16,9 +16,9 @@ pub(super) struct Source {
 }
 
 impl Source {
-    pub(super) fn new(reach: &Reach) -> Result<Self, Failure> {
-        let (host, port) = reach.address()?;
-        Ok(Self { client: reach.client()?, at: format!("{host}:{port}"), is_genuine: false })
+    pub(super) fn new(connect: &ConnectArgs) -> Result<Self, Failure> {
+        let (host, port) = connect.address()?;
+        Ok(Self { client: connect.client()?, at: format!("{host}:{port}"), is_genuine: false })
     }
 
     /// Sends a command. The inner error is the daemon's error reply. The outer error is a failure of the

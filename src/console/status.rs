@@ -11,7 +11,7 @@ use crate::types::history::FailoverRecord;
 const LISTED: usize = 10;
 
 pub(super) async fn run(args: &StatusArgs, page: &mut Page) -> Result<Exit, Failure> {
-    let mut source = Source::new(&args.reach)?;
+    let mut source = Source::new(&args.connect)?;
     if let Some(name) = &args.group {
         let explanation = source.explain_one(name).await?;
         match args.output {

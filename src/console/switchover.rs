@@ -15,7 +15,7 @@ use crate::types::history::FailoverRecord;
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 pub(super) async fn run(args: &SwitchoverArgs, page: &mut Page) -> Result<Exit, Failure> {
-    let mut source = Source::new(&args.reach)?;
+    let mut source = Source::new(&args.connect)?;
     let explanation = source.explain_one(&args.group).await?;
     let facts = &explanation.facts;
     let from = facts.primary.address.clone();

@@ -32,9 +32,9 @@ const LEFT_OUT: [&str; 11] = [
 ];
 
 pub(super) async fn run(args: &WatchArgs, page: &mut Page) -> Result<Exit, Failure> {
-    let mut source = Source::new(&args.reach)?;
+    let mut source = Source::new(&args.connect)?;
     let explanations = source.explain(args.group.as_deref()).await?;
-    let mut events = args.reach.client()?;
+    let mut events = args.connect.client()?;
     events.ask(&["PSUBSCRIBE", "*"]).await.map_err(|error| Failure::NoAnswer(error.to_string()))?;
     if let Some(explanation) = explanations.first().filter(|_| args.group.is_some()) {
         page.explanation(explanation)?;

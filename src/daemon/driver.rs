@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 
-use self::handle::Visitors;
+use self::handle::AdminState;
 use super::clock::Clock;
 use super::ports::{Api, Journal, Saver};
 use super::rate_limiter::{PERIOD, RateLimiter, Verdict};
@@ -54,7 +54,7 @@ pub struct Driver {
     resolver: Resolver,
     batch: Batch,
     metrics: Metrics,
-    visitors: Visitors,
+    admin: AdminState,
     /// The state at the start isn't saved yet.
     unsaved_start: Cell<bool>,
     started: Cell<bool>,
@@ -112,7 +112,7 @@ impl Driver {
                 resolver: Resolver::new(),
                 batch: Batch::default(),
                 metrics: parts.metrics,
-                visitors: Visitors::new(Clock.since_1970()),
+                admin: AdminState::new(Clock.since_1970()),
                 unsaved_start: Cell::new(false),
                 started: Cell::new(false),
                 write_error: RefCell::default(),
@@ -375,7 +375,7 @@ impl Driver {
 
     fn observe(&self, observation: &Observation) {
         self.metrics.core.observe(observation);
-        self.visitors.observe(observation);
+        self.admin.observe(observation);
     }
 
     fn persist(&self, save: SaveNo) {

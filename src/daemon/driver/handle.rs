@@ -31,7 +31,7 @@ const MOST_CHANGED: usize = 4096;
 
 /// What the admin port and its pages need.
 #[derive(Default)]
-pub(super) struct Visitors {
+pub(super) struct AdminState {
     /// When this process began, in milliseconds since 1970, UTC.
     began_at: u64,
     recorder: RefCell<Recorder>,
@@ -48,7 +48,7 @@ pub(super) struct Visitors {
     last: Cell<u64>,
 }
 
-impl Visitors {
+impl AdminState {
     pub(super) fn new(began_at: u64) -> Self {
         Self { began_at, ..Self::default() }
     }
@@ -80,7 +80,7 @@ impl Driver {
     /// The number of failovers that wait for the history's database.
     #[must_use]
     pub fn unsaved_failovers(&self) -> usize {
-        self.visitors.store.get().map_or(0, History::waiting)
+        self.admin.store.get().map_or(0, History::waiting)
     }
 
     /// Explains groups.
@@ -95,22 +95,22 @@ impl Driver {
     pub fn history(&self, group: Option<&str>) -> Vec<FailoverRecord> {
         let mut leased = self.machine.borrow().history(group);
         // A failed attempt has no epoch of its own, so it can't be matched with this process's record of it.
-        leased.retain(|record| record.is_switched() || record.started_at < self.visitors.began_at);
-        self.visitors.recorder.borrow().records(group, leased, MOST_RECORDS)
+        leased.retain(|record| record.is_switched() || record.started_at < self.admin.began_at);
+        self.admin.recorder.borrow().records(group, leased, MOST_RECORDS)
     }
 
     /// Keeps the failovers in a database from now on. Must be called at most once, on a
     /// [`tokio::task::LocalSet`].
     pub fn keep_history(&self, store: History, mut news: mpsc::Receiver<News>) {
         // A second call has no effect.
-        let _ = self.visitors.store.set(store);
+        let _ = self.admin.store.set(store);
         let me = self.me.clone();
         tokio::task::spawn_local(async move {
             while let Some(news) = news.recv().await {
                 let Some(driver) = me.upgrade() else { return };
                 match news {
                     News::Loaded(records) => {
-                        let mut recorder = driver.visitors.recorder.borrow_mut();
+                        let mut recorder = driver.admin.recorder.borrow_mut();
                         records.into_iter().for_each(|record| recorder.add_earlier(record));
                     }
                     News::Problem(text) => driver.line(Level::Warning, None, &text),
@@ -121,19 +121,19 @@ impl Driver {
 
     /// Announces failovers from now on. A second call has no effect.
     pub fn notify(&self, notifier: Notifier) {
-        let _ = self.visitors.notifier.set(notifier);
+        let _ = self.admin.notifier.set(notifier);
     }
 
     /// A number that rises with each event of a group.
     #[must_use]
     pub fn events(&self) -> watch::Receiver<u64> {
-        self.visitors.events.subscribe()
+        self.admin.events.subscribe()
     }
 
     /// The groups with an event since the last call.
     #[must_use]
     pub fn take_changed(&self) -> Vec<String> {
-        self.visitors.changed.take().into_iter().collect()
+        self.admin.changed.take().into_iter().collect()
     }
 
     /// Executes a command as if a client had sent it. The reply may take as long as a write of the file.
@@ -141,15 +141,15 @@ impl Driver {
     pub fn ask(&self, args: Vec<Bytes>) -> oneshot::Receiver<Reply> {
         let (sender, receiver) = oneshot::channel();
         // The server counts upwards, so these ids are never those of its clients.
-        self.visitors.last.set(self.visitors.last.get() + 1);
-        let client = ClientId(u64::MAX - self.visitors.last.get());
-        self.visitors.asked.borrow_mut().insert(client, sender);
+        self.admin.last.set(self.admin.last.get() + 1);
+        let client = ClientId(u64::MAX - self.admin.last.get());
+        self.admin.asked.borrow_mut().insert(client, sender);
         self.handle(Input::Command { client, args });
         receiver
     }
 
     pub(super) fn reply(&self, client: ClientId, reply: Reply) {
-        let asked = self.visitors.asked.borrow_mut().remove(&client);
+        let asked = self.admin.asked.borrow_mut().remove(&client);
         if let Some(asked) = asked {
             // Sending fails if the request has timed out meanwhile.
             let _ = asked.send(reply);
@@ -166,24 +166,23 @@ impl Driver {
             explained.map(|explanation| explanation.facts)
         };
         let (now, wall) = (self.clock.now(), self.clock.since_1970());
-        let mut recorder = self.visitors.recorder.borrow_mut();
+        let mut recorder = self.admin.recorder.borrow_mut();
         recorder.record(event, &Circumstances { now, wall, facts: &facts });
         for ended in recorder.take_ended() {
-            if let Some(notifier) =
-                self.visitors.notifier.get().filter(|_| ended.leader == FailoverRecord::OWN)
+            if let Some(notifier) = self.admin.notifier.get().filter(|_| ended.leader == FailoverRecord::OWN)
             {
                 notifier.send(&ended);
             }
-            if let Some(store) = self.visitors.store.get() {
+            if let Some(store) = self.admin.store.get() {
                 store.save(ended);
             }
         }
         drop(recorder);
-        let mut changed = self.visitors.changed.borrow_mut();
+        let mut changed = self.admin.changed.borrow_mut();
         if changed.len() < MOST_CHANGED {
             changed.insert(group.to_string());
         }
-        self.visitors.events.send_modify(|count| *count += 1);
+        self.admin.events.send_modify(|count| *count += 1);
     }
 
     /// Answers the diagnostic commands SENTINEL EXPLAIN and HISTORY. Returns false for others.

@@ -392,7 +392,7 @@ pub(crate) fn process_input(leased: &mut LeaseGroup, input: Input, cx: &mut Leas
     for _ in 0..MOST_INPUTS {
         let Some(input) = inputs.pop_front() else { return };
         let mut outputs = Vec::new();
-        leased.machine.set_room(cx.calls.room());
+        leased.machine.set_admission(cx.calls.admission());
         machine::handle(&mut leased.machine, input, cx.base.now, &mut outputs);
         for output in outputs {
             inputs.extend(carry_out(leased, output, cx));

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::failover::Room;
+use super::failover::Admission;
 use crate::types::action::{Action, Actions};
 use crate::types::ids::{CallNo, ClientId, GroupId};
 use crate::types::objects::{Call, Event};
@@ -15,12 +15,12 @@ pub(crate) const LIMIT: Duration = Duration::from_secs(1);
 /// failover.
 const MOST_EVENTS: usize = 20;
 
-/// With this many calls of claims in transit, only urgent claims begin ([`Room::Urgent`]). A claim makes
+/// With this many calls of claims in transit, only urgent claims begin ([`Admission::Urgent`]). A claim makes
 /// about five calls, one after the other. At the rate limit for writes, the last of them is sent well before
 /// the claim expires.
-const CROWD: usize = 32;
-/// With this many calls in transit, only claims that an operator requested begin ([`Room::None`]).
-const FULL: usize = 64;
+const ROUTINE_CALL_LIMIT: usize = 32;
+/// With this many calls in transit, only claims that an operator requested begin ([`Admission::Requested`]).
+const URGENT_CALL_LIMIT: usize = 64;
 
 /// What a claim asks of the API server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,18 +69,18 @@ impl Calls {
     }
 
     /// How many more calls fit below the limit for claims of this priority.
-    pub(crate) const fn places(&self, needed: Room) -> usize {
+    pub(crate) const fn places(&self, needed: Admission) -> usize {
         let most = match needed {
-            Room::Any => CROWD,
-            Room::None | Room::Urgent => FULL,
+            Admission::Any => ROUTINE_CALL_LIMIT,
+            Admission::Requested | Admission::Urgent => URGENT_CALL_LIMIT,
         };
         most.saturating_sub(self.claims)
     }
 
     /// Which claims may begin now.
-    pub(crate) fn room(&self) -> Room {
-        let has_places = |room: &Room| self.places(*room) > 0;
-        [Room::Any, Room::Urgent].into_iter().find(has_places).unwrap_or(Room::None)
+    pub(crate) fn admission(&self) -> Admission {
+        let has_places = |admission: &Admission| self.places(*admission) > 0;
+        [Admission::Any, Admission::Urgent].into_iter().find(has_places).unwrap_or(Admission::Requested)
     }
 
     /// Writes an Event, unless too many are in transit.

@@ -135,10 +135,10 @@ pub(crate) fn start_failover(
     if group.duties.observe {
         return Err("ERR This Sentinel only observes the group ('vedette observe yes')");
     }
-    let (Some(_), Some(sight)) = (leased.machine.committed(), leased.machine.sight()) else {
+    let (Some(_), Some(observed)) = (leased.machine.committed(), leased.machine.observed()) else {
         return Err(NO_SUITABLE_REPLICA);
     };
-    let running = sight.lease.holder.is_some() || leased.machine.claimed().is_some();
+    let running = observed.lease.holder.is_some() || leased.machine.claimed().is_some();
     let planned =
         manual::check_request(group, order.wanted, group.primary_works(), running, &state.shared, now)?;
     let usable = |replica: &Instance| {

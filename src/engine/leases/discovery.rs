@@ -193,7 +193,7 @@ fn take_pods(
         if services {
             service_repair::service_shown(leased, cx);
         }
-        if leased.machine.sight().is_none() && cx.objects.is_listed(Kind::Lease) {
+        if leased.machine.observed().is_none() && cx.objects.is_listed(Kind::Lease) {
             let lease = cx.objects.leases.get(&leased.lease);
             actions::lease_shown(leased, lease, cx);
         }

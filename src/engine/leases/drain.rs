@@ -51,11 +51,11 @@ pub(crate) fn request_switchover(leased: &mut LeaseGroup, cx: &mut LeaseContext<
 
 /// The earliest time of the next switchover, by the failed ones that the Lease records.
 fn earliest_retry(leased: &LeaseGroup, pod: &str) -> Time {
-    let Some(sight) = leased.machine.sight() else { return Time::ZERO };
+    let Some(observed) = leased.machine.observed() else { return Time::ZERO };
     let undone = |past: &&Past| past.outcome == Outcome::Undone && past.from == pod;
-    match sight.lease.history.iter().rev().take_while(undone).count() {
+    match observed.lease.history.iter().rev().take_while(undone).count() {
         0 => Time::ZERO,
-        n => sight.changed_at + RETRY_PAUSE * (1 << (n - 1).min(DOUBLINGS)),
+        n => observed.changed_at + RETRY_PAUSE * (1 << (n - 1).min(DOUBLINGS)),
     }
 }
 
@@ -63,8 +63,8 @@ fn leaving_primary<'w>(
     leased: &'w LeaseGroup,
     cx: &LeaseContext<'_, '_>,
 ) -> Option<&'w super::failover::Primary> {
-    let (primary, sight) = (leased.machine.committed()?, leased.machine.sight()?);
-    let rests = sight.lease.holder.is_none() && leased.machine.claimed().is_none();
+    let (primary, observed) = (leased.machine.committed()?, leased.machine.observed()?);
+    let rests = observed.lease.holder.is_none() && leased.machine.claimed().is_none();
     let uid = &primary.instance.uid;
     let there = leased.force_deleted.as_ref() == Some(uid)
         || leased.pods.contains_key(uid) && is_leaving(&primary.instance.pod, cx.objects);

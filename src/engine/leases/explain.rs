@@ -25,7 +25,7 @@ fn activity(fleet: &Leases, group: &Group) -> Option<Activity> {
         return Some(Activity::Observing);
     }
     let leased = fleet.groups.get(&group.id)?;
-    let lease = &leased.machine.sight()?.lease;
+    let lease = &leased.machine.observed()?.lease;
     if let Some(holder) = lease.holder.as_ref().filter(|_| leased.machine.claimed().is_none()) {
         return Some(Activity::Running { step: format!("Member {holder} leads a failover") });
     }
@@ -40,8 +40,8 @@ fn activity(fleet: &Leases, group: &Group) -> Option<Activity> {
 
 /// The group's replicas in the order in which they would be promoted if all of them could be fenced now.
 fn ranking(fleet: &Leases, group: &Group) -> Vec<(Candidate, Option<Obstacle>)> {
-    let lease = fleet.groups.get(&group.id).and_then(|leased| leased.machine.sight());
-    let Some(lease) = lease.map(|sight| &sight.lease) else { return Vec::new() };
+    let lease = fleet.groups.get(&group.id).and_then(|leased| leased.machine.observed());
+    let Some(lease) = lease.map(|observed| &observed.lease) else { return Vec::new() };
     let status = |name: &String| {
         let text = group.replicas.get(name)?.data()?.info_text.clone()?;
         Some((name.clone(), node_status::parse(&Reply::Bulk(text))?))

@@ -101,7 +101,7 @@ fn members_may_have_changed(fleet: &mut Leases, state: &mut State, now: Time, ou
     };
     let is_without = |id| {
         let machine = fleet.groups.get(&id).map(|leased| &leased.machine);
-        machine.is_some_and(|machine| machine.sight().is_none() || machine.is_creating_lease())
+        machine.is_some_and(|machine| machine.observed().is_none() || machine.is_creating_lease())
     };
     let concerned: Vec<(GroupId, u64)> = state
         .groups

@@ -8,7 +8,7 @@ use crate::types::history::{FailoverRecord, FailoverStep, Reason, StepName};
 /// The failovers of one group, or of all. The first commit of a new group is left out: it replaced no
 /// primary.
 pub(super) fn records(fleet: &Leases, group: Option<&str>) -> Vec<FailoverRecord> {
-    let leases = fleet.groups.values().filter_map(|leased| Some(&leased.machine.sight()?.lease));
+    let leases = fleet.groups.values().filter_map(|leased| Some(&leased.machine.observed()?.lease));
     let wanted = leases.filter(|lease| group.is_none_or(|group| lease.group.as_str() == group));
     wanted
         .flat_map(|lease| {

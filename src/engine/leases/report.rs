@@ -18,7 +18,7 @@ pub(crate) fn report(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
     if leased.progress.is_none() && leased.machine.claimed().is_none() {
         return;
     }
-    let lease = leased.machine.sight().map(|sight| sight.lease.clone());
+    let lease = leased.machine.observed().map(|observed| observed.lease.clone());
     let own = leased.machine.claimed().cloned();
     let held = lease.as_ref().zip(own).filter(|(lease, own)| lease.holder.as_ref() == Some(own));
     let running = held.and_then(|(lease, own)| Some((own, lease.failover.clone()?)));

@@ -57,15 +57,17 @@ pub(crate) fn request_repair(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, 
 /// What is wrong, by INFO replies that are newer than the last change of the Lease.
 fn roles_are_wrong(leased: &LeaseGroup, cx: &LeaseContext<'_, '_>) -> Option<String> {
     let group = &*cx.group;
-    let (Some(primary), Some(sight)) = (leased.machine.committed(), leased.machine.sight()) else {
+    let (Some(primary), Some(observed)) = (leased.machine.committed(), leased.machine.observed()) else {
         return None;
     };
     // While a claim is held, roles are expected to differ: its holder is still changing them.
-    if sight.lease.holder.is_some() || leased.machine.claimed().is_some() || group.down_evidence.is_some() {
+    if observed.lease.holder.is_some() || leased.machine.claimed().is_some() || group.down_evidence.is_some()
+    {
         return None;
     }
     let fresh = |instance: &Instance| {
-        let is_recent = instance.data().and_then(|data| data.info_at).is_some_and(|at| at > sight.changed_at);
+        let is_recent =
+            instance.data().and_then(|data| data.info_at).is_some_and(|at| at > observed.changed_at);
         let is_established = cx.base.shared.links.get(instance.link).is_some_and(Link::is_established);
         is_recent && is_established && !instance.is_down()
     };
@@ -77,14 +79,14 @@ fn roles_are_wrong(leased: &LeaseGroup, cx: &LeaseContext<'_, '_>) -> Option<Str
         return Some("the committed primary has the role of a replica".to_owned());
     }
     // The recorded replication id shows a later failover which data belong to the group.
-    let recorded = sight.lease.primary.as_ref().and_then(|primary| repl_id(&primary.replication_id));
+    let recorded = observed.lease.primary.as_ref().and_then(|primary| repl_id(&primary.replication_id));
     if leader.history.is_some_and(|now| recorded != Some(now.id)) {
         return Some("the primary's replication id differs from the recorded one".to_owned());
     }
     leased.pods.iter().find_map(|(uid, place)| {
         // If the Lease was recreated since, it may name this node as a part of the group.
         let unknown_data = || leased.unknown_data.get(uid).is_some_and(|until| cx.base.now < *until);
-        if !is_recorded(&sight.lease, uid, &place.pod) && unknown_data() {
+        if !is_recorded(&observed.lease, uid, &place.pod) && unknown_data() {
             return None;
         }
         let which @ InstanceRef::Replica(_) = leased.which(uid, group)? else { return None };

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::calls::Calls;
 use super::connection::FencedConnection;
-use super::failover::{Config, FailoverMachine, Gathered, Input, Listed, Presence, Room, Rules, Step};
+use super::failover::{Admission, Config, FailoverMachine, Gathered, Input, Listed, Presence, Rules, Step};
 use super::heartbeat::Membership;
 use super::labels::Scope;
 use super::objects::Objects;
@@ -162,7 +162,7 @@ const PAUSE_AFTER_UNDONE: Duration = Duration::from_secs(5);
 /// Pause before an expired deadline is checked again, if it had no effect.
 const OVERDUE_CHECK: Duration = Duration::from_millis(50);
 
-/// The same for claims that wait for room. They are woken when there is room, so this is only a safeguard.
+/// The same for claims that wait for admission. They are woken when admitted, so this is only a safeguard.
 const QUEUE_CHECK: Duration = Duration::from_secs(1);
 
 /// A Pod of a group.
@@ -203,7 +203,7 @@ pub(crate) struct LeaseGroup {
     pub(crate) machine: FailoverMachine,
     /// The run id of the committed primary, as this daemon monitors it.
     pub(crate) primary_run_id: Option<String>,
-    /// Its position among the claims that wait for room. Each member has another order, so that they don't
+    /// Its position among the claims that wait for admission. Each member has another order, so that they don't
     /// all begin with the same groups.
     pub(crate) turn: u64,
     pub(crate) lease: String,
@@ -272,8 +272,8 @@ pub(crate) struct Leases {
     /// The labelled Services of each group. The first one has the group's options.
     pub(crate) labelled: BTreeMap<GroupName, Vec<String>>,
     pub(crate) calls: Calls,
-    /// Groups whose claims wait for room, in the order in which they begin.
-    pub(crate) queue: BTreeSet<(Room, u64, GroupId)>,
+    /// Groups whose claims wait for admission, in the order in which they begin.
+    pub(crate) queue: BTreeSet<(Admission, u64, GroupId)>,
     /// Connections of claims to data nodes, each with the number of its fence.
     pub(crate) conns: BTreeMap<ConnId, (GroupId, CallNo)>,
     pub(crate) stale: Stale,
@@ -348,9 +348,9 @@ impl Leases {
         };
         let before = leased.machine.queues();
         then(leased, &mut cx);
-        let place = |room| (room, leased.turn, id);
-        if let Some(room) = before {
-            self.queue.remove(&place(room));
+        let place = |admission| (admission, leased.turn, id);
+        if let Some(admission) = before {
+            self.queue.remove(&place(admission));
         }
         self.queue.extend(leased.machine.queues().map(place));
         let wake = leased.next_deadline(now).map(|at| (at, "claim"));
@@ -360,8 +360,8 @@ impl Leases {
     /// Removes a group.
     pub(crate) fn forget(&mut self, id: GroupId, out: &mut Actions) {
         let Some(leased) = self.groups.remove(&id) else { return };
-        if let Some(room) = leased.machine.queues() {
-            self.queue.remove(&(room, leased.turn, id));
+        if let Some(admission) = leased.machine.queues() {
+            self.queue.remove(&(admission, leased.turn, id));
         }
         self.by_lease.remove(&leased.lease);
         for connection in leased.connections.values() {

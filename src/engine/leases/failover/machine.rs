@@ -13,10 +13,10 @@ use super::fields::Rest;
 use super::held_lease::{After, HeldLease, Stage};
 use super::lease::GroupLease;
 use super::messages::{Gathered, Input, Output, Shown, Target, Written};
-use super::observed::Sight;
+use super::observed::ObservedLease;
 use super::progress::{Failover, Fence, SWITCHOVER, Step};
 use super::rules::Rule;
-use super::state::{FailoverMachine, FailoverRequest, Room, View};
+use super::state::{Admission, FailoverMachine, FailoverRequest, View};
 use super::{observer, steps};
 use crate::engine::switchover::HandOver;
 use crate::types::ids::{CallNo, ClaimId, Version};
@@ -157,13 +157,13 @@ fn acquire(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Output>) {
             let due = *since + machine.claim_time();
             prepare_creation(machine, due, now, out);
         }
-        View::Present(sight) => {
-            let lease = &sight.lease;
+        View::Present(observed) => {
+            let lease = &observed.lease;
             if let Some(due) = machine.recreate_at() {
                 return prepare_creation(machine, due, now, out);
             }
             let kind = match (&lease.holder, &lease.failover) {
-                (Some(_), _) if !sight.expired(lease.seconds, now) => return,
+                (Some(_), _) if !observed.expired(lease.seconds, now) => return,
                 (None, Some(_))
                     if !is_requested(machine, now)
                         && machine.postponed_until().is_some_and(|at| now < at) =>
@@ -176,12 +176,12 @@ fn acquire(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Output>) {
                 (_, None) if machine.roles_differ && lease.primary.is_some() => Purpose::Repair,
                 (_, None) => return,
             };
-            let (version, mut lease) = (sight.version.clone(), lease.clone());
+            let (version, mut lease) = (observed.version.clone(), lease.clone());
             if kind == Purpose::Failover {
                 // An unfinished repair leaves nothing that a failover must continue.
                 lease.failover.take_if(|left| left.kind == Purpose::Repair);
             }
-            if has_room(machine, kind, now) {
+            if is_admitted(machine, kind, now) {
                 claim(machine, kind, Some(version), lease, now, out);
             }
         }
@@ -189,13 +189,13 @@ fn acquire(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Output>) {
 }
 
 /// Whether a claim for this purpose may begin now. Otherwise it waits.
-fn has_room(machine: &mut FailoverMachine, kind: Purpose, now: Time) -> bool {
+fn is_admitted(machine: &mut FailoverMachine, kind: Purpose, now: Time) -> bool {
     let needed = match kind {
-        Purpose::Failover if is_requested(machine, now) => Room::None,
-        Purpose::Failover => Room::Urgent,
-        Purpose::Repair | Purpose::Missing => Room::Any,
+        Purpose::Failover if is_requested(machine, now) => Admission::Requested,
+        Purpose::Failover => Admission::Urgent,
+        Purpose::Repair | Purpose::Missing => Admission::Any,
     };
-    machine.queues = (machine.room < needed).then_some(needed);
+    machine.queues = (machine.admission < needed).then_some(needed);
     machine.queues.is_none()
 }
 
@@ -205,7 +205,7 @@ fn prepare_creation(machine: &mut FailoverMachine, due: Time, now: Time, out: &m
     let is_early = machine.config.rules.applies(Rule::Missing) && now < due;
     let can_read =
         machine.reading_service.is_none() && machine.router.may_ask(now) && !machine.nodes.is_empty();
-    if !is_early && can_read && has_room(machine, Purpose::Missing, now) {
+    if !is_early && can_read && is_admitted(machine, Purpose::Missing, now) {
         let call = machine.next_call();
         machine.reading_service = Some(call);
         out.push(Output::ReadService(call));
@@ -235,9 +235,9 @@ fn create(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Output>) {
             let new = GroupLease::new(machine.config.group.clone());
             (None, GroupLease { replicas: machine.former_replicas.clone(), ..new })
         }
-        View::Present(sight) if outdated => {
-            let lease = GroupLease { primary: None, failover: None, ..sight.lease.clone() };
-            (Some(sight.version.clone()), lease)
+        View::Present(observed) if outdated => {
+            let lease = GroupLease { primary: None, failover: None, ..observed.lease.clone() };
+            (Some(observed.version.clone()), lease)
         }
         View::Unknown | View::Present(_) => return,
     };
@@ -356,17 +356,19 @@ fn update_view(machine: &mut FailoverMachine, shown: &Shown, latest: bool, now: 
     match (shown, &mut machine.view) {
         (None, View::Missing { .. }) => {}
         (None, view @ (View::Unknown | View::Present(_))) => {
-            if let View::Present(sight) = view {
-                machine.former_replicas = sight.lease.replicas.clone();
+            if let View::Present(observed) = view {
+                machine.former_replicas = observed.lease.replicas.clone();
             }
             *view = View::Missing { since: now };
         }
-        (Some((version, lease)), View::Present(sight)) if latest => {
-            sight.read(version.clone(), lease.clone(), now);
+        (Some((version, lease)), View::Present(observed)) if latest => {
+            observed.read(version.clone(), lease.clone(), now);
         }
-        (Some((version, lease)), View::Present(sight)) => sight.see(version.clone(), lease.clone(), now),
+        (Some((version, lease)), View::Present(observed)) => {
+            observed.see(version.clone(), lease.clone(), now);
+        }
         (Some((version, lease)), view @ (View::Unknown | View::Missing { .. })) => {
-            *view = View::Present(Box::new(Sight::new(version.clone(), lease.clone(), now)));
+            *view = View::Present(Box::new(ObservedLease::new(version.clone(), lease.clone(), now)));
         }
     }
     if shown.as_ref().is_some_and(|(_, lease)| lease.primary.is_some()) {

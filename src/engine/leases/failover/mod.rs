@@ -58,7 +58,7 @@ pub use self::member::{MEMBER_SECONDS, MOST_OPINIONS, MOST_PROMISES, MemberLease
 pub use self::messages::{
     Command, Gathered, Input, Listed, NodeStatus, Output, Role, Service, Shown, Target, Written,
 };
-pub use self::observed::{Sight, acts_until};
+pub use self::observed::{ObservedLease, acts_until};
 pub use self::opinions::{Count, Needed, Opinions};
 pub use self::order::start_after;
 pub use self::presence::Presence;
@@ -66,6 +66,6 @@ pub(crate) use self::progress::SWITCHOVER;
 pub use self::progress::{Failover, Fence, MOST_TRIED, Outcome, Past, Step};
 pub use self::rules::{Rule, Rules};
 pub(crate) use self::service::wanted;
-pub use self::state::{Config, FailoverMachine, Room};
+pub use self::state::{Admission, Config, FailoverMachine};
 pub use crate::types::lease::Error;
 pub use crate::types::lease::{LeaseFields, PREFIX, Purpose};

@@ -15,7 +15,7 @@ const MOST_EARLIER: usize = 4;
 
 /// A Lease as this reader last saw it, and since when it is unchanged.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Sight<L> {
+pub struct ObservedLease<L> {
     /// The version that was last seen.
     pub version: Version,
     /// The content of that version.
@@ -26,7 +26,7 @@ pub struct Sight<L> {
     earlier: Vec<Version>,
 }
 
-impl<L> Sight<L> {
+impl<L> ObservedLease<L> {
     /// A Lease that is seen for the first time.
     #[must_use]
     pub const fn new(version: Version, lease: L, now: Time) -> Self {
@@ -85,41 +85,41 @@ mod tests {
     #[test]
     fn only_a_new_version_restarts_the_expiry_time() {
         let (first, second) = (Version::from("1"), Version::from("2"));
-        let mut sight = Sight::new(first.clone(), 'a', Time::ZERO);
-        sight.see(first, 'a', Time::from_millis(4999));
-        assert!(!sight.expired(5, Time::from_millis(4999)));
-        assert!(sight.expired(5, Time::from_millis(5000)));
-        sight.see(second, 'b', Time::from_millis(5000));
-        assert!(!sight.expired(5, Time::from_millis(9999)));
-        assert_eq!(sight.lease, 'b');
+        let mut observed = ObservedLease::new(first.clone(), 'a', Time::ZERO);
+        observed.see(first, 'a', Time::from_millis(4999));
+        assert!(!observed.expired(5, Time::from_millis(4999)));
+        assert!(observed.expired(5, Time::from_millis(5000)));
+        observed.see(second, 'b', Time::from_millis(5000));
+        assert!(!observed.expired(5, Time::from_millis(9999)));
+        assert_eq!(observed.lease, 'b');
     }
 
     #[test]
     fn replaced_versions_are_ignored() {
         let versions = ["1", "2", "3", "4", "5", "6"].map(Version::from);
-        let mut sight = Sight::new(versions[0].clone(), 0, Time::ZERO);
+        let mut observed = ObservedLease::new(versions[0].clone(), 0, Time::ZERO);
         for (at, version) in (1..).zip(&versions[1..]) {
-            sight.see(version.clone(), at, Time::from_millis(10));
+            observed.see(version.clone(), at, Time::from_millis(10));
             for (back, earlier) in versions[..at].iter().enumerate().rev().take(MOST_EARLIER) {
-                sight.see(earlier.clone(), back, Time::from_millis(20));
-                assert_eq!((sight.lease, sight.changed_at), (at, Time::from_millis(10)));
+                observed.see(earlier.clone(), back, Time::from_millis(20));
+                assert_eq!((observed.lease, observed.changed_at), (at, Time::from_millis(10)));
             }
         }
-        assert_eq!(sight.earlier.len(), MOST_EARLIER);
+        assert_eq!(observed.earlier.len(), MOST_EARLIER);
     }
 
     #[test]
     fn a_later_read_overrides_a_lagging_watch() {
         let [old, new] = ["1", "2"].map(Version::from);
-        let mut sight = Sight::new(new.clone(), 'b', Time::ZERO);
+        let mut observed = ObservedLease::new(new.clone(), 'b', Time::ZERO);
         // A watch that lags behind the first read delivers the old version.
-        sight.see(old.clone(), 'a', Time::from_millis(1));
-        sight.see(new.clone(), 'b', Time::from_millis(2));
-        assert_eq!(sight.lease, 'a');
-        sight.read(new.clone(), 'b', Time::from_millis(3));
-        assert_eq!((sight.lease, sight.changed_at), ('b', Time::from_millis(3)));
-        sight.see(old, 'a', Time::from_millis(4));
-        assert_eq!(sight.lease, 'b');
+        observed.see(old.clone(), 'a', Time::from_millis(1));
+        observed.see(new.clone(), 'b', Time::from_millis(2));
+        assert_eq!(observed.lease, 'a');
+        observed.read(new.clone(), 'b', Time::from_millis(3));
+        assert_eq!((observed.lease, observed.changed_at), ('b', Time::from_millis(3)));
+        observed.see(old, 'a', Time::from_millis(4));
+        assert_eq!(observed.lease, 'b');
     }
 
     #[test]
@@ -127,7 +127,7 @@ mod tests {
         // The reader's clock runs a third faster than the claimant's. The reader starts to count no earlier.
         let claimant = acts_until(Time::ZERO, 5).as_micros();
         assert_eq!(claimant, 3_333_333);
-        let reader = Sight::new(Version::from("1"), (), Time::ZERO).expires_at(5).as_micros();
+        let reader = ObservedLease::new(Version::from("1"), (), Time::ZERO).expires_at(5).as_micros();
         assert!(claimant * 4 / 3 < reader);
     }
 }

@@ -1,7 +1,7 @@
 //! Whether another member is alive, judged by its Lease.
 
 use super::member::MemberLease;
-use super::observed::Sight;
+use super::observed::ObservedLease;
 use crate::types::ids::Version;
 use crate::types::time::Time;
 
@@ -9,7 +9,7 @@ use crate::types::time::Time;
 /// died long ago. Such a Lease is ignored until it is renewed, which takes a live member two seconds.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Presence {
-    sight: Sight<MemberLease>,
+    observed: ObservedLease<MemberLease>,
     renewed: bool,
 }
 
@@ -17,24 +17,24 @@ impl Presence {
     /// A Lease that is seen for the first time.
     #[must_use]
     pub const fn new(version: Version, lease: MemberLease, now: Time) -> Self {
-        Self { sight: Sight::new(version, lease, now), renewed: false }
+        Self { observed: ObservedLease::new(version, lease, now), renewed: false }
     }
 
     /// Updates the state with the Lease as it is seen now.
     pub fn see(&mut self, version: Version, lease: MemberLease, now: Time) {
-        self.renewed |= version != self.sight.version;
-        self.sight.see(version, lease, now);
+        self.renewed |= version != self.observed.version;
+        self.observed.see(version, lease, now);
     }
 
     /// The content of the Lease.
     #[must_use]
     pub const fn lease(&self) -> &MemberLease {
-        &self.sight.lease
+        &self.observed.lease
     }
 
     /// Whether the member renews its Lease in time.
     #[must_use]
     pub fn lives(&self, now: Time) -> bool {
-        self.renewed && !self.sight.expired(self.sight.lease.seconds, now)
+        self.renewed && !self.observed.expired(self.observed.lease.seconds, now)
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::held_lease::{After, HeldLease, Pending, Stage};
 use super::lease::{GroupLease, Primary, Replicas};
 use super::messages::{Command, Gathered, Listed, Output, Target};
-use super::observed::Sight;
+use super::observed::ObservedLease;
 use super::progress::{Outcome, Past, SWITCHOVER};
 use super::rules::{Rule, Rules};
 use super::service::Router;
@@ -20,26 +20,26 @@ impl FailoverMachine {
     /// restored from a backup of the API server's store, or edited by hand, and its primary can't be trusted.
     /// The delay rules out two temporary causes: another member's claim, and a watch that lags behind.
     pub(crate) fn recreate_at(&self) -> Option<Time> {
-        let sight = self.sight().filter(|_| self.is_outdated())?;
-        Some(sight.changed_at + self.claim_time() * 2)
+        let observed = self.observed().filter(|_| self.is_outdated())?;
+        Some(observed.changed_at + self.claim_time() * 2)
     }
 
     /// The end of the back-off after a postponed claim. It applies to all members.
     pub(crate) fn postponed_until(&self) -> Option<Time> {
-        let sight = self.sight()?;
-        let left = sight.lease.failover.as_ref().filter(|_| sight.lease.holder.is_none())?;
+        let observed = self.observed()?;
+        let left = observed.lease.failover.as_ref().filter(|_| observed.lease.holder.is_none())?;
         let doublings = u32::try_from(left.postponements()).unwrap_or(u32::MAX).checked_sub(1)?;
         let pause = self.config.retry_after * (1 << doublings.min(MOST_DOUBLINGS));
-        Some(sight.changed_at + pause.min(LONGEST_POSTPONEMENT))
+        Some(observed.changed_at + pause.min(LONGEST_POSTPONEMENT))
     }
 
     /// When a failover may follow an undone one. A requested failover doesn't wait, nor does a failover after
     /// an undone switchover: that was undone because the primary went down.
     pub(crate) fn retry_at(&self) -> Option<Time> {
-        let sight = self.sight()?;
+        let observed = self.observed()?;
         let undone = |past: &Past| past.outcome == Outcome::Undone && past.why != SWITCHOVER;
-        let undone = sight.lease.history.last().is_some_and(undone);
-        undone.then(|| sight.changed_at + self.config.retry_after)
+        let undone = observed.lease.history.last().is_some_and(undone);
+        undone.then(|| observed.changed_at + self.config.retry_after)
     }
 }
 
@@ -73,7 +73,7 @@ impl FailoverMachine {
             hold: None,
             router: Router::default(),
             reading_service: None,
-            room: Room::Any,
+            admission: Admission::Any,
             queues: None,
             calls: 0,
             attempts: 0,
@@ -81,13 +81,13 @@ impl FailoverMachine {
     }
 
     /// Limits which claims may begin from now on.
-    pub const fn set_room(&mut self, room: Room) {
-        self.room = room;
+    pub const fn set_admission(&mut self, admission: Admission) {
+        self.admission = admission;
     }
 
-    /// The [`Room`] that the waiting claim needs to begin; `None` if no claim waits.
+    /// The [`Admission`] that the waiting claim needs to begin; `None` if no claim waits.
     #[must_use]
-    pub const fn queues(&self) -> Option<Room> {
+    pub const fn queues(&self) -> Option<Admission> {
         self.queues
     }
 
@@ -100,7 +100,7 @@ impl FailoverMachine {
     /// Whether the Lease records an earlier commit than [`FailoverMachine::committed`].
     #[must_use]
     pub fn is_outdated(&self) -> bool {
-        let Some(lease) = self.sight().map(|sight| &sight.lease) else { return false };
+        let Some(lease) = self.observed().map(|observed| &observed.lease) else { return false };
         let epoch = |primary: &Primary| primary.epoch;
         // A Lease that is being recreated has no primary yet.
         let being_recreated =
@@ -128,9 +128,9 @@ impl FailoverMachine {
 
     /// The Lease as it was last seen, and since when it is unchanged.
     #[must_use]
-    pub fn sight(&self) -> Option<&Sight<GroupLease>> {
+    pub fn observed(&self) -> Option<&ObservedLease<GroupLease>> {
         match &self.view {
-            View::Present(sight) => Some(sight),
+            View::Present(observed) => Some(observed),
             View::Unknown | View::Missing { .. } => None,
         }
     }
@@ -138,7 +138,7 @@ impl FailoverMachine {
     /// The last seen version of the Lease; `None` if there is no Lease, or none was seen yet.
     #[must_use]
     pub fn seen(&self) -> Option<&Version> {
-        self.sight().map(|sight| &sight.version)
+        self.observed().map(|observed| &observed.version)
     }
 
     /// The last seen version of the Service; `None` if none was seen yet.
@@ -155,8 +155,9 @@ impl FailoverMachine {
             // A member that only observes never claims, and waits for none of this.
             View::Missing { .. } | View::Present(_) if self.config.observe => None,
             View::Missing { since } => Some(*since + self.claim_time()),
-            View::Present(sight) => {
-                let expiry = sight.lease.holder.is_some().then(|| sight.expires_at(sight.lease.seconds));
+            View::Present(observed) => {
+                let expiry =
+                    observed.lease.holder.is_some().then(|| observed.expires_at(observed.lease.seconds));
                 self.recreate_at().or(expiry).or_else(|| self.postponed_until())
             }
         };
@@ -186,7 +187,9 @@ impl FailoverMachine {
     }
 
     pub(crate) fn claim_time(&self) -> Duration {
-        Duration::from_secs(self.sight().map_or(super::lease::CLAIM_SECONDS, |sight| sight.lease.seconds))
+        Duration::from_secs(
+            self.observed().map_or(super::lease::CLAIM_SECONDS, |observed| observed.lease.seconds),
+        )
     }
 
     /// Forgets the claim and closes its connections, without a write of the Lease.
@@ -286,15 +289,15 @@ pub(crate) enum View {
     Missing {
         since: Time,
     },
-    Present(Box<Sight<GroupLease>>),
+    Present(Box<ObservedLease<GroupLease>>),
 }
 
 /// Which claims may begin. If the writes of a new claim had to wait behind many others, the claim would
 /// expire before its work is done, and the next claimant would add even more writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Room {
+pub enum Admission {
     /// Only requested failovers and switchovers.
-    None,
+    Requested,
     /// Requested claims, and failovers of a primary that is down.
     Urgent,
     /// All.
@@ -330,9 +333,9 @@ pub struct FailoverMachine {
     pub(crate) router: Router,
     /// The read of the Service that precedes the creation of a Lease.
     pub(crate) reading_service: Option<CallNo>,
-    pub(crate) room: Room,
-    /// The [`Room`] that the waiting claim needs to begin.
-    pub(crate) queues: Option<Room>,
+    pub(crate) admission: Admission,
+    /// The [`Admission`] that the waiting claim needs to begin.
+    pub(crate) queues: Option<Admission>,
     pub(crate) calls: u64,
     pub(crate) attempts: u64,
 }
@@ -345,7 +348,7 @@ impl FailoverMachine {
         let open = match &self.view {
             View::Unknown => false,
             View::Missing { .. } => true,
-            View::Present(sight) => sight.lease.primary.is_none(),
+            View::Present(observed) => observed.lease.primary.is_none(),
         };
         self.config.observe && open
     }

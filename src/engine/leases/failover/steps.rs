@@ -266,7 +266,7 @@ fn commit(
 /// A write of the Lease has landed. If it was a commit, the Service is patched at once.
 pub(crate) fn route_commit(machine: &mut FailoverMachine, out: &mut Vec<Output>) {
     let Phase::Committing(service) = &machine.router.phase else { return };
-    let primary = machine.sight().and_then(|sight| sight.lease.primary.as_ref());
+    let primary = machine.observed().and_then(|observed| observed.lease.primary.as_ref());
     let wanted = wanted(service, primary);
     machine.router.phase = Phase::Idle;
     patch(machine, wanted, Basis::Seen, out);
@@ -290,17 +290,19 @@ pub(crate) fn route(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Outp
     let primary = match &machine.view {
         View::Unknown => None,
         View::Missing { .. } => machine.sentinel_primary.as_ref(),
-        View::Present(sight) => sight.lease.primary.as_ref().or(machine.sentinel_primary.as_ref()),
+        View::Present(observed) => observed.lease.primary.as_ref().or(machine.sentinel_primary.as_ref()),
     };
     if wanted(service, primary).is_some() {
         // While the claim of a commit is held, its holder patches the Service first.
         let others =
             |lease: &GroupLease| machine.hold.is_none() && lease.holder.is_some() && lease.primary.is_some();
-        let sight = match &machine.view {
-            View::Present(sight) if others(&sight.lease) => Some(sight),
+        let observed = match &machine.view {
+            View::Present(observed) if others(&observed.lease) => Some(observed),
             View::Present(_) | View::Unknown | View::Missing { .. } => None,
         };
-        if let Some(turn_at) = sight.map(|sight| sight.changed_at + HEAD_START).filter(|at| now < *at) {
+        if let Some(turn_at) =
+            observed.map(|observed| observed.changed_at + HEAD_START).filter(|at| now < *at)
+        {
             machine.router.turn_at = Some(turn_at);
             return;
         }
@@ -331,8 +333,8 @@ pub(crate) fn service_read(
     machine.router.phase = Phase::ReadingLease(call, service);
     if machine.config.rules.applies(Rule::Route) {
         out.push(Output::Read(call));
-    } else if let View::Present(sight) = &machine.view {
-        let shown = Some((sight.version.clone(), sight.lease.clone()));
+    } else if let View::Present(observed) = &machine.view {
+        let shown = Some((observed.version.clone(), observed.lease.clone()));
         lease_read(machine, call, Some(&shown), now, out);
     }
 }

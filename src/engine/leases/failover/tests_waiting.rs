@@ -275,20 +275,20 @@ fn under_load_repairs_wait_longest_and_operators_never_wait() {
     let mut world = World::new();
     world.nodes.insert(PodUid::from("c"), status("c1", Some("127.0.0.1:1"), 0));
     let mut member = world.member("m");
-    member.set_room(Room::Urgent);
+    member.set_admission(Admission::Urgent);
     world.feed(&mut member, Input::RolesDiffer(true));
-    assert_eq!((member.claimed(), member.queues()), (None, Some(Room::Any)));
+    assert_eq!((member.claimed(), member.queues()), (None, Some(Admission::Any)));
 
-    member.set_room(Room::None);
+    member.set_admission(Admission::Requested);
     world.down.push("a");
     let (listed, gathered) = (world.listed(), world.gathered());
     world.feed(&mut member, listed);
     world.feed(&mut member, gathered);
-    assert_eq!((member.claimed(), member.queues()), (None, Some(Room::Urgent)));
+    assert_eq!((member.claimed(), member.queues()), (None, Some(Admission::Urgent)));
 
     let mut other = member.clone();
     world.take_log();
-    other.set_room(Room::Urgent);
+    other.set_admission(Admission::Urgent);
     world.feed_limited(&mut other, Input::Tick, 1);
     assert_eq!((world.take_log(), other.queues()), (vec!["put claimed 7".to_owned()], None));
 
