@@ -1,4 +1,5 @@
-//! A StatefulSet with Sentinels beside it is taken over, and given back.
+//! A StatefulSet with Sentinels beside it is taken over, and given back. The operator is killed after each write
+//! of the takeover.
 
 use serde_json::{Value, json};
 
@@ -95,7 +96,7 @@ fn kept(site: &Site) -> Vec<Value> {
 
 #[test]
 fn a_group_with_sentinels_is_taken_over_without_a_lost_write_and_given_back() {
-    let site = Site::new(9);
+    let mut site = Site::new(9);
     theirs().into_iter().for_each(|object| drop(site.admin().apply(object)));
     poll("the user's Pods answer", || {
         let ready = site.endpoints("redis").len();
@@ -112,21 +113,21 @@ fn a_group_with_sentinels_is_taken_over_without_a_lost_write_and_given_back() {
     let password = json!({"secretName": "redis", "key": "redis-password"});
     let source = json!({"statefulSet": {"name": "redis", "password": password}});
     site.apply("cache", json!({"replicas": 2, "source": source, "storage": {"size": "1Gi"}})).unwrap();
-    site.wait_for_reason("cache", "WaitingForCutover");
+    site.crash_until(|site| site.ready("cache").is_ok_and(|(_, reason)| reason == "WaitingForCutover"));
     eventually("the Service follows the Sentinels", || site.primary("cache").as_deref() == Some("redis-0"));
     let writers = site.writers("cache");
     assert_eq!(kept(&site), before, "nothing of the user's changes before the cutover");
 
-    let cutover = |value: Value| {
+    let cutover = |site: &Site, value: &str| {
         let annotations = json!({"metadata": {"annotations": {"vedette.dev/cutover": value}}});
         site.patch("vedette.dev/v1alpha1", "RedisGroup", "cache", annotations);
     };
-    cutover("yes".into());
+    cutover(&site, "yes");
     // It waits as long as a Sentinel monitors the group.
     site.wait_for_reason("cache", "WaitingForPrimary");
     assert_eq!(kept(&site), before);
     sentinels.iter_mut().for_each(Sentinel::terminate);
-    site.wait_until_ready("cache");
+    site.finish_with_crashes("cache");
     writers.wait_for_writes();
     let evicted = site.evictions();
     assert_eq!(evicted.len(), PODS.len(), "{evicted:?}");
@@ -137,7 +138,7 @@ fn a_group_with_sentinels_is_taken_over_without_a_lost_write_and_given_back() {
     writers.end(&site, "cache");
 
     // The way back.
-    cutover("false".into());
+    cutover(&site, "false");
     site.wait_for_reason("cache", "WaitingForCutover");
     let taken = PODS.map(|pod| site.get("v1", "Pod", pod)["metadata"]["uid"].clone());
     site.delete_alone("apps/v1", "StatefulSet", "redis");

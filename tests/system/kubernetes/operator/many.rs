@@ -1,6 +1,6 @@
 //! A thousand groups at once. This takes minutes, so it is run by hand:
 //!
-//! `make system TESTS='a_thousand_groups --ignored --nocapture'`
+//! `make system TESTS=operator::many OPTIONS='--ignored --nocapture'`
 
 use std::process::Command;
 use std::thread;
