@@ -156,7 +156,9 @@ async fn serve(config: Config, log: &Telemetry, host: &dyn Host) -> Result<u8, S
         let (history, news) = History::start(place, me).map_err(StartError::new)?;
         driver.keep_history(history, news);
     }
-    driver.notify(Notifier::start(&config.own.receivers, log));
+    if !config.own.receivers.is_empty() {
+        driver.notify(Notifier::start(&config.own.receivers, log));
+    }
     driver.start();
     if let Some(cluster) = cluster {
         let to = Rc::downgrade(&driver);

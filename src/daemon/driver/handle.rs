@@ -2,6 +2,7 @@
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Weak;
 
 use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -10,7 +11,7 @@ use super::Driver;
 use crate::daemon::recorder::{Circumstances, Recorder};
 use crate::history::{History, News};
 use crate::metrics::{ClientStats, Snapshot};
-use crate::notify::Notifier;
+use crate::notify::{Notice, Notifier, QuorumLosses, QuorumReport};
 use crate::protocol::commands;
 use crate::protocol::resp::Reply;
 use crate::server::Backend;
@@ -37,7 +38,7 @@ pub(super) struct AdminState {
     recorder: RefCell<Recorder>,
     /// Keeps the failovers beyond the end of the process.
     store: OnceCell<History>,
-    /// Announces the failovers that this daemon led.
+    /// Announces the failovers that this daemon led, and lost quorums.
     notifier: OnceCell<Notifier>,
     /// Groups that had an event since the last call of `take_changed`.
     changed: RefCell<BTreeSet<String>>,
@@ -119,9 +120,19 @@ impl Driver {
         });
     }
 
-    /// Announces failovers from now on. A second call has no effect.
+    /// Announces failovers and lost quorums from now on. Must be called at most once, on a
+    /// [`tokio::task::LocalSet`].
     pub fn notify(&self, notifier: Notifier) {
-        let _ = self.admin.notifier.set(notifier);
+        let _ = self.admin.notifier.set(notifier.clone());
+        let me = self.me.clone();
+        tokio::task::spawn_local(async move {
+            let mut losses = QuorumLosses::default();
+            while let Some(reports) = explain_each(&me, QuorumReport::of).await {
+                let quorums = losses.check(reports.into_iter().flatten().collect());
+                notifier.send(&Notice { quorums, ..Notice::default() });
+                tokio::time::sleep(QuorumLosses::PERIOD).await;
+            }
+        });
     }
 
     /// A number that rises with each event of a group.
@@ -171,7 +182,7 @@ impl Driver {
         for ended in recorder.take_ended() {
             if let Some(notifier) = self.admin.notifier.get().filter(|_| ended.leader == FailoverRecord::OWN)
             {
-                notifier.send(&ended);
+                notifier.send(&Notice { failovers: vec![ended.clone()], ..Notice::default() });
             }
             if let Some(store) = self.admin.store.get() {
                 store.save(ended);
@@ -204,22 +215,28 @@ impl Driver {
         true
     }
 
-    /// Explains all groups to a client, some at a time, so that the loop can do other work in between.
+    /// Explains all groups to a client.
     fn explain_all(&self, client: ClientId) {
         let me = self.me.clone();
         tokio::task::spawn_local(async move {
-            let mut replies = Vec::new();
-            while let Some(driver) = me.upgrade() {
-                let some = driver.explain(&Selection::Range { skip: replies.len(), most: PER_TURN });
-                replies.extend(some.iter().map(json));
-                if some.len() < PER_TURN {
-                    driver.reply(client, Reply::Array(replies));
-                    return;
-                }
-                drop(driver);
-                tokio::task::yield_now().await;
+            if let (Some(replies), Some(driver)) = (explain_each(&me, json).await, me.upgrade()) {
+                driver.reply(client, Reply::Array(replies));
             }
         });
+    }
+}
+
+/// Converts the explanations of all groups, some at a time, so that the loop can do other work in between. `None`
+/// if the driver has ended.
+async fn explain_each<T>(driver: &Weak<Driver>, convert: fn(&Explanation) -> T) -> Option<Vec<T>> {
+    let mut all = Vec::new();
+    loop {
+        let some = driver.upgrade()?.explain(&Selection::Range { skip: all.len(), most: PER_TURN });
+        all.extend(some.iter().map(convert));
+        if some.len() < PER_TURN {
+            return Some(all);
+        }
+        tokio::task::yield_now().await;
     }
 }
 

@@ -301,7 +301,7 @@ fn receive(listener: &TcpListener, status: &str) -> serde_json::Value {
 }
 
 #[test]
-fn a_message_is_sent_again_until_it_is_received() {
+fn a_failover_is_reported_until_it_is_received_and_a_lost_quorum_once() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     listener.set_nonblocking(true).unwrap();
     let folder = tempfile::tempdir().unwrap();
@@ -321,6 +321,15 @@ fn a_message_is_sent_again_until_it_is_received() {
     assert_eq!(message["failovers"][0]["result"], "switched");
     let has_warned = |sentinel: &Sentinel| sentinel.log().contains("the answer is 503 Service Unavailable");
     eventually("the log has the reason", || group.sentinels.iter().any(has_warned));
+
+    group.sentinels[1..].iter_mut().for_each(Sentinel::terminate);
+    let lost = receive(&listener, "204 No Content");
+    let daemon = format!("{NAME}: the daemon 127.0.0.1:{}", group.sentinels[0].port());
+    let start = format!("{daemon} has no quorum for a failover. 1 of 3 daemons are up; 2 are needed.");
+    assert!(lost["text"].as_str().unwrap().starts_with(&start), "{lost}");
+    assert_eq!(lost["quorums"][0]["group"], NAME);
+    group.sentinels[1].restart();
+    assert_eq!(receive(&listener, "204 No Content")["text"], format!("{daemon} has a quorum again."));
 }
 
 /// `tests/external/browser/page.mjs` waits for a failover, which this test causes. Then it opens every view, wide

@@ -7,6 +7,7 @@ use std::process::Command;
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::support::group::NAME;
 use crate::support::{Port, Process, Program, Spec, eventually, external};
 
 /// Debian's Alertmanager reads its templates from this folder only.
@@ -100,11 +101,13 @@ fn every_query_of_the_dashboard_answers_and_the_alerts_name_a_failover() {
         .arg("--cluster.listen-address=");
     let _alertmanager = Process::spawn("alertmanager", command, folder.path());
     let alerts = format!("http://127.0.0.1:{}/api/v2/alerts", receiver.number());
-    eventually("Alertmanager has the failover, and no failure", || {
+    let is_firing = |wanted: &[&str]| {
         let alerts = get(&alerts, &[]);
-        let names = alerts.as_array().into_iter().flatten().map(|alert| &alert["labels"]["alertname"]);
-        names.eq(["VedetteFailover"])
-    });
+        let names: Vec<&Value> =
+            alerts.as_array().into_iter().flatten().map(|alert| &alert["labels"]["alertname"]).collect();
+        names.len() == wanted.len() && wanted.iter().all(|wanted| names.iter().any(|name| *name == wanted))
+    };
+    eventually("Alertmanager has the failover, and no failure", || is_firing(&["VedetteFailover"]));
 
     let log = group.sentinels[0].log();
     assert_eq!(log.matches("failed to send a message").count(), 1, "{log}");
@@ -130,4 +133,9 @@ fn every_query_of_the_dashboard_answers_and_the_alerts_name_a_failover() {
         let query = format!("group by ({label}) ({metric}{{{label}!=''}})");
         eventually(&query, || !prometheus.query(&query).is_empty());
     }
+
+    group.sentinels[0].call(&["SENTINEL", "SET", NAME, "quorum", "2"]);
+    eventually("Alertmanager has the lost quorum", || is_firing(&["VedetteFailover", "VedetteQuorumLost"]));
+    group.sentinels[0].call(&["SENTINEL", "SET", NAME, "quorum", "1"]);
+    eventually("that alert is resolved", || is_firing(&["VedetteFailover"]));
 }

@@ -1,6 +1,8 @@
-//! Sends a message by HTTP after each failover that this daemon led.
+//! Sends a message by HTTP after each failover that this daemon led, and when it loses or regains a quorum.
 //!
-//! Each receiver has a task of its own. The event loop only puts records into a bounded queue, and never waits.
+//! Each receiver has a task of its own. The event loop only puts notices into a bounded queue, and never waits.
+
+mod quorum;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,17 +19,18 @@ use serde_json::{Value, json};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout};
 
+pub use self::quorum::{QuorumLosses, QuorumReport};
 use crate::config::{MessageForm, MessageReceiver};
 use crate::link::tls::provider;
 use crate::telemetry::Telemetry;
 use crate::types::action::Level;
 use crate::types::history::FailoverRecord;
 
-/// Records that may wait for a receiver. Further ones are dropped.
+/// Notices that may wait for a receiver. Further ones are dropped.
 const MOST_WAITING: usize = 1000;
 /// Failovers that end within this time share one message, because a lost host causes many at once.
 const BATCH_DELAY: Duration = Duration::from_secs(1);
-/// Failovers that a message names. It counts the others.
+/// Groups that a message names. It counts the others.
 const MOST_NAMED: usize = 10;
 /// Timeout of one attempt.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -42,27 +45,45 @@ const RUNBOOKS: &str = "https://github.com/vedette-dev/vedette/blob/main/docs/al
 /// minutes by default.
 const ALERT_LASTS: Duration = Duration::from_secs(900);
 
+/// What the receivers are notified of.
+#[derive(Clone, Debug, Default)]
+pub struct Notice {
+    /// Failovers that have ended.
+    pub failovers: Vec<FailoverRecord>,
+    /// Quorums that were lost or regained.
+    pub quorums: Vec<QuorumReport>,
+}
+
+impl Notice {
+    const fn is_empty(&self) -> bool {
+        self.failovers.is_empty() && self.quorums.is_empty()
+    }
+}
+
 /// The queues of all receivers.
-#[derive(Debug)]
-pub struct Notifier(Vec<mpsc::Sender<FailoverRecord>>);
+#[derive(Clone, Debug)]
+pub struct Notifier(Vec<mpsc::Sender<Notice>>);
 
 impl Notifier {
     /// Starts a task for each receiver. Must be called on a runtime.
     #[must_use]
     pub fn start(receivers: &[MessageReceiver], log: &Telemetry) -> Self {
         let start = |receiver: &MessageReceiver| {
-            let (sender, records) = mpsc::channel(MOST_WAITING);
-            tokio::spawn(run(receiver.clone(), records, log.clone()));
+            let (sender, notices) = mpsc::channel(MOST_WAITING);
+            tokio::spawn(run(receiver.clone(), notices, log.clone()));
             sender
         };
         Self(receivers.iter().map(start).collect())
     }
 
-    /// Announces a failover that has ended.
-    pub fn send(&self, record: &FailoverRecord) {
+    /// Queues a notice for each receiver, unless it is empty.
+    pub fn send(&self, notice: &Notice) {
+        if notice.is_empty() {
+            return;
+        }
         for queue in &self.0 {
             // A full queue means that the receiver has been failing for a long time, which is already logged.
-            let _ = queue.try_send(record.clone());
+            let _ = queue.try_send(notice.clone());
         }
     }
 }
@@ -75,27 +96,29 @@ struct DeliveryTask {
     last_error: Option<String>,
 }
 
-async fn run(receiver: MessageReceiver, mut records: mpsc::Receiver<FailoverRecord>, log: Telemetry) {
+async fn run(receiver: MessageReceiver, mut notices: mpsc::Receiver<Notice>, log: Telemetry) {
     let mut task = DeliveryTask { receiver, log, last_error: None };
     if let Err(error) = read_url(&task.receiver).await {
         task.failed(error, "Correct this before a failover; the file is read again for each message");
     }
+    // An alert ends unless it is sent again.
+    let needs_reminders = task.receiver.form == MessageForm::Alertmanager;
     // The start of the outage, for each group whose last failover failed. An outage is reported only once.
     let mut failed: BTreeMap<String, u64> = BTreeMap::new();
-    while let Some(first) = records.recv().await {
+    while let Some(mut batch) = notices.recv().await {
         sleep(BATCH_DELAY).await;
-        let mut batch = vec![first];
-        while let Ok(next) = records.try_recv() {
-            batch.push(next);
+        while let Ok(next) = notices.try_recv() {
+            batch.failovers.extend(next.failovers);
+            batch.quorums.extend(next.quorums);
         }
-        batch.retain(|record| {
+        batch.quorums.retain(|report| !report.is_reminder || needs_reminders);
+        batch.failovers.retain(|record| {
             if record.is_switched() {
                 failed.remove(&record.group);
                 return true;
             }
             let is_first = failed.insert(record.group.clone(), record.started_at) != Some(record.started_at);
-            // An alert ends unless it is sent again.
-            is_first || task.receiver.form == MessageForm::Alertmanager
+            is_first || needs_reminders
         });
         if !batch.is_empty() {
             task.deliver(&batch).await;
@@ -104,7 +127,7 @@ async fn run(receiver: MessageReceiver, mut records: mpsc::Receiver<FailoverReco
 }
 
 impl DeliveryTask {
-    async fn deliver(&mut self, batch: &[FailoverRecord]) {
+    async fn deliver(&mut self, batch: &Notice) {
         let (begin, mut wait) = (Instant::now(), Duration::from_secs(1));
         while let Err(error) = self.post(batch).await {
             if begin.elapsed() + wait > GIVE_UP_AFTER {
@@ -128,7 +151,7 @@ impl DeliveryTask {
         self.last_error = Some(error);
     }
 
-    async fn post(&self, batch: &[FailoverRecord]) -> Result<(), String> {
+    async fn post(&self, batch: &Notice) -> Result<(), String> {
         let url = read_url(&self.receiver).await?;
         let body = Full::new(Bytes::from(message(self.receiver.form, batch)));
         let request = Request::post(&url).header(header::CONTENT_TYPE, "application/json").body(body);
@@ -181,41 +204,63 @@ fn cause(error: &dyn std::error::Error) -> String {
     inner.to_string()
 }
 
-fn message(form: MessageForm, batch: &[FailoverRecord]) -> String {
-    let mut lines: Vec<String> = batch.iter().take(MOST_NAMED).map(FailoverRecord::summary).collect();
-    if batch.len() > MOST_NAMED {
-        lines.push(format!("and {} more groups", batch.len() - MOST_NAMED));
+fn message(form: MessageForm, batch: &Notice) -> String {
+    let Notice { failovers, quorums } = batch;
+    let mut summaries =
+        failovers.iter().map(FailoverRecord::summary).chain(quorums.iter().map(QuorumReport::summary));
+    let mut lines: Vec<String> = summaries.by_ref().take(MOST_NAMED).collect();
+    if let more @ 1.. = summaries.count() {
+        lines.push(format!("and {more} more groups"));
     }
     let text = lines.join("\n");
     match form {
-        MessageForm::Json => json!({ "text": text, "failovers": batch }),
+        MessageForm::Json => json!({ "text": text, "failovers": failovers, "quorums": quorums }),
         MessageForm::Slack => json!({ "text": text }),
         MessageForm::Alertmanager => {
-            batch.iter().flat_map(|record| alerts(record, Timestamp::now())).collect()
+            let now = Timestamp::now();
+            let failovers = failovers.iter().flat_map(|record| failover_alerts(record, now));
+            failovers.chain(quorums.iter().map(|report| quorum_alert(report, now))).collect()
         }
     }
     .to_string()
 }
 
-/// The alerts about a failover. They have the names and runbooks of those in deploy/alerts.yml. A new primary
-/// resolves `VedetteFailoverFailed`.
-fn alerts(record: &FailoverRecord, now: Timestamp) -> Vec<Value> {
-    let alert = |name: &str, severity: &str, ends_at: Timestamp| {
+/// The alerts about a failover. A new primary resolves `VedetteFailoverFailed`.
+fn failover_alerts(record: &FailoverRecord, now: Timestamp) -> Vec<Value> {
+    let alert = |name: &str, severity: &str, is_firing: bool| {
         let started_at =
             i64::try_from(record.started_at).ok().and_then(|at| Timestamp::from_millisecond(at).ok());
         json!({
             "labels": {"alertname": name, "master_name": record.group, "severity": severity},
-            "annotations": {"summary": record.summary(), "runbook_url": format!("{RUNBOOKS}{}", name.to_lowercase())},
+            "annotations": annotations(name, &record.summary()),
             "startsAt": started_at.unwrap_or(now).min(now).to_string(),
-            "endsAt": ends_at.to_string(),
+            "endsAt": ends_at(is_firing, now),
         })
     };
-    let later = now.saturating_add(ALERT_LASTS).unwrap_or(now);
-    if record.is_switched() {
-        vec![alert("VedetteFailover", "info", later), alert("VedetteFailoverFailed", "warning", now)]
-    } else {
-        vec![alert("VedetteFailoverFailed", "warning", later)]
-    }
+    let failed = alert("VedetteFailoverFailed", "warning", !record.is_switched());
+    if record.is_switched() { vec![alert("VedetteFailover", "info", true), failed] } else { vec![failed] }
+}
+
+/// The label `daemon` keeps one daemon from resolving the alert of another.
+fn quorum_alert(report: &QuorumReport, now: Timestamp) -> Value {
+    let name = "VedetteQuorumLost";
+    json!({
+        "labels": {"alertname": name, "master_name": report.group, "daemon": report.daemon, "severity": "critical"},
+        "annotations": annotations(name, &report.summary()),
+        "startsAt": now.to_string(),
+        "endsAt": ends_at(report.problem.is_some(), now),
+    })
+}
+
+/// Alerts have the names and runbooks of those in deploy/alerts.yml.
+fn annotations(name: &str, summary: &str) -> Value {
+    json!({"summary": summary, "runbook_url": format!("{RUNBOOKS}{}", name.to_lowercase())})
+}
+
+/// Alertmanager resolves an alert at this time.
+fn ends_at(is_firing: bool, now: Timestamp) -> String {
+    let lasts = if is_firing { ALERT_LASTS } else { Duration::ZERO };
+    now.saturating_add(lasts).unwrap_or(now).to_string()
 }
 
 #[cfg(test)]
@@ -243,13 +288,13 @@ mod tests {
             steps: Vec::new(),
         };
         let now = Timestamp::from_millisecond(1_060_000).unwrap();
-        let [failed] = &alerts(&record, now)[..] else { panic!() };
+        let [failed] = &failover_alerts(&record, now)[..] else { panic!() };
         assert_eq!(
             (&failed["startsAt"], &failed["endsAt"]),
             (&json!("1970-01-01T00:16:40Z"), &json!("1970-01-01T00:32:40Z"))
         );
         record.result = Some("switched".to_owned());
-        let [switched, resolved] = &alerts(&record, now)[..] else { panic!() };
+        let [switched, resolved] = &failover_alerts(&record, now)[..] else { panic!() };
         assert_eq!(switched["labels"]["alertname"], "VedetteFailover");
         assert_eq!(
             (&resolved["labels"], &resolved["endsAt"]),
