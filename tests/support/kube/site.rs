@@ -62,8 +62,13 @@ pub(crate) struct Site {
 impl Site {
     /// Starts everything. `pods` is how many Pods can be created, with those of the fleet.
     pub(crate) fn new(pods: usize) -> Self {
+        Self::with_control_plane(pods, ControlPlane::start)
+    }
+
+    /// As [`Site::new`], with the function that starts the control plane.
+    pub(crate) fn with_control_plane(pods: usize, start: fn(Option<&Host>) -> ControlPlane) -> Self {
         let network = Arc::new(Network::new(PODS + pods));
-        let plane = Arc::new(ControlPlane::start(Some(network.host(API))).with_controllers());
+        let plane = Arc::new(start(Some(network.host(API))).with_controllers());
         let admin = plane.admin();
         admin.namespace(NAMESPACE);
         let others = MANIFESTS.map(|name| format!("deploy/kubernetes/operator/{name}.yaml"));

@@ -10,9 +10,10 @@ use k8s_openapi::api::core::v1::{Pod, Service};
 use kube::Api;
 use kube::api::{DynamicObject, ListParams, Patch, PatchParams};
 use kube::core::{ApiResource, GroupVersionKind};
-use serde_json::json;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
+use crate::k8s::ControlPlane;
 use crate::k8s::site::Site;
 use crate::k8s::world::POD;
 use crate::support::node::REDIS;
@@ -24,7 +25,7 @@ const IN_EACH: usize = 20;
 #[test]
 #[ignore = "a measurement that takes minutes"]
 fn a_thousand_groups_need_little_memory_and_no_writes_at_rest() {
-    let site = Site::new(0);
+    let site = Site::with_control_plane(0, ControlPlane::audited);
     let (host, dir) = (site.client(), TempDir::new().unwrap());
     // No kubelet runs these Pods. One server, which accepts every password, answers for all of them.
     let mut command = Command::new(REDIS);
@@ -50,12 +51,12 @@ fn a_thousand_groups_need_little_memory_and_no_writes_at_rest() {
     }
     println!("{ready} groups: the operator needs {} KB", site.operator_memory());
     thread::sleep(Duration::from_secs(20));
-    let before = revision(&site);
+    let before = writes(&site).len();
     thread::sleep(Duration::from_secs(60));
-    let written = revision(&site) - before;
-    println!("writes to the API server within 60 s: {written}; memory: {} KB", site.operator_memory());
-    // The operator renews its Lease every five seconds.
-    assert!(written <= 14, "{written}");
+    let mut written = writes(&site).split_off(before);
+    println!("{} writes within 60 s; memory: {} KB", written.len(), site.operator_memory());
+    written.dedup();
+    assert_eq!(written, [json!(["leases", "vedette-operator"])]);
 }
 
 /// Reports all Pods as ready, and lets the Services lead to them. Returns the number of groups that are ready.
@@ -87,12 +88,12 @@ fn run_pods(site: &Site, address: &str) -> usize {
     })
 }
 
-/// The number of writes that the API server's store has had.
-fn revision(site: &Site) -> u64 {
-    let listed = site
-        .admin()
-        .run(|client| async move { groups(client).list(&ListParams::default().limit(1)).await.unwrap() });
-    listed.metadata.resource_version.unwrap().parse().unwrap()
+/// The resource and the name of each object that the operator has written, from the audit log.
+fn writes(site: &Site) -> Vec<Value> {
+    let log = site.plane.audit();
+    // The last line may be incomplete.
+    let entries = log.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+    entries.map(|entry| json!([entry["objectRef"]["resource"], entry["objectRef"]["name"]])).collect()
 }
 
 fn groups(client: kube::Client) -> Api<DynamicObject> {
