@@ -204,11 +204,13 @@ fn start(place: HistoryPlace, me: &str) -> (History, Receiver<News>) {
     History::start(place, me.to_owned()).unwrap()
 }
 
+/// The next problem. Loaded records are skipped: another daemon may have written before this one connects.
 #[track_caller]
 fn problem(news: &mut Receiver<News>) -> String {
-    match poll("the thread reports something", || news.try_recv()) {
-        News::Problem(text) => text,
-        News::Loaded(records) => panic!("{records:?}"),
+    loop {
+        if let News::Problem(text) = poll("the thread reports something", || news.try_recv()) {
+            return text;
+        }
     }
 }
 
@@ -241,13 +243,13 @@ fn keeps_failovers(kind: Kind) {
     leader.save(record(1, FailoverRecord::OWN, &full));
     leader.save(record(2, FailoverRecord::OWN, &full));
     database.start();
-    let (follower, _news) = start(database.place(""), "b");
+    let (follower, _) = start(database.place(""), "b");
     follower.save(record(2, "10.0.0.9:26379", &full[..1]));
-    eventually("all is saved", || leader.waiting() + follower.waiting() == 0);
     if kind != Kind::Sqlite {
         // A server that is starting may answer with other errors first.
         while !problem(&mut first_news).contains("can be used again") {}
     }
+    eventually("all is saved", || leader.waiting() + follower.waiting() == 0);
     let by = |leader| [record(1, leader, &full), record(2, leader, &full)];
     assert_eq!(loaded(database.place(""), "a"), by(FailoverRecord::OWN));
     assert_eq!(loaded(database.place(""), "b"), by("a"));
@@ -259,7 +261,8 @@ fn keeps_failovers(kind: Kind) {
         assert!(problem(&mut first_news).contains("Connection refused"));
         assert_eq!(leader.waiting(), 1);
         database.start();
-        eventually("the third is saved", || leader.waiting() == 0);
+        while !problem(&mut first_news).contains("can be used again") {}
+        assert_eq!(leader.waiting(), 0);
         let ca = format!("?sslrootcert={}", database.certs.ca().display());
         assert_eq!(loaded(database.place(&ca), "a").len(), 3);
         let (_history, mut news) = start(database.place("?sslmode=require"), "a");
