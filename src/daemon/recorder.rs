@@ -4,6 +4,7 @@
 //! and the new primary.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 
 use crate::types::Time;
 use crate::types::action::Event;
@@ -35,7 +36,7 @@ struct Running {
 #[derive(Debug, Default)]
 pub(crate) struct Recorder {
     running: BTreeMap<String, Running>,
-    finished: BTreeMap<String, VecDeque<FailoverRecord>>,
+    finished: BTreeMap<String, VecDeque<Arc<FailoverRecord>>>,
     /// The groups of the finished failovers, in the order in which they ended.
     order: VecDeque<String>,
     /// The group whose replica was promoted last.
@@ -146,23 +147,15 @@ impl Recorder {
         }
     }
 
-    /// The failovers of one group or of all, the latest first. Running failovers precede finished ones. Includes
-    /// the records of `others` that the recorder doesn't have.
-    pub(crate) fn records(
-        &self,
-        group: Option<&str>,
-        mut others: Vec<FailoverRecord>,
-        most: usize,
-    ) -> Vec<FailoverRecord> {
-        others.retain(|record| !self.knows(record));
-        let wanted = |name: &str| group.is_none_or(|group| group == name);
-        let running =
-            self.running.iter().filter(|(name, _)| wanted(name)).map(|(_, running)| &running.record);
-        let mut finished: Vec<&FailoverRecord> =
-            self.finished.iter().filter(|(name, _)| wanted(name)).flat_map(|(_, records)| records).collect();
-        finished.extend(&others);
-        finished.sort_by_key(|record| std::cmp::Reverse(record.started_at));
-        running.chain(finished).take(most).cloned().collect()
+    /// The groups that have finished failovers. This includes groups that were removed since.
+    pub(crate) fn groups(&self) -> impl Iterator<Item = &String> {
+        self.finished.keys()
+    }
+
+    /// The failovers of a group: the running one, then the finished ones, the last added first.
+    pub(crate) fn records(&self, group: &str) -> Vec<Arc<FailoverRecord>> {
+        let running = self.running.get(group).map(|running| Arc::new(running.record.clone()));
+        running.into_iter().chain(self.finished.get(group).into_iter().flatten().rev().cloned()).collect()
     }
 
     fn primary_down(&mut self, name: &str, words: &[&str], circumstances: &Circumstances<'_>) {
@@ -294,9 +287,11 @@ impl Recorder {
         }
     }
 
-    fn knows(&self, record: &FailoverRecord) -> bool {
+    /// Whether the recorder has its own record of this failover.
+    pub(crate) fn knows(&self, record: &FailoverRecord) -> bool {
         let running = self.running.get(&record.group).map(|running| &running.record);
-        let mut known = self.finished.get(&record.group).into_iter().flatten().chain(running);
+        let mut known =
+            self.finished.get(&record.group).into_iter().flatten().map(Arc::as_ref).chain(running);
         known.any(|known| known.is_same(record))
     }
 
@@ -308,7 +303,7 @@ impl Recorder {
         }
         let name = record.group.clone();
         let records = self.finished.entry(name.clone()).or_default();
-        records.push_back(record);
+        records.push_back(Arc::new(record));
         if records.len() > MOST_PER_GROUP {
             records.pop_front();
         } else {
@@ -410,7 +405,7 @@ mod tests {
         let mut recorder = Recorder::default();
         let first = [(1000, "+sdown", PRIMARY), (1004, "+odown", "master m 10.0.0.1 6379 #quorum 2/3")];
         play(&mut recorder, &first);
-        assert_eq!(recorder.records(None, Vec::new(), 9)[0].result, None, "it runs");
+        assert_eq!(recorder.records("m")[0].result, None, "it runs");
         play(
             &mut recorder,
             &[
@@ -421,7 +416,7 @@ mod tests {
                 (1097, "+switch-master", SWITCH),
             ],
         );
-        let records = recorder.records(Some("m"), Vec::new(), 9);
+        let records = recorder.records("m");
         assert_eq!(records.len(), 1);
         let record = &records[0];
         let steps: Vec<_> =
@@ -454,7 +449,7 @@ mod tests {
             ],
         );
         let results = |recorder: &Recorder| {
-            recorder.records(None, Vec::new(), 9).into_iter().map(|record| record.result).collect::<Vec<_>>()
+            recorder.records("m").into_iter().map(|record| record.result.clone()).collect::<Vec<_>>()
         };
         assert_eq!(results(&recorder), [None, Some("no_good_replica".to_owned())]);
         play(&mut recorder, &[(9000, "-sdown", PRIMARY)]);
@@ -472,7 +467,7 @@ mod tests {
                 (1030, "+switch-master", SWITCH),
             ],
         );
-        let record = recorder.records(None, Vec::new(), 9).remove(0);
+        let record = recorder.records("m").remove(0);
         assert_eq!(
             (record.leader.as_str(), record.epoch, record.without_primary_us),
             ("abc", 9, Some(30_000))
@@ -501,7 +496,7 @@ mod tests {
                 &[(number * 10, "+sdown", PRIMARY), (number * 10 + 5, "+switch-master", SWITCH)],
             );
         }
-        let records = recorder.records(None, Vec::new(), usize::MAX);
+        let records = recorder.records("m");
         assert_eq!((records.len(), records[99].started_at), (MOST_PER_GROUP, 1_000_050));
         assert_eq!(recorder.order.len(), MOST_PER_GROUP);
     }

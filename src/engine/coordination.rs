@@ -103,8 +103,8 @@ pub(crate) trait Coordination: std::fmt::Debug {
     /// Everything comes from the functions that decide it.
     fn explain(&self, group: &Group, cx: &Context<'_>) -> Plan;
 
-    /// The finished failovers that the coordination has recorded, of one group or of all.
-    fn history(&self, _group: Option<&str>) -> Vec<FailoverRecord> {
+    /// The finished failovers that the coordination has recorded for a group.
+    fn history(&self, _group: GroupId) -> Vec<FailoverRecord> {
         Vec::new()
     }
 

@@ -19,7 +19,6 @@ use crate::types::explanation::{
     Writes,
 };
 use crate::types::ids::GroupId;
-use crate::types::machine::Selection;
 use crate::types::text::with_port;
 use crate::types::time::Time;
 
@@ -32,18 +31,14 @@ const OWN_ID_VALIDITY: Duration = Duration::from_secs(10);
 /// A new daemon is asked for its id, and replies within this time.
 const UNANSWERED_FOR: Duration = Duration::from_secs(5);
 
-/// Explains the selected groups at time `now`.
+/// Explains the groups with these names at time `now`.
 pub(crate) fn explain(
     state: &mut State,
     coordination: &dyn Coordination,
-    selection: &Selection,
+    names: &[String],
     now: Time,
 ) -> Vec<Explanation> {
-    let ids: Vec<GroupId> = match selection {
-        Selection::Named(names) => names.iter().filter_map(|name| state.find(name)).collect(),
-        Selection::After { name, most } => state.shared.index.after(name).take(*most).collect(),
-        Selection::Range { skip, most } => state.groups.keys().copied().skip(*skip).take(*most).collect(),
-    };
+    let ids: Vec<GroupId> = names.iter().filter_map(|name| state.find(name)).collect();
     // Only shared references to the context are passed on, so nothing can be changed or requested.
     let mut no_actions = Vec::new();
     let (cx, groups) = state.split(now, &mut no_actions);

@@ -35,7 +35,7 @@ use crate::types::explanation::Explanation;
 use crate::types::history::FailoverRecord;
 use crate::types::ids::{GroupId, ResolveId, RunId, SaveNo};
 use crate::types::input::Input;
-use crate::types::machine::{Machine, Selection};
+use crate::types::machine::Machine;
 use crate::types::outside::OutsideAddresses;
 use crate::types::settings::{Node, Settings};
 use crate::types::time::Time;
@@ -346,11 +346,15 @@ impl Machine for Engine {
         snapshot::view(&self.state, now)
     }
 
-    fn history(&self, group: Option<&str>) -> Vec<FailoverRecord> {
-        self.coordination.history(group)
+    fn group_names(&self) -> Vec<String> {
+        self.state.groups.values().map(|group| group.name.as_str().to_owned()).collect()
     }
 
-    fn explain(&mut self, groups: &Selection, now: Time) -> Vec<Explanation> {
+    fn history(&self, group: &str) -> Vec<FailoverRecord> {
+        self.state.find(group).map_or_else(Vec::new, |id| self.coordination.history(id))
+    }
+
+    fn explain(&mut self, groups: &[String], now: Time) -> Vec<Explanation> {
         explain::explain(&mut self.state, &*self.coordination, groups, now)
     }
 }

@@ -11,6 +11,7 @@ mod ui;
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot};
@@ -22,7 +23,6 @@ use crate::protocol::resp::Reply;
 use crate::types::action::Level;
 use crate::types::explanation::Explanation;
 use crate::types::history::FailoverRecord;
-use crate::types::machine::Selection;
 
 /// Queries that may wait for the event loop.
 const WAITING: usize = 32;
@@ -50,12 +50,14 @@ enum Query {
     Ready(oneshot::Sender<bool>),
     /// The state of the daemon.
     Snapshot(oneshot::Sender<Box<Snapshot>>),
-    /// The explanations of some groups.
-    Explain(Selection, oneshot::Sender<Vec<Explanation>>),
+    /// The names of all groups.
+    Names(oneshot::Sender<Vec<String>>),
+    /// The explanations of the groups with these names.
+    Explain(Vec<String>, oneshot::Sender<Vec<Explanation>>),
     /// The groups with an event since the last query of this kind.
     Changed(oneshot::Sender<Vec<String>>),
     /// The failovers of one group or of all.
-    History(Option<String>, oneshot::Sender<Vec<FailoverRecord>>),
+    History(Option<String>, oneshot::Sender<Vec<Arc<FailoverRecord>>>),
     /// Execute a command.
     Command {
         /// The command's words.
@@ -115,9 +117,14 @@ impl Bound {
                     Query::Live(answer) => drop(answer.send(())),
                     Query::Ready(answer) => drop(answer.send(driver.ready())),
                     Query::Snapshot(answer) => drop(answer.send(Box::new(driver.snapshot()))),
+                    Query::Names(answer) => drop(answer.send(driver.group_names())),
                     Query::Explain(groups, answer) => drop(answer.send(driver.explain(&groups))),
                     Query::Changed(answer) => drop(answer.send(driver.take_changed())),
-                    Query::History(group, answer) => drop(answer.send(driver.history(group.as_deref()))),
+                    Query::History(group, answer) => {
+                        tokio::task::spawn_local(
+                            async move { drop(answer.send(driver.history(group).await)) },
+                        );
+                    }
                     Query::Command { args, actor, answer } => {
                         let words: Vec<_> = args.iter().map(|word| String::from_utf8_lossy(word)).collect();
                         let text = format!("'{actor}' requests over the admin port: {}", words.join(" "));

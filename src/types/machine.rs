@@ -33,34 +33,17 @@ pub trait Machine {
     fn simulate_failure_flags(&self) -> u8;
     /// What `/state` and the metrics show, at time `now`.
     fn view(&self, now: Time) -> View;
-    /// The finished failovers that the groups' Leases have on Kubernetes, of one group or of all.
-    fn history(&self, _group: Option<&str>) -> Vec<FailoverRecord> {
+    /// The names of all groups, in the order of SENTINEL MASTERS.
+    fn group_names(&self) -> Vec<String> {
         Vec::new()
     }
-    /// Explains the selected groups at time `now`. It changes nothing. It needs `&mut self` only because the
-    /// engine's decision functions take a mutable context.
-    fn explain(&mut self, _groups: &Selection, _now: Time) -> Vec<Explanation> {
+    /// The finished failovers that a group's Lease has on Kubernetes.
+    fn history(&self, _group: &str) -> Vec<FailoverRecord> {
         Vec::new()
     }
-}
-
-/// Groups to explain.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Selection {
-    /// The groups with these names. Unknown names are left out.
-    Named(Vec<String>),
-    /// The next groups by name.
-    After {
-        /// The name before the first one. Empty for the start.
-        name: String,
-        /// How many groups at most.
-        most: usize,
-    },
-    /// Some of all groups, in the order of SENTINEL MASTERS.
-    Range {
-        /// How many groups to skip.
-        skip: usize,
-        /// How many groups at most.
-        most: usize,
-    },
+    /// Explains groups at time `now`, and skips unknown names. It changes nothing. It needs `&mut self` only because
+    /// the engine's decision functions take a mutable context.
+    fn explain(&mut self, _groups: &[String], _now: Time) -> Vec<Explanation> {
+        Vec::new()
+    }
 }

@@ -1,11 +1,13 @@
 //! The driver's interface for the server's clients and for the admin port.
 
 use std::cell::{Cell, OnceCell, RefCell};
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
-use std::rc::Weak;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot, watch};
+use tokio::task::yield_now;
 
 use super::Driver;
 use crate::daemon::recorder::{Circumstances, Recorder};
@@ -20,10 +22,9 @@ use crate::types::explanation::Explanation;
 use crate::types::history::FailoverRecord;
 use crate::types::ids::ClientId;
 use crate::types::input::Input;
-use crate::types::machine::Selection;
 use crate::types::outside::OutsideAddresses;
 
-/// Groups that are explained in one turn of the loop. This takes less than a millisecond.
+/// Groups or records that are processed in one turn of the loop. This takes less than a millisecond.
 pub(crate) const PER_TURN: usize = 16;
 /// Most failovers in the reply to SENTINEL HISTORY.
 const MOST_RECORDS: usize = 1000;
@@ -84,20 +85,50 @@ impl Driver {
         self.admin.store.get().map_or(0, History::waiting)
     }
 
-    /// Explains groups.
+    /// The names of all groups.
     #[must_use]
-    pub fn explain(&self, groups: &Selection) -> Vec<Explanation> {
+    pub fn group_names(&self) -> Vec<String> {
+        self.machine.borrow().group_names()
+    }
+
+    /// Explains groups, and skips unknown names.
+    #[must_use]
+    pub fn explain(&self, groups: &[String]) -> Vec<Explanation> {
         self.machine.borrow_mut().explain(groups, self.clock.now())
     }
 
-    /// The failovers of one group or of all, the latest first: those that this process has seen, and on Kubernetes
-    /// earlier ones from the Leases.
-    #[must_use]
-    pub fn history(&self, group: Option<&str>) -> Vec<FailoverRecord> {
+    /// Converts the explanation of each group.
+    async fn explain_each<T>(&self, convert: fn(&Explanation) -> T) -> Vec<T> {
+        let mut all = Vec::new();
+        in_turns(self.group_names(), |some| all.extend(self.explain(&some).iter().map(convert))).await;
+        all
+    }
+
+    /// Up to 1,000 failovers of one group or of all, the latest first. Running failovers precede finished ones.
+    pub async fn history(&self, group: Option<String>) -> Vec<Arc<FailoverRecord>> {
+        let groups: BTreeSet<String> = match group {
+            Some(group) => [group].into(),
+            None => self.admin.recorder.borrow().groups().cloned().chain(self.group_names()).collect(),
+        };
+        let mut latest = Vec::new();
+        in_turns(groups, |some| {
+            latest.extend(some.iter().flat_map(|group| self.failovers_of(group)));
+            latest.sort_by_key(|record| (record.result.is_some(), Reverse(record.started_at)));
+            latest.truncate(MOST_RECORDS);
+        })
+        .await;
+        latest
+    }
+
+    /// The failovers that this process has seen, and on Kubernetes earlier ones from the group's Lease.
+    fn failovers_of(&self, group: &str) -> Vec<Arc<FailoverRecord>> {
+        let recorder = self.admin.recorder.borrow();
         let mut leased = self.machine.borrow().history(group);
         // A failed attempt has no epoch of its own, so it can't be matched with this process's record of it.
         leased.retain(|record| record.is_switched() || record.started_at < self.admin.began_at);
-        self.admin.recorder.borrow().records(group, leased, MOST_RECORDS)
+        let mut records = recorder.records(group);
+        records.extend(leased.into_iter().filter(|record| !recorder.knows(record)).map(Arc::new));
+        records
     }
 
     /// Keeps the failovers in a database from now on. Must be called at most once, on a
@@ -111,8 +142,8 @@ impl Driver {
                 let Some(driver) = me.upgrade() else { return };
                 match news {
                     News::Loaded(records) => {
-                        let mut recorder = driver.admin.recorder.borrow_mut();
-                        records.into_iter().for_each(|record| recorder.add_earlier(record));
+                        let add = |record| driver.admin.recorder.borrow_mut().add_earlier(record);
+                        in_turns(records, |some| some.into_iter().for_each(add)).await;
                     }
                     News::Problem(text) => driver.line(Level::Warning, None, &text),
                 }
@@ -127,7 +158,9 @@ impl Driver {
         let me = self.me.clone();
         tokio::task::spawn_local(async move {
             let mut losses = QuorumLosses::default();
-            while let Some(reports) = explain_each(&me, QuorumReport::of).await {
+            while let Some(driver) = me.upgrade() {
+                let reports = driver.explain_each(QuorumReport::of).await;
+                drop(driver);
                 let quorums = losses.check(reports.into_iter().flatten().collect());
                 notifier.send(&Notice { quorums, ..Notice::default() });
                 tokio::time::sleep(QuorumLosses::PERIOD).await;
@@ -173,7 +206,7 @@ impl Driver {
     pub(super) fn record(&self, event: &Event) {
         let Some(group) = &event.group else { return };
         let facts = || {
-            let explained = self.explain(&Selection::Named(vec![group.to_string()])).pop();
+            let explained = self.explain(&[group.to_string()]).pop();
             explained.map(|explanation| explanation.facts)
         };
         let (now, wall) = (self.clock.now(), self.clock.since_1970());
@@ -200,12 +233,10 @@ impl Driver {
     fn answer(&self, client: ClientId, args: &[Bytes]) -> bool {
         let group = || args.get(2).map(|name| String::from_utf8_lossy(name).into_owned());
         match commands::requested(args).map_or("", |spec| spec.full_name) {
-            "sentinel|history" => {
-                self.reply(client, Reply::Array(self.history(group().as_deref()).iter().map(json).collect()));
-            }
+            "sentinel|history" => self.send_history(client, group()),
             "sentinel|explain" => match group() {
                 Some(name) => {
-                    let found = self.explain(&Selection::Named(vec![name])).pop();
+                    let found = self.explain(&[name]).pop();
                     self.reply(client, found.map_or(Reply::NO_SUCH_GROUP, |explanation| json(&explanation)));
                 }
                 None => self.explain_all(client),
@@ -217,26 +248,28 @@ impl Driver {
 
     /// Explains all groups to a client.
     fn explain_all(&self, client: ClientId) {
-        let me = self.me.clone();
+        let Some(driver) = self.me.upgrade() else { return };
         tokio::task::spawn_local(async move {
-            if let (Some(replies), Some(driver)) = (explain_each(&me, json).await, me.upgrade()) {
-                driver.reply(client, Reply::Array(replies));
-            }
+            driver.reply(client, Reply::Array(driver.explain_each(json).await));
+        });
+    }
+
+    fn send_history(&self, client: ClientId, group: Option<String>) {
+        let Some(driver) = self.me.upgrade() else { return };
+        tokio::task::spawn_local(async move {
+            let mut replies = Vec::new();
+            in_turns(driver.history(group).await, |some| replies.extend(some.iter().map(json))).await;
+            driver.reply(client, Reply::Array(replies));
         });
     }
 }
 
-/// Converts the explanations of all groups, some at a time, so that the loop can do other work in between. `None`
-/// if the driver has ended.
-async fn explain_each<T>(driver: &Weak<Driver>, convert: fn(&Explanation) -> T) -> Option<Vec<T>> {
-    let mut all = Vec::new();
-    loop {
-        let some = driver.upgrade()?.explain(&Selection::Range { skip: all.len(), most: PER_TURN });
-        all.extend(some.iter().map(convert));
-        if some.len() < PER_TURN {
-            return Some(all);
-        }
-        tokio::task::yield_now().await;
+/// Processes [`PER_TURN`] items at a time. The event loop runs its other tasks in between.
+async fn in_turns<T>(items: impl IntoIterator<Item = T>, mut process: impl FnMut(Vec<T>)) {
+    let mut items = items.into_iter().peekable();
+    while items.peek().is_some() {
+        yield_now().await;
+        process(items.by_ref().take(PER_TURN).collect());
     }
 }
 

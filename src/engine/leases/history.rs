@@ -4,18 +4,15 @@
 use super::failover::{GroupLease, Outcome, Past, SWITCHOVER};
 use super::state::Leases;
 use crate::types::history::{FailoverRecord, FailoverStep, Reason, StepName};
+use crate::types::ids::GroupId;
 
-/// The failovers of one group, or of all. The first commit of a new group is left out: it replaced no
-/// primary.
-pub(super) fn records(fleet: &Leases, group: Option<&str>) -> Vec<FailoverRecord> {
-    let leases = fleet.groups.values().filter_map(|leased| Some(&leased.machine.observed()?.lease));
-    let wanted = leases.filter(|lease| group.is_none_or(|group| lease.group.as_str() == group));
-    wanted
-        .flat_map(|lease| {
-            let replaced = lease.history.iter().filter(|past| !past.from.is_empty());
-            replaced.filter_map(|past| record(lease, past))
-        })
-        .collect()
+/// The failovers of a group. The first commit of a new group is left out: it replaced no primary.
+pub(super) fn records(fleet: &Leases, group: GroupId) -> Vec<FailoverRecord> {
+    let Some(observed) = fleet.groups.get(&group).and_then(|leased| leased.machine.observed()) else {
+        return Vec::new();
+    };
+    let replaced = observed.lease.history.iter().filter(|past| !past.from.is_empty());
+    replaced.filter_map(|past| record(&observed.lease, past)).collect()
 }
 
 fn record(lease: &GroupLease, past: &Past) -> Option<FailoverRecord> {

@@ -175,7 +175,7 @@ impl Coordination for Leases {
         explain::explain(self, group, cx.now)
     }
 
-    fn history(&self, group: Option<&str>) -> Vec<FailoverRecord> {
+    fn history(&self, group: GroupId) -> Vec<FailoverRecord> {
         history::records(self, group)
     }
 

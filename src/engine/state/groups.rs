@@ -2,7 +2,6 @@
 //! than with one.
 
 use std::collections::BTreeMap;
-use std::ops::Bound;
 
 use super::addresses::Names;
 use super::group::Group;
@@ -32,11 +31,6 @@ impl GroupIndex {
 
     pub(crate) fn named(&self, name: &str) -> Option<GroupId> {
         self.by_name.get(name).copied()
-    }
-
-    /// The groups with later names, in order.
-    pub(crate) fn after(&self, name: &str) -> impl Iterator<Item = GroupId> {
-        self.by_name.range::<str, _>((Bound::Excluded(name), Bound::Unbounded)).map(|(_, id)| *id)
     }
 
     /// The group whose primary a peer calls `host`:`port`.

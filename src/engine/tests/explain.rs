@@ -2,13 +2,11 @@
 
 use super::*;
 use crate::types::explanation::{Activity, Explanation, Obstacle, Preference, Status, Writes};
-use crate::types::machine::Selection;
 
 impl World {
     fn explain(&mut self) -> Explanation {
         let before = format!("{:?}", self.engine.state);
-        let selection = Selection::Named(vec!["mymaster".to_owned()]);
-        let explanation = self.engine.explain(&selection, self.now).pop().unwrap();
+        let explanation = self.engine.explain(&["mymaster".to_owned()], self.now).pop().unwrap();
         assert_eq!(format!("{:?}", self.engine.state), before, "an explanation must change nothing");
         explanation
     }

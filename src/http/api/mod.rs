@@ -6,6 +6,8 @@ pub(super) mod guard;
 mod problem;
 mod stream;
 
+use std::sync::Arc;
+
 use axum::Router;
 use axum::body::Bytes;
 use axum::extract::{Path, RawQuery, State as Shared};
@@ -26,7 +28,6 @@ use super::routes::State;
 use crate::daemon::PER_TURN;
 use crate::types::explanation::{Aftermath, Explanation, Finding, Fleet, Lost, Moment, Row, Status};
 use crate::types::history::FailoverRecord;
-use crate::types::machine::Selection;
 
 /// The largest timestamp in a parameter: the OpenAPI document declares it as `int64`.
 const LATEST: u64 = i64::MAX.unsigned_abs();
@@ -97,30 +98,24 @@ impl Parameters {
 }
 
 impl State {
-    pub(super) async fn explain(&self, selection: Selection) -> Result<Vec<Explanation>, Problem> {
-        self.ask(|answer| Query::Explain(selection, answer)).await.map_err(Problem::from)
+    pub(super) async fn explain(&self, names: &[String]) -> Result<Vec<Explanation>, Problem> {
+        self.ask(|answer| Query::Explain(names.to_vec(), answer)).await.map_err(Problem::from)
     }
 
     async fn explain_one(&self, name: &str) -> Result<Explanation, Problem> {
-        let found = self.explain(Selection::Named(vec![name.to_owned()])).await?.pop();
+        let found = self.explain(&[name.to_owned()]).await?.pop();
         found.ok_or_else(|| Problem::not_found(&format!("no group is named '{name}'")))
     }
 
     /// Calls `each` for every group. The event loop runs other tasks in between.
     pub(super) async fn each_group(&self, mut each: impl FnMut(Explanation)) -> Result<(), Problem> {
-        let mut skip = 0;
-        loop {
-            let some = self.explain(Selection::Range { skip, most: PER_TURN }).await?;
-            let count = some.len();
-            some.into_iter().for_each(&mut each);
-            if count < PER_TURN {
-                return Ok(());
-            }
-            skip += count;
+        for some in self.ask(Query::Names).await?.chunks(PER_TURN) {
+            self.explain(some).await?.into_iter().for_each(&mut each);
         }
+        Ok(())
     }
 
-    async fn history(&self, group: Option<String>) -> Result<Vec<FailoverRecord>, Problem> {
+    async fn history(&self, group: Option<String>) -> Result<Vec<Arc<FailoverRecord>>, Problem> {
         self.ask(|answer| Query::History(group, answer)).await.map_err(Problem::from)
     }
 }
@@ -200,20 +195,16 @@ async fn groups(Shared(state): Shared<State>, RawQuery(query): RawQuery) -> Resu
         wanted.is_none_or(|wanted| row.status == wanted)
             && (row.group.contains(text) || row.primary.contains(text))
     };
-    // The cursor is the name of the last group of the page before. Only the groups up to the end of this page are
-    // explained, and one more that shows whether another page follows.
-    let mut name = parameters.get("cursor").unwrap_or_default().to_owned();
+    // The cursor is the name of the last group in the previous response.
+    let mut names = state.ask(Query::Names).await?;
+    names.retain(|name| parameters.get("cursor").is_none_or(|cursor| name.as_str() > cursor));
+    names.sort();
     let (mut now, mut groups) = (0, Vec::new());
-    while groups.len() <= limit {
-        let most = PER_TURN.min(limit + 1 - groups.len());
-        let some = state.explain(Selection::After { name: name.clone(), most }).await?;
-        let is_last = some.len() < most;
-        if let Some(last) = some.last() {
-            now = last.facts.now;
-            name.clone_from(&last.facts.group);
-        }
-        groups.extend(some.iter().map(Explanation::row).filter(is_wanted));
-        if is_last {
+    for some in names.chunks(PER_TURN) {
+        let explanations = state.explain(some).await?;
+        now = explanations.last().map_or(now, |last| last.facts.now);
+        groups.extend(explanations.iter().map(Explanation::row).filter(is_wanted));
+        if groups.len() > limit {
             break;
         }
     }

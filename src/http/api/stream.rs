@@ -23,7 +23,6 @@ use crate::daemon::PER_TURN;
 use crate::http::Query;
 use crate::http::routes::State;
 use crate::types::explanation::{Explanation, Fleet, Moment, Row};
-use crate::types::machine::Selection;
 
 /// Queued events for each subscriber. A subscriber that lags further is disconnected. It reconnects and receives a
 /// new snapshot.
@@ -49,10 +48,8 @@ struct Table {
     /// The number of the last event.
     revision: u64,
     pages: broadcast::Sender<Bytes>,
-    /// Groups that were compared in this round.
-    compared: usize,
-    /// Groups that were found in this round.
-    found: Vec<String>,
+    /// The groups that this round has yet to compare.
+    pending: Vec<String>,
     is_running: bool,
 }
 
@@ -79,8 +76,7 @@ impl Hub {
             now: 0,
             revision: 0,
             pages: broadcast::Sender::new(MOST_WAITING),
-            compared: 0,
-            found: Vec::new(),
+            pending: Vec::new(),
             is_running: false,
         };
         Self { table: Arc::new(Mutex::new(table)), events }
@@ -132,23 +128,21 @@ impl Table {
         if has_event {
             let names: Vec<String> = state.ask(Query::Changed).await?;
             for some in names.chunks(PER_TURN) {
-                let explanations = state.explain(Selection::Named(some.to_vec())).await?;
+                let explanations = state.explain(some).await?;
                 self.compare(explanations, &mut changed);
             }
         }
-        let next = state.explain(Selection::Range { skip: self.compared, most: PER_TURN }).await?;
-        let is_last = next.len() < PER_TURN;
-        self.compared += next.len();
-        self.found.extend(next.iter().map(|explanation| explanation.facts.group.clone()));
-        self.compare(next, &mut changed);
         let mut gone = Vec::new();
-        if is_last {
-            self.found.sort();
-            gone = self.rows.keys().filter(|name| self.found.binary_search(name).is_err()).cloned().collect();
-            gone.iter().for_each(|name| drop(self.rows.remove(name)));
-            self.found.clear();
-            self.compared = 0;
+        if self.pending.is_empty() {
+            self.pending = state.ask(Query::Names).await?;
+            self.pending.sort();
+            gone =
+                self.rows.keys().filter(|name| self.pending.binary_search(name).is_err()).cloned().collect();
         }
+        let next = self.pending.split_off(self.pending.len().saturating_sub(PER_TURN));
+        let explanations = state.explain(&next).await?;
+        gone.iter().for_each(|name| drop(self.rows.remove(name)));
+        self.compare(explanations, &mut changed);
         if !changed.is_empty() || !gone.is_empty() {
             let rows: Vec<Row> = self.rows.values().cloned().collect();
             self.revision += 1;
