@@ -12,6 +12,7 @@ mod support;
 
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, TcpStream};
+use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -20,15 +21,21 @@ use std::{fs, thread};
 use common::fleet::{Fleet, local};
 use common::probe::cpu;
 use common::{Kind, ms, spread};
+use serde_json::json;
 use support::sentinel::SentinelSpec;
 use support::{Client, FakeFleet, Port, Sentinel, eventually, external};
+use vedette::config::HistoryPlace;
+use vedette::history::History;
+use vedette::types::history::Reason;
 
 const GROUPS: usize = 1000;
 const PAGES: usize = 50;
 /// How long CPU time is measured: two INFO periods.
 const PERIOD: Duration = Duration::from_secs(20);
-/// Queries for one measurement of their latency.
-const QUERIES: usize = 5000;
+/// Requests to each path of the API.
+const REQUESTS: usize = 101;
+/// Records of each group in the history. With them the daemon holds as many as it can.
+const RECORDS: u64 = 10;
 /// Failovers with the console, and as many without it.
 const FAILOVERS: usize = 15;
 
@@ -40,7 +47,10 @@ fn main() {
 fn many_groups() {
     let (nodes, admin) = (FakeFleet::start(GROUPS, 1), Port::reserve());
     let mut lines = nodes.lines(1, &[]);
-    lines.push(admin_line(&admin));
+    let folder = tempfile::tempdir().unwrap();
+    let history = folder.path().join("history");
+    fill_history(&history);
+    lines.extend([admin_line(&admin), format!("vedette history sqlite:{}", history.display())]);
     let mut daemon = Sentinel::start(&SentinelSpec { lines, ..SentinelSpec::default() });
     eventually("the daemon knows all replicas", || {
         daemon.call(&["INFO", "sentinel"]).text().matches("slaves=1").count() == GROUPS
@@ -54,17 +64,12 @@ fn many_groups() {
     println!("{PAGES} open pages: {:.1} % of one core, {:.1} MiB", open.0 - idle.0, open.1 - idle.1);
     drop(pages);
 
-    let port = daemon.port();
-    let alone = query_latency(port);
-    let loaded = thread::scope(|scope| {
-        let queries = scope.spawn(|| query_latency(port));
-        for path in ["findings", "groups", "failovers"].iter().cycle().take_while(|_| !queries.is_finished())
-        {
-            io::copy(&mut get(&admin, path), &mut io::sink()).unwrap();
-        }
-        queries.join().unwrap()
-    });
-    println!("a query, median and 99th percentile: {alone:.2?} ms; while the API is read: {loaded:.2?} ms");
+    for path in ["groups", "findings", "failovers"] {
+        let [without, with] = engine_delay(daemon.port(), &admin, path);
+        println!(
+            "slowest query during a request for {path}: {with:.2} ms; without a request: {without:.2} ms"
+        );
+    }
 
     let mut browser = Command::new("node");
     browser.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/benches/console/page.mjs"));
@@ -97,7 +102,7 @@ fn failovers() {
             fleet.0.wait_for_switch_from(old);
         }
     }
-    let [without, with] = times.map(|mut times| percentile(&mut times, 50));
+    let [without, with] = times.map(median);
     println!(
         "kill -9 to the first write: {without:.1} ms without console and history, {with:.1} ms with them"
     );
@@ -115,22 +120,53 @@ fn usage(daemon: &mut Sentinel) -> (f64, f64) {
     ((cpu(process.pid()) - before) * 100.0 / PERIOD.as_secs_f64(), process.resident_kb() as f64 / 1024.0)
 }
 
-/// The median and the 99th percentile, in milliseconds.
-fn query_latency(port: u16) -> [f64; 2] {
-    let (mut client, name) = (Client::connect("127.0.0.1", port).unwrap(), FakeFleet::name(0));
-    let query = |_| {
-        thread::sleep(Duration::from_millis(4));
-        let begin = Instant::now();
-        client.call(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", &name]);
-        ms(begin, Instant::now())
-    };
-    let mut times: Vec<f64> = (0..QUERIES).map(query).collect();
-    [50, 99].map(|percent| percentile(&mut times, percent))
+fn fill_history(file: &Path) {
+    let (history, _) = History::start(HistoryPlace::Sqlite(file.to_owned()), "bench".to_owned()).unwrap();
+    let step =
+        json!({"phase": "detect", "at_us": 0, "took_us": 1, "detail": "down-after-milliseconds is 1000"});
+    for epoch in 1..=RECORDS {
+        for group in 0..GROUPS {
+            let record = json!({
+                "group": FakeFleet::name(group), "epoch": epoch, "reason": Reason::PrimaryDown, "result": "switched",
+                "leader": "10.0.0.9:26379", "from": "10.0.0.1:6379", "to": "10.0.0.2:6379",
+                "started_at": 1_790_000_000_000 + epoch * 10_000_000, "steps": vec![&step; 6],
+            });
+            history.save(serde_json::from_value(record).unwrap());
+        }
+        eventually("the records are saved", || history.waiting() == 0);
+    }
 }
 
-fn percentile(samples: &mut [f64], percent: usize) -> f64 {
+/// How long the engine has to wait without a request to the API, and during one: medians in milliseconds.
+fn engine_delay(port: u16, admin: &Port, path: &str) -> [f64; 2] {
+    let mut client = Client::connect("127.0.0.1", port).unwrap();
+    let (mut without, mut with) = (Vec::new(), Vec::new());
+    for _ in 0..REQUESTS {
+        let begin = Instant::now();
+        with.push(slowest_query(&mut client, || drop(get(admin, path))));
+        let took = begin.elapsed();
+        without.push(slowest_query(&mut client, || thread::sleep(took)));
+    }
+    [without, with].map(median)
+}
+
+/// The slowest query while `work` runs, in milliseconds. The engine answers queries, so each of its delays shows here.
+fn slowest_query(client: &mut Client, work: impl FnOnce() + Send) -> f64 {
+    let name = FakeFleet::name(0);
+    thread::scope(|scope| {
+        let (work, mut slowest) = (scope.spawn(work), 0.0);
+        while !work.is_finished() {
+            let begin = Instant::now();
+            client.call(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", &name]);
+            slowest = ms(begin, Instant::now()).max(slowest);
+        }
+        slowest
+    })
+}
+
+fn median(mut samples: Vec<f64>) -> f64 {
     samples.sort_by(f64::total_cmp);
-    samples[samples.len() * percent / 100]
+    samples[samples.len() / 2]
 }
 
 /// Requests a path of the API, and checks the status. Returns the connection with the rest of the response.
