@@ -73,7 +73,8 @@ fn finding(own: &Facts, check: &str, severity: Severity, title: &str, why: Strin
 fn primary(own: &Facts, other: &Facts, at: &str) -> Option<Finding> {
     let (mine, theirs) = (&own.primary.address, &other.primary.address);
     let is_quiet = own.activity == Activity::Watching && other.activity == Activity::Watching;
-    if mine == theirs || !is_quiet {
+    let is_found_already = own.daemons.iter().any(|daemon| daemon.other_primary.as_ref() == Some(theirs));
+    if mine == theirs || !is_quiet || is_found_already {
         return None;
     }
     let why = format!(

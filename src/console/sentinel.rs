@@ -185,6 +185,7 @@ fn facts(
         ping_us: None,
         reports_down: row.has_flag("master_down"),
         vote: None,
+        other_primary: None,
     };
     Facts {
         group: primary.text("name").to_owned(),

@@ -1,8 +1,8 @@
-//! Sends a message by HTTP after each failover that this daemon led, and when it loses or regains a quorum.
+//! Sends a message by HTTP after each failover that this daemon led, and when a check fails or passes again.
 //!
 //! Each receiver has a task of its own. The event loop only puts notices into a bounded queue, and never waits.
 
-mod quorum;
+mod checks;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout};
 
-pub use self::quorum::{QuorumLosses, QuorumReport};
+pub use self::checks::{CheckReport, FailedChecks};
 use crate::config::{MessageForm, MessageReceiver};
 use crate::link::tls::provider;
 use crate::telemetry::Telemetry;
@@ -50,13 +50,13 @@ const ALERT_LASTS: Duration = Duration::from_secs(900);
 pub struct Notice {
     /// Failovers that have ended.
     pub failovers: Vec<FailoverRecord>,
-    /// Quorums that were lost or regained.
-    pub quorums: Vec<QuorumReport>,
+    /// Checks that fail, or pass again.
+    pub checks: Vec<CheckReport>,
 }
 
 impl Notice {
     const fn is_empty(&self) -> bool {
-        self.failovers.is_empty() && self.quorums.is_empty()
+        self.failovers.is_empty() && self.checks.is_empty()
     }
 }
 
@@ -109,9 +109,9 @@ async fn run(receiver: MessageReceiver, mut notices: mpsc::Receiver<Notice>, log
         sleep(BATCH_DELAY).await;
         while let Ok(next) = notices.try_recv() {
             batch.failovers.extend(next.failovers);
-            batch.quorums.extend(next.quorums);
+            batch.checks.extend(next.checks);
         }
-        batch.quorums.retain(|report| !report.is_reminder || needs_reminders);
+        batch.checks.retain(|report| !report.is_reminder || needs_reminders);
         batch.failovers.retain(|record| {
             if record.is_switched() {
                 failed.remove(&record.group);
@@ -205,21 +205,21 @@ fn cause(error: &dyn std::error::Error) -> String {
 }
 
 fn message(form: MessageForm, batch: &Notice) -> String {
-    let Notice { failovers, quorums } = batch;
-    let mut summaries =
-        failovers.iter().map(FailoverRecord::summary).chain(quorums.iter().map(QuorumReport::summary));
-    let mut lines: Vec<String> = summaries.by_ref().take(MOST_NAMED).collect();
-    if let more @ 1.. = summaries.count() {
-        lines.push(format!("and {more} more groups"));
+    let Notice { failovers, checks } = batch;
+    let summaries =
+        failovers.iter().map(FailoverRecord::summary).chain(checks.iter().map(CheckReport::summary));
+    let mut lines: Vec<String> = summaries.take(MOST_NAMED).collect();
+    if let more @ 1.. = failovers.len() + checks.len() - lines.len() {
+        lines.push(format!("and {more} more"));
     }
     let text = lines.join("\n");
     match form {
-        MessageForm::Json => json!({ "text": text, "failovers": failovers, "quorums": quorums }),
+        MessageForm::Json => json!({ "text": text, "failovers": failovers, "checks": checks }),
         MessageForm::Slack => json!({ "text": text }),
         MessageForm::Alertmanager => {
             let now = Timestamp::now();
             let failovers = failovers.iter().flat_map(|record| failover_alerts(record, now));
-            failovers.chain(quorums.iter().map(|report| quorum_alert(report, now))).collect()
+            failovers.chain(checks.iter().map(|report| check_alert(report, now))).collect()
         }
     }
     .to_string()
@@ -242,8 +242,8 @@ fn failover_alerts(record: &FailoverRecord, now: Timestamp) -> Vec<Value> {
 }
 
 /// The label `daemon` keeps one daemon from resolving the alert of another.
-fn quorum_alert(report: &QuorumReport, now: Timestamp) -> Value {
-    let name = "VedetteQuorumLost";
+fn check_alert(report: &CheckReport, now: Timestamp) -> Value {
+    let name = report.check.alert;
     json!({
         "labels": {"alertname": name, "master_name": report.group, "daemon": report.daemon, "severity": "critical"},
         "annotations": annotations(name, &report.summary()),

@@ -13,7 +13,7 @@ use super::Driver;
 use crate::daemon::recorder::{Circumstances, Recorder};
 use crate::history::{History, News};
 use crate::metrics::{ClientStats, Snapshot};
-use crate::notify::{Notice, Notifier, QuorumLosses, QuorumReport};
+use crate::notify::{CheckReport, FailedChecks, Notice, Notifier};
 use crate::protocol::commands;
 use crate::protocol::resp::Reply;
 use crate::server::Backend;
@@ -39,7 +39,7 @@ pub(super) struct AdminState {
     recorder: RefCell<Recorder>,
     /// Keeps the failovers beyond the end of the process.
     store: OnceCell<History>,
-    /// Announces the failovers that this daemon led, and lost quorums.
+    /// Announces the failovers that this daemon led, and failed checks.
     notifier: OnceCell<Notifier>,
     /// Groups that had an event since the last call of `take_changed`.
     changed: RefCell<BTreeSet<String>>,
@@ -151,19 +151,19 @@ impl Driver {
         });
     }
 
-    /// Announces failovers and lost quorums from now on. Must be called at most once, on a
+    /// Announces failovers and failed checks from now on. Must be called at most once, on a
     /// [`tokio::task::LocalSet`].
     pub fn notify(&self, notifier: Notifier) {
         let _ = self.admin.notifier.set(notifier.clone());
         let me = self.me.clone();
         tokio::task::spawn_local(async move {
-            let mut losses = QuorumLosses::default();
+            let mut failed = FailedChecks::default();
             while let Some(driver) = me.upgrade() {
-                let reports = driver.explain_each(QuorumReport::of).await;
+                let reports = driver.explain_each(CheckReport::all).await;
                 drop(driver);
-                let quorums = losses.check(reports.into_iter().flatten().collect());
-                notifier.send(&Notice { quorums, ..Notice::default() });
-                tokio::time::sleep(QuorumLosses::PERIOD).await;
+                let checks = failed.update(reports.into_iter().flatten().collect());
+                notifier.send(&Notice { checks, ..Notice::default() });
+                tokio::time::sleep(FailedChecks::PERIOD).await;
             }
         });
     }

@@ -221,6 +221,8 @@ pub(crate) struct Peer {
     pub(crate) ballot: Ballot,
     /// The configuration that it reports.
     pub(crate) config: PeerConfig,
+    /// The primary in its last hello, if that was not this daemon's, and since when its hellos have differed.
+    pub(crate) other_primary: Option<(Address, Time)>,
 }
 
 impl Peer {
@@ -235,6 +237,7 @@ impl Peer {
             urgent: false,
             ballot: Ballot::restored(0),
             config: PeerConfig::default(),
+            other_primary: None,
         }
     }
 }

@@ -82,3 +82,16 @@ fn a_late_reply_is_noticed_before_the_primary_counts_as_down() {
     let down_at = world.until("+sdown master").as_millis();
     assert!(down_at.abs_diff(until) < 100, "{down_at} is not {until}");
 }
+
+#[test]
+fn only_a_lasting_disagreement_is_a_finding() {
+    let mut world = World::new(settings());
+    world.run(3_000);
+    let mut is_found_after_hello = |primary: u16| {
+        world.receive_hello(&format!("127.0.0.1,{PEER_A},{},0,mymaster,127.0.0.1,{primary},0", id('b')));
+        world.run(4_000);
+        world.explain().checkup.findings.iter().any(|finding| finding.check == "agreement")
+    };
+    assert_eq!([7000, 7000, 7000].map(&mut is_found_after_hello), [false, false, true]);
+    assert_eq!([PRIMARY, 7000].map(is_found_after_hello), [false, false]);
+}

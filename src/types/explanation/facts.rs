@@ -361,6 +361,9 @@ pub struct Daemon {
     /// The id of the daemon that it voted for in the group's latest election. Absent if it didn't vote.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub vote: Option<String>,
+    /// The primary that its hellos keep naming, as `host:port`. Absent if it agrees with the daemon that reports.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub other_primary: Option<String>,
 }
 
 /// A daemon that sends hellos about the group, but is not counted.

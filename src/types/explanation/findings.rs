@@ -54,6 +54,7 @@ type Check = fn(&Facts) -> Verdict;
 const CHECKS: &[(&str, Check)] = &[
     ("replicas", replicas),
     ("quorum", quorum),
+    ("agreement", agreement),
     ("stale-daemons", stale_daemons),
     ("spare-daemon", spare_daemon),
     ("hosts", hosts),
@@ -172,6 +173,21 @@ fn quorum(facts: &Facts) -> Verdict {
         ),
     };
     let found = Found { title: "Too few daemons can agree", why, remedy, command: String::new(), short };
+    Verdict::Found(Severity::Fails, found)
+}
+
+fn agreement(facts: &Facts) -> Verdict {
+    let other =
+        facts.daemons.iter().find_map(|daemon| Some((&daemon.address, daemon.other_primary.as_ref()?)));
+    let Some((at, theirs)) = other else { return Verdict::Passed };
+    let found = Found {
+        title: "The daemons disagree about the primary",
+        why: format!("This daemon reports {}, {at} reports {theirs}.", facts.primary.address),
+        remedy: "Compare their 'sentinel monitor' lines, and check that both reach the data nodes."
+            .to_owned(),
+        command: String::new(),
+        short: format!("Check the daemon {at}"),
+    };
     Verdict::Found(Severity::Fails, found)
 }
 

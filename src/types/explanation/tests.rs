@@ -27,6 +27,7 @@ fn healthy() -> Facts {
         ping_us: Some(300),
         reports_down: false,
         vote: None,
+        other_primary: None,
     };
     let server = Server { guards_writes: Some(true), persistent: Some(true), ..Server::default() };
     Facts {

@@ -8,6 +8,8 @@ use std::process::{Command, Output};
 use std::time::Duration;
 
 use crate::support::group::NAME;
+use crate::support::node::NodeSpec;
+use crate::support::sentinel::SentinelSpec;
 use crate::support::{Group, Node, Port, Program, Sentinel, Spec, eventually, external, poll};
 
 /// Runs a command of the program. Returns its exit status and its output.
@@ -300,15 +302,45 @@ fn receive(listener: &TcpListener, status: &str) -> serde_json::Value {
     serde_json::from_slice(&body).unwrap()
 }
 
-#[test]
-fn a_failover_is_reported_until_it_is_received_and_a_lost_quorum_once() {
+/// A receiver of messages, and the directive that names it.
+fn webhook(folder: &Path) -> (TcpListener, String) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     listener.set_nonblocking(true).unwrap();
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("url");
+    let file = folder.join("url");
     fs::write(&file, format!("http://{}/hook\n", listener.local_addr().unwrap())).unwrap();
-    let head = vec![format!("vedette notify-file json {}", file.display())];
-    let mut group = Spec { head, ..Spec::default() }.start();
+    (listener, format!("vedette notify-file json {}", file.display()))
+}
+
+#[test]
+fn a_disagreement_and_its_end_are_reported() {
+    let folder = tempfile::tempdir().unwrap();
+    let (listener, directive) = webhook(folder.path());
+    let [right, wrong] = [(); 2].map(|()| Node::start(&NodeSpec::default()));
+    let monitor = format!("sentinel monitor {NAME} 127.0.0.1 {} 1", right.port());
+    let [reporter, other] = [vec![directive, monitor.clone()], vec![monitor]]
+        .map(|lines| Sentinel::start(&SentinelSpec { lines, ..SentinelSpec::default() }));
+    eventually("the daemons know each other", || reporter.master_field(NAME, "num-other-sentinels") == "1");
+    let why = format!("127.0.0.1:{} reports 127.0.0.1:{}.", other.port(), wrong.port());
+    let message_after_monitoring = |node: &Node| {
+        other.ok(&["SENTINEL", "REMOVE", NAME]);
+        other.ok(&["SENTINEL", "MONITOR", NAME, "127.0.0.1", &node.port().to_string(), "1"]);
+        receive(&listener, "204 No Content")
+    };
+
+    let message = message_after_monitoring(&wrong);
+    assert_eq!(message["checks"][0]["check"], "agreement", "{message}");
+    assert!(message["text"].as_str().unwrap().contains(&why), "{message}");
+    let (_, findings) = ask(&reporter, &["doctor"]);
+    assert_eq!(findings.matches("The daemons disagree").count(), 1, "{findings}");
+    let message = message_after_monitoring(&right);
+    assert!(message["text"].as_str().unwrap().ends_with("no longer sees a disagreement."), "{message}");
+}
+
+#[test]
+fn a_failover_is_reported_until_it_is_received_and_a_lost_quorum_once() {
+    let folder = tempfile::tempdir().unwrap();
+    let (listener, directive) = webhook(folder.path());
+    let mut group = Spec { head: vec![directive], ..Spec::default() }.start();
     let old = group.primary_port();
     group.node(old).kill();
     let new = group.wait_for_switch_from(old);
@@ -327,7 +359,7 @@ fn a_failover_is_reported_until_it_is_received_and_a_lost_quorum_once() {
     let daemon = format!("{NAME}: the daemon 127.0.0.1:{}", group.sentinels[0].port());
     let start = format!("{daemon} has no quorum for a failover. 1 of 3 daemons are up; 2 are needed.");
     assert!(lost["text"].as_str().unwrap().starts_with(&start), "{lost}");
-    assert_eq!(lost["quorums"][0]["group"], NAME);
+    assert_eq!(lost["checks"][0]["group"], NAME);
     group.sentinels[1].restart();
     assert_eq!(receive(&listener, "204 No Content")["text"], format!("{daemon} has a quorum again."));
 }
