@@ -319,7 +319,7 @@ fn section(
     without_heading(&options, out)
 }
 
-/// Writes a section of a page without its heading.
+/// Writes a section of a manual page without its heading.
 fn without_heading(section: &[u8], out: &mut dyn std::io::Write) -> std::io::Result<()> {
     let text = String::from_utf8_lossy(section);
     let body = text.split_once(".SH ").and_then(|(_, rest)| rest.split_once('\n'));

@@ -13,8 +13,8 @@ pub(crate) struct Plan {
 pub(crate) enum Measure {
     /// Runs all rounds of a daemon, then those of the next daemon.
     Rounds(fn(Kind, &Plan, &mut Sheet)),
-    /// The daemons take turns after each round, which gives this many samples. The speed of a machine changes
-    /// within minutes, and turns keep that out of a comparison with another daemon's figure.
+    /// The daemons take turns after each round. The number is the count of samples per round. The speed of a
+    /// machine changes within minutes; with turns, the changes affect all daemons equally.
     Turns(usize, fn(Kind, &mut Sheet)),
 }
 

@@ -13,7 +13,7 @@ use tokio::signal::unix::{SignalKind, signal};
 const DESCRIPTORS: u64 = 12_000;
 
 /// Owns the folder of all temporary files. On SIGINT, SIGTERM or SIGHUP it kills the child processes and
-/// removes the folder. After a panic the owners of the processes end them on drop.
+/// removes the folder. After a panic, each process is killed when its owner is dropped.
 pub(crate) struct Guard {
     _dir: TempDir,
 }

@@ -65,7 +65,7 @@ impl Events {
         *self.switched.lock().unwrap()
     }
 
-    /// The events `name` since that time whose payload begins with `begins`.
+    /// The events called `name` that arrived at or after `since` and whose payload starts with `begins`.
     pub(crate) fn since(&self, since: Instant, name: &str, begins: &str) -> Vec<Event> {
         let log = self.log.lock().unwrap();
         let matches =
@@ -73,7 +73,7 @@ impl Events {
         log.iter().filter(matches).cloned().collect()
     }
 
-    /// The time of the first such event of each daemon. Waits until every daemon has published one.
+    /// Waits until every daemon has published a matching event. Returns the time of each daemon's first one.
     pub(crate) fn first_of_each(&self, since: Instant, name: &str, begins: &str) -> Vec<Instant> {
         poll(&format!("every daemon publishes {name}"), || {
             let events = self.since(since, name, begins);

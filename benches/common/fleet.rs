@@ -70,10 +70,10 @@ impl Fleet {
         self.0.node(port)
     }
 
-    /// Repairs the fleet before the next round, without the daemons: a killed node is restarted as a replica,
-    /// and a node in the wrong role is made a replica. Then it waits until all daemons agree. Other daemons
-    /// may fail over once more, because they take a new primary for down when it closes their connections;
-    /// this function waits for that too. Returns the primary's port.
+    /// Repairs the fleet before the next round, without help from the daemons: restarts a killed node as a
+    /// replica, and demotes any extra primary. Then waits until all daemons agree. Returns the primary's
+    /// port. redis-sentinel and valkey-sentinel may fail over again, because they consider a new primary down
+    /// when it closes their connections. This function also waits for that failover.
     pub(crate) fn restore(&mut self) -> u16 {
         loop {
             let primary = self.primary();
@@ -122,7 +122,8 @@ impl Fleet {
                 let rows = sentinel.rows("REPLICAS", NAME);
                 rows.len() == self.0.nodes.len() - 1
                     && rows.iter().all(|row| {
-                        // Other daemons may demote a node at any time while they have it as a primary.
+                        // redis-sentinel and valkey-sentinel may demote a node at any time while its last
+                        // reported role is `master`.
                         row["flags"] == "slave" && row["role-reported"] == "slave" && !row["runid"].is_empty()
                     })
             });

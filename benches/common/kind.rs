@@ -37,7 +37,7 @@ impl Kind {
         }
     }
 
-    /// The head of its column in the table.
+    /// The heading of its column in the table.
     pub(crate) fn title(self) -> String {
         match self {
             Self::Redis | Self::Valkey => format!("{} {}", self.name(), self.version()),

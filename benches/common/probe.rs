@@ -42,7 +42,7 @@ pub(crate) fn segments(pid: u32) -> BTreeMap<String, u64> {
     connections.collect()
 }
 
-/// The number of segments between two such counts.
+/// The number of segments between two results of [`segments`].
 pub(crate) fn segments_between(before: &BTreeMap<String, u64>, after: &BTreeMap<String, u64>) -> u64 {
     let grown =
         |(name, count): (&String, &u64)| count.saturating_sub(before.get(name).copied().unwrap_or_default());
@@ -69,7 +69,7 @@ impl Pinger {
                 };
                 let mut client = Client::over(stream).unwrap();
                 while !ended.load(Ordering::Relaxed) {
-                    // After a lost connection the time counts from the PING without a reply.
+                    // After a lost connection, measure from the first PING that got no reply.
                     let asked = *since.get_or_insert_with(Instant::now);
                     if client.command(&["PING"]).is_err() {
                         break;

@@ -18,12 +18,12 @@ pub(crate) enum Figure {
     NothingInTen(u32),
 }
 
-/// The maximum of vedette's figure.
+/// The highest value that vedette's figure may have.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Limit {
     /// An absolute value.
     Fixed(f64),
-    /// A share of redis-sentinel's figure in the same run.
+    /// redis-sentinel's figure in the same run, multiplied by this factor.
     OfRedis(f64),
 }
 
@@ -53,7 +53,7 @@ pub(crate) struct Sheet {
     broken: BTreeSet<(&'static str, Kind)>,
 }
 
-/// Whether vedette keeps a row's limit.
+/// Whether vedette meets a row's limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
     Holds,
@@ -73,8 +73,8 @@ impl Sheet {
         self.samples.entry((row, kind)).or_default().push(value);
     }
 
-    /// The measurement of this daemon failed. Samples of vedette are then discarded, and those of other
-    /// daemons are shown.
+    /// Records that the measurement of this daemon failed. The table then omits vedette's samples, but still
+    /// shows the samples of any other daemon.
     pub(crate) fn break_off(&mut self, row: &'static str, kind: Kind) {
         self.broken.insert((row, kind));
     }
@@ -100,7 +100,7 @@ impl Sheet {
         })
     }
 
-    /// Whether vedette keeps the limit.
+    /// Whether vedette meets the limit.
     pub(crate) fn verdict(&self, row: &Row) -> Verdict {
         let samples = self.sorted(row, Kind::Vedette);
         let Some(figure) = self.figure(row, Kind::Vedette) else { return Verdict::Missed };
@@ -145,15 +145,15 @@ impl Sheet {
     fn limit(row: &Row) -> String {
         let unit = if row.unit.is_empty() { String::new() } else { format!(" {}", row.unit) };
         match (row.figure, row.limit) {
-            (Figure::Always(value), _) => format!("{value}, always"),
+            (Figure::Always(value), _) => format!("always {value}"),
             (Figure::NothingInTen(count), _) => format!("none in {count} of 10"),
             (Figure::Worst, Limit::Fixed(limit)) => format!("never over {limit}{unit}"),
             (_, Limit::Fixed(limit)) => format!("at most {limit}{unit}"),
-            (_, Limit::OfRedis(share)) => format!("at most {share:.1} of redis"),
+            (_, Limit::OfRedis(share)) => format!("at most {share:.1} times redis-sentinel"),
         }
     }
 
-    /// vedette's figure as a share of redis-sentinel's.
+    /// vedette's figure divided by redis-sentinel's.
     fn ratio(&self, row: &Row) -> String {
         let figures = (self.figure(row, Kind::Vedette), self.figure(row, Kind::Redis));
         match (row.figure, figures) {
@@ -179,7 +179,7 @@ impl Sheet {
             self.kinds.iter().map(|kind| format!(" {} |", show(*kind))).collect::<String>()
         };
         let mut text = format!(
-            "| figure |{} of redis | limit | holds | samples |\n| --- |{} ---: | --- | --- | --- |\n",
+            "| figure |{} of redis | limit | limit met | samples |\n| --- |{} ---: | --- | --- | --- |\n",
             columns(&|kind| kind.title()),
             columns(&|_| "---".to_owned()),
         );

@@ -14,7 +14,7 @@ use crate::support::{Client, Host, Value, poll};
 const PAUSE: Duration = Duration::from_millis(1);
 /// How often a writer that waits for a reply checks whether another primary was announced.
 const CHECK_EVERY: Duration = Duration::from_millis(2);
-/// Time limit for a connection.
+/// Timeout for opening a connection.
 pub(crate) const CONNECT: Duration = Duration::from_millis(100);
 
 static NEXT: AtomicUsize = AtomicUsize::new(0);
@@ -73,7 +73,7 @@ impl Writer {
         });
     }
 
-    /// Waits for a write after `since` that another node than `old` acknowledges. Returns its time.
+    /// Waits until a node other than `old` acknowledges a write after `since`. Returns the time of the reply.
     pub(crate) fn first_elsewhere(&self, since: Instant, old: SocketAddr) -> Instant {
         poll("a write is acknowledged by another node", || {
             let acks = self.acks.lock().unwrap();

@@ -14,9 +14,9 @@ use crate::support::group::NAME;
 const LINES_PER_MESSAGE: u64 = 9;
 /// Pause between two reads of all subscribers, so that reading takes little CPU time on this machine.
 const SUBSCRIBER_PAUSE: Duration = Duration::from_millis(50);
-/// More than the number of connections that send SETs.
+/// An upper bound for the number of connections that send SETs.
 const SETTERS_MOST: u32 = 1000;
-/// How long after the end the last SETs may be answered.
+/// How long to wait for replies to SETs after the measurement has ended.
 const LAST_SET: Duration = Duration::from_secs(2);
 const QUERY_PAUSE: Duration = Duration::from_millis(10);
 
@@ -113,8 +113,8 @@ pub(crate) struct SetResults {
     pub(crate) errors: usize,
 }
 
-/// One connection for each SET of a second. Each connection sends one SET a second, at its own time, so a
-/// slow daemon doesn't slow the load down.
+/// The connections that send SETs. Each sends one SET per second on a fixed schedule, so a slow daemon
+/// doesn't reduce the load.
 pub(crate) struct SetClients(Vec<JoinHandle<SetResults>>);
 
 impl SetClients {
@@ -168,7 +168,7 @@ fn set_every_second(
                 sets.errors += usize::from(line != "+OK");
             }
             Ok(_) => {}
-            // The time is over: this SET and the following ones of this connection have no reply.
+            // The measurement has ended. Count this SET and the connection's remaining SETs as unanswered.
             Err(_) => {
                 let missed = (0..).map(|later| moment + Duration::from_secs(1) * later);
                 for moment in missed.take_while(|moment| *moment < end).filter(|moment| *moment >= begin) {

@@ -152,8 +152,8 @@ fn run(name: &'static str, program: &Program, length: Duration) -> Results {
     }
 }
 
-/// Starts the program with a slow fsync. With -D strace runs as a separate process, so that the child is the
-/// program.
+/// Starts the program with a slow fsync. With -D, strace detaches itself, so the child process is the daemon
+/// and not strace.
 fn launch(program: &Program, sentinel: &Sentinel) -> Process {
     let mut command = Command::new("strace");
     let delay = FSYNC.as_micros();
@@ -219,6 +219,6 @@ fn exceeded_limits(results: &Results, length: Duration) -> Vec<String> {
         format!("only {delivered} of {asked} events reached the subscribers"),
     );
     let fastest = results.sets.fastest();
-    expect(fastest >= FSYNC, format!("a SET was answered after {fastest:?}, before it can have been saved"));
+    expect(fastest >= FSYNC, format!("a SET was answered after {fastest:?}, faster than one fsync"));
     problems
 }

@@ -13,7 +13,7 @@ use crate::support::{Port, Value};
 #[derive(Debug, Default)]
 struct Pings {
     pong_at: Option<Instant>,
-    /// From when on gaps between a PONG and the next PING are recorded.
+    /// The time at which the recording of gaps starts. A gap lasts from a PONG to the next PING.
     note_from: Option<Instant>,
     gaps: Vec<Duration>,
 }
@@ -66,7 +66,7 @@ impl FakeNodes {
         }
     }
 
-    /// How much later than `period` after the last PONG each PING arrived. A PING that has not arrived by
+    /// The delay of each PING. A PING is due `period` after the last PONG. A PING that has not arrived by
     /// `end` counts with its delay so far.
     pub(crate) fn lateness(&self, period: Duration, end: Instant) -> Sample {
         let mut sample = Sample::default();

@@ -77,8 +77,7 @@ pub(crate) fn delete_pod(kind: Kind, plan: &Plan, sheet: &mut Sheet) {
     for round in 0..plan.rounds {
         let old = fleet.restore();
         let node = fleet.node(&old);
-        // No client may lose a write, also one that doesn't follow events. The pause of that one isn't
-        // measured.
+        // No client may lose a write, not even the client that ignores events. That client's pause isn't measured.
         let mut writers =
             vec![(Some("polite-sentinel"), fleet.by_sentinel(&events)), (None, fleet.non_follower())];
         writers.extend(fleet.by_service().map(|writer| (Some("polite-service"), writer)));

@@ -50,7 +50,7 @@ impl Fleet {
             objects = objects.replace(OPTIONS, &more);
         }
         if script.leave && kind == Kind::Vedette {
-            // Any member can do it. In a cluster the request goes to a Service, which chooses one.
+            // Any member can handle the request. In a real cluster, a Service chooses the member.
             let hook = format!(
                 "          lifecycle: {{preStop: {{exec: {{command: [/vedette/vedette, leave, {GROUP}, --within, '4', \
                  --vedettes, '10.77.0.2:{}']}}}}}}\n",

@@ -27,7 +27,7 @@ const NODE: &str = "one";
 const AT_ONCE: usize = 16;
 /// How long the members may take to discover all data nodes.
 const LIMIT: Duration = Duration::from_secs(300);
-/// Time between two checks. The members are busy, so it isn't short.
+/// Time between two checks. It is long, because the members are busy.
 const POLL_EVERY: Duration = Duration::from_millis(500);
 
 pub(crate) struct ManyGroups {

@@ -8,7 +8,7 @@ const fn own(id: &'static str, title: &'static str, unit: &'static str, figure: 
     Row { id, title, unit, digits: 0, figure, limit: Limit::Fixed(limit), comparable: false }
 }
 
-/// A row that is compared.
+/// A row that is measured for both vedette and redis-sentinel.
 const fn both(id: &'static str, title: &'static str, unit: &'static str, figure: Figure, limit: f64) -> Row {
     Row { comparable: true, ..own(id, title, unit, figure, limit) }
 }

@@ -64,12 +64,12 @@ fn wait_until_idle(setup: &ManyGroups) {
     }
 }
 
-/// Measures the time until all primaries are replaced that were lost at the same moment.
+/// Stops all primaries at once, and measures the time until all groups have failed over.
 pub(crate) fn mass(kind: Kind, plan: &Plan, sheet: &mut Sheet) {
     if kind == Kind::Vedette { mass_on_kubernetes(plan, sheet) } else { mass_of(kind, plan, sheet) }
 }
 
-/// A group is replaced when every member has published the switch and its Service selects another Pod.
+/// A failover is complete when every member has published the switch and the Service selects another Pod.
 fn mass_on_kubernetes(plan: &Plan, sheet: &mut Sheet) {
     let setup = ManyGroups::start(LOST.0, LOST.1, Duration::from_secs(1));
     let endpoints = Endpoints::watch(&setup.plane, setup.host(), &setup.namespace);
@@ -85,7 +85,7 @@ fn mass_on_kubernetes(plan: &Plan, sheet: &mut Sheet) {
             setup.nodes.put(group, primary, State::Up);
         }
         setup.wait_until_discovered(LOST.1);
-        wait("the old primaries follow", || {
+        wait("the old primaries are replicas", || {
             (0..LOST.0)
                 .all(|group| (0..=LOST.1).filter(|node| is_primary(&setup.nodes, group, *node)).count() == 1)
         });
@@ -158,7 +158,7 @@ fn all_switched(events: &Events, daemons: usize, begin: Instant) -> Instant {
     last
 }
 
-/// When the last Service selected another node than the lost primary.
+/// Waits until every Service selects a node other than its lost primary. Returns the time of the last change.
 fn all_routed(endpoints: &Endpoints, nodes: &FakeFleet, primaries: &[usize], begin: Instant) -> Instant {
     let mut last = begin;
     wait("all Services select another node", || {

@@ -85,7 +85,7 @@ struct LateWriter {
 }
 
 impl LateWriter {
-    /// Connects. The kernel accepts the connection also for a stopped process.
+    /// Connects. The kernel accepts the connection even for a stopped process.
     fn connect(port: u16) -> Self {
         let mut this = Self { port, client: None };
         this.client = this.open();

@@ -13,7 +13,7 @@ use crate::support::{FakeFleet, Sentinel};
 
 /// Time limit for discovery, and for the failover of all groups.
 const LIMIT: Duration = Duration::from_secs(300);
-/// Time between two checks. The daemons are busy, so it isn't short.
+/// Time between two checks. It is long, because the daemons are busy.
 const POLL_EVERY: Duration = Duration::from_millis(500);
 /// How long to wait after the discovery before a fleet counts as idle.
 const SETTLE_TIME: Duration = Duration::from_secs(5);
@@ -21,10 +21,10 @@ const SETTLE_TIME: Duration = Duration::from_secs(5);
 const IDLE: Duration = Duration::from_secs(20);
 /// Number of groups that lose their primary at once.
 const LOST: usize = 100;
-/// Number of daemons. Each gives one sample of its costs.
+/// Number of daemons. Each gives one sample of resource usage.
 pub(crate) const DAEMONS: usize = 3;
 
-/// Three daemons that were started together with new files.
+/// Three daemons that were started together with new configuration files.
 struct Daemons {
     sentinels: Vec<Sentinel>,
     pingers: Vec<Pinger>,
@@ -70,7 +70,7 @@ fn knows_all(sentinel: &Sentinel, groups: usize, replicas: usize) -> bool {
     rows.len() == groups && rows.iter().all(known)
 }
 
-/// Measures the costs of an idle fleet, and the replies to PING while it starts.
+/// Measures the resource usage of an idle fleet, and the replies to PING while it starts.
 pub(crate) fn idle(kind: Kind, sheet: &mut Sheet) {
     let small = idle_with(kind, 100, sheet, ["memory-100", "cpu-100"]);
     let large = idle_with(kind, 500, sheet, ["memory-500", "cpu-500"]);
@@ -108,7 +108,7 @@ fn idle_with(kind: Kind, groups: usize, sheet: &mut Sheet, rows: [&'static str; 
     results
 }
 
-/// Measures the time until all primaries are replaced that were lost at the same moment.
+/// Stops all primaries at once, and measures the time until all groups have failed over.
 pub(crate) fn mass(kind: Kind, plan: &Plan, sheet: &mut Sheet) {
     for _ in 0..plan.rounds {
         let nodes = FakeFleet::start(LOST, 2);

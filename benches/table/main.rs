@@ -10,8 +10,8 @@
 //!
 //! `VEDETTE_BENCH_BEFORE=PATH` adds a column for an earlier build of vedette.
 //!
-//! One process takes all times: writers record each acknowledged write, subscribers record each event, and
-//! other threads query roles and addresses continuously.
+//! One process records all timestamps: writers record each acknowledged write, subscribers record each event,
+//! and other threads query roles and addresses continuously.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stdout, clippy::print_stderr)]
 #![allow(clippy::disallowed_methods, clippy::wildcard_enum_match_arm)]

@@ -7,7 +7,7 @@ const fn row(id: &'static str, title: &'static str, unit: &'static str, figure: 
     Row { id, title, unit, digits: 0, figure, limit: Limit::Fixed(limit), comparable: true }
 }
 
-/// A row whose median is limited to a share of redis-sentinel's.
+/// A row whose limit is redis-sentinel's median multiplied by `share`.
 const fn share(id: &'static str, title: &'static str, unit: &'static str, digits: usize, share: f64) -> Row {
     let limit = Limit::OfRedis(share);
     Row { id, title, unit, digits, figure: Figure::Median, limit, comparable: true }
@@ -18,19 +18,31 @@ pub(crate) const CHAPTERS: &[Chapter] = &[
     Chapter {
         id: "kill",
         rows: &[
-            row("kill-write", "kill -9: first write at the new primary", "ms", Figure::Median, 1080.0),
-            row("sdown-write", "from the first +sdown to the first write", "ms", Figure::Median, 60.0),
+            row(
+                "kill-write",
+                "kill -9: time until the first write on the new primary",
+                "ms",
+                Figure::Median,
+                1080.0,
+            ),
+            row(
+                "sdown-write",
+                "kill -9: from the first +sdown to the first write",
+                "ms",
+                Figure::Median,
+                60.0,
+            ),
             row(
                 "answers",
-                "from the promotion until every daemon names the new primary",
+                "kill -9: from the promotion until every daemon reports the new primary",
                 "ms",
                 Figure::Median,
                 30.0,
             ),
-            row("switches", "from the first +switch-master to the last", "ms", Figure::Median, 30.0),
+            row("switches", "kill -9: from the first +switch-master to the last", "ms", Figure::Median, 30.0),
             row(
                 "linked",
-                "from the promotion until the other replicas are linked",
+                "kill -9: from the promotion until the other replicas are connected to the new primary",
                 "ms",
                 Figure::Median,
                 50.0,
@@ -41,8 +53,20 @@ pub(crate) const CHAPTERS: &[Chapter] = &[
     Chapter {
         id: "stop",
         rows: &[
-            row("stop-first", "SIGSTOP: first detection after down-after", "ms", Figure::Median, 110.0),
-            row("stop-worst", "SIGSTOP: any daemon's detection after down-after", "ms", Figure::Worst, 200.0),
+            row(
+                "stop-first",
+                "SIGSTOP: from the end of down-after to the first +sdown",
+                "ms",
+                Figure::Median,
+                110.0,
+            ),
+            row(
+                "stop-worst",
+                "SIGSTOP: from the end of down-after to each daemon's +sdown",
+                "ms",
+                Figure::Worst,
+                200.0,
+            ),
             row(
                 "cont-writes",
                 "SIGSTOP: how long the old primary accepts writes after SIGCONT",
@@ -63,8 +87,14 @@ pub(crate) const CHAPTERS: &[Chapter] = &[
                 Figure::Always(0),
                 0.0,
             ),
-            row("lost-stubborn", "the same by a client that doesn't follow them", "", Figure::Always(0), 0.0),
-            row("pause", "SENTINEL FAILOVER: pause of writes", "ms", Figure::Median, 25.0),
+            row(
+                "lost-stubborn",
+                "SENTINEL FAILOVER: acknowledged writes lost by a client that ignores the events",
+                "",
+                Figure::Always(0),
+                0.0,
+            ),
+            row("pause", "SENTINEL FAILOVER: longest pause between two writes", "ms", Figure::Median, 25.0),
         ],
         measure: Measure::Rounds(moves::planned),
     },
@@ -72,7 +102,7 @@ pub(crate) const CHAPTERS: &[Chapter] = &[
         id: "short",
         rows: &[row(
             "switches-300",
-            "kill -9, down-after 300: +switch-master per fault and daemon",
+            "kill -9, down-after 300: +switch-master events per daemon for one kill",
             "",
             Figure::Always(1),
             1.0,
@@ -83,7 +113,7 @@ pub(crate) const CHAPTERS: &[Chapter] = &[
         id: "reboot",
         rows: &[row(
             "reboot",
-            "primary back empty after 0.3 s, master-reboot-down-after-period 200: writes lost of 1000",
+            "primary restarts empty after 0.3 s, master-reboot-down-after-period 200: keys lost out of 1000",
             "",
             Figure::NothingInTen(9),
             0.0,
@@ -96,7 +126,7 @@ pub(crate) const CHAPTERS: &[Chapter] = &[
             comparable: false,
             ..row(
                 "fast",
-                "kill -9 with fast-down-after-milliseconds 100: first write",
+                "kill -9 with fast-down-after-milliseconds 100: time until the first write",
                 "ms",
                 Figure::Median,
                 250.0,
@@ -115,9 +145,15 @@ pub(crate) const CHAPTERS: &[Chapter] = &[
     Chapter {
         id: "query",
         rows: &[
-            share("query-1", "CPU for one GET-MASTER-ADDR-BY-NAME: 1 connection", "us", 2, 1.1),
-            share("query-50", "the same: 50 connections", "us", 2, 1.1),
-            share("query-16", "the same: 50 connections, pipelined 16", "us", 2, 1.1),
+            share("query-1", "CPU time per GET-MASTER-ADDR-BY-NAME: 1 connection", "us", 2, 1.1),
+            share("query-50", "CPU time per GET-MASTER-ADDR-BY-NAME: 50 connections", "us", 2, 1.1),
+            share(
+                "query-16",
+                "CPU time per GET-MASTER-ADDR-BY-NAME: 50 connections, pipelines of 16",
+                "us",
+                2,
+                1.1,
+            ),
         ],
         measure: Measure::Turns(1, load::queries),
     },
@@ -126,16 +162,16 @@ pub(crate) const CHAPTERS: &[Chapter] = &[
         rows: &[
             share(
                 "memory-100",
-                "idle at 100 groups (down-after 30000), one replica each: memory",
+                "idle with 100 groups (down-after 30000), one replica each: memory",
                 "MB",
                 1,
                 1.0,
             ),
-            share("memory-500", "the same at 500 groups: memory", "MB", 1, 1.0),
-            share("cpu-100", "idle at 100 groups: CPU", "ms/s", 1, 1.0),
-            share("cpu-500", "idle at 500 groups: CPU", "ms/s", 1, 1.0),
-            share("descriptors", "the same: descriptors per group", "", 2, 1.0),
-            share("packets", "the same: packets per group and second", "", 1, 1.0),
+            share("memory-500", "idle with 500 groups: memory", "MB", 1, 1.0),
+            share("cpu-100", "idle with 100 groups: CPU time", "ms/s", 1, 1.0),
+            share("cpu-500", "idle with 500 groups: CPU time", "ms/s", 1, 1.0),
+            share("descriptors", "idle: file descriptors per group", "", 2, 1.0),
+            share("packets", "idle: packets per second for each group", "", 1, 1.0),
             row(
                 "start-500",
                 "start with 500 groups: longest time without an answer to PING",
@@ -150,7 +186,13 @@ pub(crate) const CHAPTERS: &[Chapter] = &[
         id: "clients",
         rows: &[Row {
             digits: 1,
-            ..row("clients", "10,000 idle client connections, each", "KiB", Figure::Median, 5.3)
+            ..row(
+                "clients",
+                "10,000 idle client connections: memory per connection",
+                "KiB",
+                Figure::Median,
+                5.3,
+            )
         }],
         measure: Measure::Rounds(load::clients),
     },
@@ -160,7 +202,7 @@ pub(crate) const CHAPTERS: &[Chapter] = &[
             digits: 1,
             ..row(
                 "mass",
-                "100 of 100 primaries lost at once: until every daemon has switched all groups",
+                "100 of 100 primaries lost at once: time until every daemon has switched all groups",
                 "s",
                 Figure::Median,
                 2.3,
@@ -174,7 +216,7 @@ pub(crate) const CHAPTERS: &[Chapter] = &[
             digits: 1,
             ..row(
                 "subscribers",
-                "+switch-master to 1,000 subscribers: from the first to the last",
+                "+switch-master to 1,000 subscribers: from the first delivery to the last",
                 "ms",
                 Figure::Median,
                 22.0,

@@ -11,8 +11,8 @@ use crate::common::{Events, Kind, Plan, Sheet, ms, spread};
 use crate::support::group::NAME;
 use crate::support::{Client, Value, eventually};
 
-/// How long no daemon may publish a switch before the next fault. A second switch follows the first within
-/// two seconds.
+/// The time without any +switch-master that must pass before the next fault. If a second switch happens, it
+/// follows the first within two seconds.
 const QUIET: Duration = Duration::from_secs(3);
 /// How long the primary is down.
 const AWAY: Duration = Duration::from_millis(300);
@@ -71,7 +71,7 @@ pub(crate) fn reboot(kind: Kind, plan: &Plan, sheet: &mut Sheet) {
         without_replication(&mut fleet, old);
         thread::sleep(AWAY.saturating_sub(begin.elapsed()));
         fleet.node(old).launch();
-        // A daemon that reacts does it within this time.
+        // If a daemon reacts to the restart at all, it reacts within this time.
         thread::sleep(QUIET);
         eventually("all nodes follow the primary", || {
             let primary = fleet.primary();

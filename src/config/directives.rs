@@ -18,12 +18,12 @@ const MAX_PAUSE: u64 = 60_000;
 /// The `vedette` directives. They are read from the file and the command line, and never written.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Directives {
-    /// `admin`: the address for `/metrics`, `/live`, `/ready`, `/state` and the page. `None`: they are not
+    /// `admin`: the address for `/metrics`, `/live`, `/ready`, `/state` and the web page. `None`: they are not
     /// served.
     pub admin: Option<SocketAddr>,
-    /// `admin-host`: names by which browsers may reach the page, besides IP addresses and localhost.
+    /// `admin-host`: names by which browsers may reach the web page, besides IP addresses and localhost.
     pub admin_hosts: Vec<String>,
-    /// `admin-token-file`: the file with the tokens that allow actions on the page. `None` disables actions.
+    /// `admin-token-file`: the file with the tokens that allow actions on the web page. `None` disables actions.
     pub admin_tokens: Option<PathBuf>,
     /// `history`.
     pub history: KeepHistory,

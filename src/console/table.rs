@@ -187,7 +187,7 @@ pub(super) mod tests {
 
     use super::*;
 
-    /// A page that is read by a test.
+    /// Terminal output that a test reads.
     #[derive(Clone, Default)]
     pub(in crate::console) struct Paper(Rc<RefCell<Vec<u8>>>);
 

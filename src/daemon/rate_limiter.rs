@@ -76,7 +76,7 @@ impl RateLimiter {
         self.count(Kind { name: event.name.to_owned(), group, limit }, now)
     }
 
-    /// Counts a line. Lines below the level notice aren't limited: an operator who enables them wants all of
+    /// Counts a line. Lines below the level notice aren't limited: an administrator who enables them wants all of
     /// them.
     pub(crate) fn line(&self, level: Level, group: Option<&GroupName>, text: &str, now: Time) -> Verdict {
         if level < Level::Notice {

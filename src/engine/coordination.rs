@@ -99,7 +99,7 @@ pub(crate) trait Coordination: std::fmt::Debug {
     /// SENTINEL CKQUORUM: whether the group could fail over now.
     fn check_quorum(&self, group: &Group, now: Time) -> Reply;
 
-    /// For SENTINEL EXPLAIN and the admin pages: which replica would be promoted, and the current step.
+    /// For SENTINEL EXPLAIN and the web page: which replica would be promoted, and the current step.
     /// Everything comes from the functions that decide it.
     fn explain(&self, group: &Group, cx: &Context<'_>) -> Plan;
 

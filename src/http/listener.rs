@@ -20,7 +20,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, Sleep};
 
-/// Connections that are open at the same time. An open page has two, one of them for its events.
+/// Connections that are open at the same time. An open web page has two, one of them for its events.
 const MAX_CONNECTIONS: usize = 128;
 /// Time from the first byte of a request, or from a new connection, until the response begins.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);

@@ -1,4 +1,4 @@
-//! The admin port: `/metrics`, `/live`, `/ready` and `/state` for monitoring, and for people a page and its API.
+//! The admin port: `/metrics`, `/live`, `/ready` and `/state` for monitoring, and for people a web page and its API.
 //!
 //! A thread of its own serves the port and sends queries to the event loop, with a timeout. So if the loop
 //! hangs, clients get an error response instead of no response.
@@ -88,8 +88,8 @@ impl Bound {
         self.addr
     }
 
-    /// Serves the port. Must be called on the event loop's [`tokio::task::LocalSet`]. `hosts` are names that pages
-    /// may be reached by besides IP addresses and localhost. `tokens` is the file with the tokens that allow
+    /// Serves the port. Must be called on the event loop's [`tokio::task::LocalSet`]. `hosts` are names that the
+    /// web page may be reached by besides IP addresses and localhost. `tokens` is the file with the tokens that allow
     /// actions.
     ///
     /// # Errors

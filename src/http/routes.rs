@@ -98,7 +98,7 @@ impl IntoResponse for Refusal {
 }
 
 pub(super) fn router(state: State) -> Router {
-    // Pages and API are for browsers, and so need more protection than what monitoring reads.
+    // The web page and the API are for browsers, and so need more protection than what monitoring reads.
     let console = api::router()
         .merge(ui::router())
         .layer(axum::middleware::from_fn_with_state(state.clone(), api::guard::protect));

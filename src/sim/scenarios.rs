@@ -152,7 +152,7 @@ fn a_newer_configuration_with_the_old_primary_ends_an_attempt_past_its_promotion
     assert!(figures.iter().all(|figures| figures.promotions >= 2), "{figures:?}");
 }
 
-/// Seed 10360: a daemon had demoted a node that an operator had promoted, and had received no INFO from it
+/// Seed 10360: a daemon had demoted a node that an administrator had promoted, and had received no INFO from it
 /// since. Ten milliseconds after it voted for a peer that promoted that node, it demoted the node again. The
 /// node then followed a dead primary, and the other replica had been disconnected for too long to be
 /// promoted.
@@ -196,7 +196,7 @@ fn a_reset_during_a_failover_keeps_the_promotion() {
     }
 }
 
-/// A disk write takes one second. An operator removes the group from the leader after the leader has promoted
+/// A disk write takes one second. An administrator removes the group from the leader after the leader has promoted
 /// a replica, and before it has saved the promotion.
 #[test]
 fn a_daemon_follows_a_switchover_that_nobody_recorded() {

@@ -60,7 +60,7 @@ impl LeaseFields {
 /// What a group's Lease is acquired for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Purpose {
-    /// Replace the primary: it is down, or an operator requested a failover.
+    /// Replace the primary: it is down, or an administrator requested a failover.
     Failover,
     /// Correct the roles of data nodes. The primary and its epoch stay.
     Repair,

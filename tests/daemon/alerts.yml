@@ -1,9 +1,9 @@
-# `promtool test rules`: no alert in a healthy fleet, and each alert when its fault lasts.
+# Input of `promtool test rules`. A healthy fleet fires no alert. Each alert fires when its fault persists.
 rule_files: [../../deploy/alerts.yml]
 evaluation_interval: 1m
 
 tests:
-  # Three daemons, a primary with two replicas, and one failover after 10 minutes. It is the only alert.
+  # Three daemons, a primary with two replicas, and one failover after 10 minutes. Only VedetteFailover fires.
   - interval: 1m
     input_series:
       - {series: 'redis_sentinel_master_status{master_name="m",master_address="a",instance="1"}', values: '1x10 stale _x79'}

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Limits for the corpus, because it is part of the repository: files of each target, and bytes of all files.
+/// The corpus is part of the repository, so it has limits: the number of files per target, and the total size.
 const MOST_FILES: usize = 300;
 const MOST_BYTES: usize = 1024 * 1024;
 

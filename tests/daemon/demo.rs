@@ -101,7 +101,7 @@ fn it_shows_both_failovers_and_leaves_nothing_behind() {
 }
 
 fn shows_both_failovers_and_leaves_nothing_behind(server: &str) {
-    // The first line has this path. A long path would be cut.
+    // The demo prints this path in its first line, and would truncate a long path.
     let short = tempfile::tempdir().unwrap();
     let program = short.path().join(server);
     symlink(external("servers").join("usr/bin").join(server), &program).unwrap();
@@ -126,7 +126,7 @@ fn shows_both_failovers_and_leaves_nothing_behind(server: &str) {
     for event in ["+sdown", "+odown"] {
         assert!(text[killed..moved].contains(event), "no {event} in\n{text}");
     }
-    assert!(!text.contains('\x1b'), "escapes in a file");
+    assert!(!text.contains('\x1b'), "the redirected output contains ANSI escape codes");
     for line in text.lines() {
         // The first line has the paths of programs, which can have any length.
         assert!(line.len() <= 79 || line.starts_with("vedette demo:"), "{line}");
@@ -135,7 +135,7 @@ fn shows_both_failovers_and_leaves_nothing_behind(server: &str) {
 }
 
 #[test]
-fn a_signal_in_the_middle_ends_everything() {
+fn a_signal_during_the_demo_stops_all_its_processes() {
     for (signal, status) in [(Signal::INT, 130), (Signal::TERM, 143), (Signal::HUP, 129)] {
         let mut demo = Demo::start(&[]);
         demo.wait_until("daemons run", |demo| demo.processes().len() == 6);
@@ -148,7 +148,7 @@ fn a_signal_in_the_middle_ends_everything() {
 #[test]
 fn it_runs_until_a_signal_ends_it() {
     let mut demo = Demo::start(&[]);
-    demo.wait_until("the hints", |demo| demo.text().contains("It stays up until Ctrl-C"));
+    demo.wait_until("the demo prints its hints", |demo| demo.text().contains("It stays up until Ctrl-C"));
     let port = demo.text().split("psubscribe").next().and_then(|text| {
         let line = text.lines().last()?;
         line.split_whitespace().nth(2)?.parse::<u16>().ok()
@@ -172,7 +172,7 @@ fn a_missing_server_is_named_with_the_command_that_installs_it() {
 fn a_process_that_ends_too_early_is_named_with_its_exit_status() {
     let mut demo = Demo::start(&["--once", "--sentinel-program", "/bin/false"]);
     assert_eq!(demo.end(), Some(1));
-    // All three end. Any of them can be the first that the demo notices.
+    // All three daemons exit. The demo may notice any of them first.
     let named = ["v1", "v2", "v3"].map(|name| format!("{name} ended (exit status: 1)"));
     assert!(named.iter().any(|words| demo.transcript().contains(words)), "{}", demo.transcript());
     demo.assert_nothing_left();

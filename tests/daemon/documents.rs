@@ -151,7 +151,7 @@ fn commands() -> BTreeSet<String> {
     Cli::command().get_subcommands().map(|command| command.get_name().to_owned()).collect()
 }
 
-/// Without values, every directive is refused with a text that begins in the same way.
+/// Whether the directive exists. Without values, a known directive fails with `vedette NAME takes ...`.
 fn is_directive(name: &str) -> bool {
     let error = Directives::default().set(name, &[]).unwrap_err();
     error.starts_with(&format!("vedette {name} takes"))
@@ -219,7 +219,10 @@ fn the_readme_has_the_figures_of_the_benchmarks() {
             measured.len() == 3
                 && shown.iter().zip(measured).all(|(shown, measured)| measured.contains(*shown))
         };
-        assert!(benchmarks.lines().any(is_measured), "docs/benchmarks.md has other figures: {row}");
+        assert!(
+            benchmarks.lines().any(is_measured),
+            "docs/benchmarks.md lacks the figures of this README row: {row}"
+        );
     }
 }
 
@@ -269,7 +272,7 @@ fn alerts_use_metrics_that_exist_and_are_explained() {
     for alert in alerts {
         assert!(page.contains(&format!("\n## {alert}\n")), "{alert} is not explained");
         let runbook = format!("/docs/alerts.md#{}\n", alert.to_lowercase());
-        assert!(rules.contains(&runbook), "{alert} doesn't lead to its section");
+        assert!(rules.contains(&runbook), "{alert} has no link to its section in docs/alerts.md");
         assert!(tests.contains(&format!("alertname=\"{alert}\"")), "{alert} has no test");
     }
 }
@@ -292,7 +295,7 @@ fn the_dashboard_shows_metrics_that_exist() {
 }
 
 #[test]
-fn each_alert_fires_for_its_fault_alone() {
+fn each_alert_fires_only_for_its_own_fault() {
     let output = std::process::Command::new("promtool")
         .args(["test", "rules"])
         .arg(path("tests/daemon/alerts.yml"))
@@ -302,7 +305,7 @@ fn each_alert_fires_for_its_fault_alone() {
 }
 
 #[test]
-fn the_minimal_rights_are_the_same_everywhere() {
+fn the_minimal_acl_rules_match_in_docs_sample_and_tests() {
     let rights = "allchannels -@all +multi +slaveof +ping +exec +subscribe +config|rewrite +role +publish +info \
                   +client|setname +client|kill +script|kill +client|pause +client|unpause +failover";
     for file in ["docs/configuration.md", "config/acl.conf"] {
@@ -362,7 +365,7 @@ fn links_between_documents_have_a_target() {
 }
 
 #[test]
-fn the_index_leads_to_every_page() {
+fn the_index_links_to_every_page() {
     let index = read("docs/README.md");
     let linked: BTreeSet<&str> = links(&index).filter_map(|target| target.split('#').next()).collect();
     for page in docs().iter().filter(|page| *page != "README.md") {

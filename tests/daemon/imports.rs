@@ -1,4 +1,4 @@
-//! Checks every import in `src/` against the two orders in `docs/architecture.md`.
+//! Checks every import in `src/` against the layers of folders and of engine parts in `docs/architecture.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -22,7 +22,7 @@ const FOLDERS: &[&[&str]] = &[
     &["app", "console", "demo", "sim", "fuzz"],
     &["cli"],
 ];
-/// The same order for the parts of the engine.
+/// The layers inside the engine. A part may import only parts in the rows above its own.
 const ENGINE: &[&[&str]] = &[
     &["select", "switchover"],
     &["state"],
@@ -35,7 +35,7 @@ const ENGINE: &[&[&str]] = &[
 ];
 /// Only these folders may import the engine. All others use `types`.
 const DRIVERS: &[&str] = &["daemon", "app", "sim", "fuzz"];
-/// In these folders files may not import each other in a circle.
+/// These folders must have no import cycles between their files.
 const WITHOUT_CIRCLES: &[&str] = &["protocol", "types", "engine"];
 
 /// The names of a module's path: `["engine", "state", "group"]` is `src/engine/state/group.rs`.
@@ -138,7 +138,7 @@ fn is_above(rows: &[&[&str]], to: &str, from: &str) -> bool {
         < row(from).unwrap_or_else(|| panic!("{from} is missing in the lists"))
 }
 
-/// Every import that the orders forbid, and every circle.
+/// Every import that violates the order of the layers, and every import cycle.
 fn violations(imports: &Imports) -> Vec<String> {
     let mut found = Vec::new();
     for (from, to) in imports.iter().flat_map(|(from, all)| all.iter().map(move |to| (from, to))) {

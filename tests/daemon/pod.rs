@@ -13,8 +13,8 @@ use crate::support::node::{NodeSpec, REDIS, VALKEY};
 use crate::support::{Certs, Client, Group, Login, Node, Port, Process, Program, eventually, poll};
 use tempfile::TempDir;
 
-/// A folder like the emptyDir that a Pod's containers share. It isn't in the system's temporary folder,
-/// because that one may forbid to start programs.
+/// A folder like the emptyDir that a Pod's containers share. It isn't in the system's temporary folder, which
+/// may be mounted with `noexec`.
 fn shared_folder() -> TempDir {
     TempDir::with_prefix_in("shared", env!("CARGO_TARGET_TMPDIR")).unwrap()
 }
@@ -78,7 +78,7 @@ impl Pod {
         };
         command.arg(conf).args(&self.arguments);
         self.process = Some(Process::spawn("pod", command, self.files.path()));
-        eventually("it answers", || {
+        eventually("the data node answers", || {
             self.connect().is_ok_and(|mut client| {
                 let text = client.call(&["INFO"]).text();
                 text.contains("\nloading:0") || text.starts_with("NOAUTH")
@@ -123,13 +123,13 @@ fn primary_restarts(program: &'static str, include: bool, persistent: bool) {
         ..NodeSpec::default()
     });
     let of_replica = |words: &[&str]| replica.connect().unwrap().call(words).text();
-    eventually("the replica has it", || of_replica(&["GET", "key"]) == "kept");
+    eventually("the replica has the key", || of_replica(&["GET", "key"]) == "kept");
 
     pod.kill();
     pod.restart();
     pod.assert_without_role();
     let empty = pod.call(&["EXISTS", "key"]);
-    assert_eq!(empty, if persistent { "1" } else { "0" }, "the node has its data if they were saved");
+    assert_eq!(empty, if persistent { "1" } else { "0" }, "the key must survive only with persistence");
     // The replica tries to synchronize again and again, and is refused each time.
     let log = replica.dir().join("log.txt");
     let refused = || fs::read_to_string(&log).unwrap().matches("NOMASTERLINK").count();
@@ -270,14 +270,14 @@ fn a_replica_is_ready_once_it_has_the_data_and_stays_ready() {
         "vedette ready: not ready: the first synchronization has not begun; the primary is 127.0.0.1:";
     assert_eq!(ready(vedettes, new.port()), (false, format!("{begun}{primary}\n")));
     new.call(&["REPLICAOF", "127.0.0.1", &primary_text]);
-    eventually("it waits for the data", || {
+    eventually("the new replica waits for its full synchronization", || {
         let info = Client::connect("127.0.0.1", primary).unwrap().call(&["INFO", "replication"]).text();
         info.contains("state=wait_bgsave")
     });
     let (is_ready, why) = ready(vedettes, new.port());
     assert!(!is_ready && why.contains("the first synchronization"), "{why}");
     delay_synchronization(primary, "0");
-    eventually("it has the data", || ready(vedettes, new.port()).0);
+    eventually("the new replica is ready", || ready(vedettes, new.port()).0);
     // The replica loses its primary, as in a failover.
     new.call(&["REPLICAOF", "127.0.0.1", &closed.number().to_string()]);
     let was = "ready: the replica was in sync and waits for a primary\n";
@@ -295,7 +295,7 @@ fn a_new_node_is_ready_if_there_is_no_primary() {
     let (vedettes, primary) = (group.sentinels[0].port(), group.primary_port());
     assert!(!ready(vedettes, node.port()).0);
     group.node(primary).kill();
-    eventually("it is ready", || ready(vedettes, node.port()).0);
+    eventually("the new node is ready", || ready(vedettes, node.port()).0);
     let (is_ready, why) = ready(vedettes, primary);
     assert!(!is_ready && why.contains("the data node does not answer"), "{why}");
 }
@@ -318,7 +318,7 @@ fn leave_waits_for_a_replica_that_synchronizes() {
         "waiting for the replica 127.0.0.1:{} to finish its synchronization: no other replica can become the primary\n",
         replica.port()
     );
-    eventually("the log says what it waits for", || {
+    eventually("vedette leave logs that it waits for the replica", || {
         fs::read_to_string(&log).is_ok_and(|text| text == format!("vedette leave: {waits}"))
     });
     assert_eq!(replica.info("role"), "slave");
@@ -483,7 +483,7 @@ fn leave_fails_at_once_without_the_permission_to_ask() {
     let file = dir.path().join("look");
     fs::write(&file, "look").unwrap();
     let login = ["--sentinel-user", "onlooker", "--sentinel-pass-file", file.to_str().unwrap()];
-    // A day: if it waited, the test would time out.
+    // The timeout is one day: if `vedette leave` waited, the test would time out.
     let more = [&login[..], &["--within", "86400"]].concat();
     let output = leave(group.sentinels[0].port(), group.primary_port(), &more);
     assert_eq!(output.status.code(), Some(1));
@@ -505,7 +505,8 @@ fn leave_fails_if_no_replica_can_take_the_role() {
         "{}",
         output_text(&output)
     );
-    let role = poll("it answers", || Client::connect("127.0.0.1", group.primary_port())).call(&["ROLE"]);
+    let role =
+        poll("the data node answers", || Client::connect("127.0.0.1", group.primary_port())).call(&["ROLE"]);
     assert_eq!(role.items()[0].text(), "master");
 }
 

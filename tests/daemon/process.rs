@@ -9,7 +9,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
 #[test]
-fn in_the_background_it_keeps_the_configuration_from_stdin_and_its_folder() {
+fn daemonize_keeps_the_configuration_from_stdin_and_the_working_directory() {
     let dir = TempDir::with_prefix("vedette-process").unwrap();
     let port = Port::reserve();
     fs::create_dir(dir.path().join("work")).unwrap();
@@ -24,7 +24,7 @@ fn in_the_background_it_keeps_the_configuration_from_stdin_and_its_folder() {
     let text = format!("port {}\ndir work\nsentinel monitor m 127.0.0.1 1 1\n", port.number());
     child.stdin.take().unwrap().write_all(text.as_bytes()).unwrap();
     assert!(child.wait().unwrap().success());
-    let mut client = poll("it listens", || Client::connect("127.0.0.1", port.number()));
+    let mut client = poll("the daemon listens", || Client::connect("127.0.0.1", port.number()));
     assert_eq!(client.call(&["SENTINEL", "FLUSHCONFIG"]).text(), "OK");
     let pid_file = dir.path().join("work/pid");
     let pid: i32 = fs::read_to_string(&pid_file).unwrap().trim().parse().unwrap();
@@ -42,7 +42,7 @@ fn in_the_background_it_keeps_the_configuration_from_stdin_and_its_folder() {
         assert!(text.contains(&line), "{line} is missing in\n{text}");
     }
     let log_file = dir.path().join("work/log.txt");
-    eventually("the last line", || fs::read_to_string(&log_file).unwrap().contains("bye bye"));
+    eventually("the daemon logs its exit", || fs::read_to_string(&log_file).unwrap().contains("bye bye"));
     let log = fs::read_to_string(&log_file).unwrap();
     let position = |text: &str| log.find(text).unwrap_or_else(|| panic!("{text:?} is missing in\n{log}"));
     let lines = [
@@ -75,7 +75,7 @@ fn the_log_is_json_and_continues_in_a_new_file_after_a_rotation() {
     let mut command = Program::subject().command();
     command.arg(&conf).current_dir(dir.path());
     let mut process = Process::spawn("sentinel", command, dir.path());
-    let mut client = poll("it listens", || Client::connect("127.0.0.1", port.number()));
+    let mut client = poll("the daemon listens", || Client::connect("127.0.0.1", port.number()));
     eventually("the log names the group", || {
         fs::read_to_string(&log).is_ok_and(|text| text.contains("+monitor"))
     });
@@ -125,7 +125,7 @@ fn the_command_line_tools_print_their_texts() {
 }
 
 #[test]
-fn only_under_the_name_vedette_errors_explain_how_to_start() {
+fn startup_errors_show_hints_only_if_the_program_is_named_vedette() {
     let errors = |program: Program, arguments: &[&str]| {
         let output = program.command().args(arguments).output().unwrap();
         assert_eq!(output.status.code(), Some(1), "{output:?}");

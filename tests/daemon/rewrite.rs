@@ -1,5 +1,4 @@
-//! Compares the configuration file that this program rewrites with the one of the genuine
-//! redis-sentinel, byte for byte.
+//! Checks that vedette and redis-sentinel rewrite a configuration file identically, byte for byte.
 
 use std::fs;
 use std::path::Path;
@@ -8,8 +7,8 @@ use crate::support::{Client, Port, Process, Program, poll};
 use rustix::process::Signal;
 use tempfile::TempDir;
 
-/// Lines that both programs write in any case. The genuine one appends missing lines in random order. If the
-/// file already has them, their order is fixed.
+/// Lines that both programs always write. redis-sentinel appends missing lines in random order. If the file
+/// already has them, their order is fixed.
 const FORCED: &str = "port {port}\nbind 127.0.0.1\nprotected-mode no\ndir \"{dir}\"\n\
                       latency-tracking-info-percentiles 50 99 99.9\n";
 
@@ -25,7 +24,7 @@ fn rewritten(program: &Program, dir: &Path, text: &str, arguments: &[&str], time
     let mut command = program.command();
     command.arg(&conf).args(arguments).current_dir(dir);
     let mut process = Process::spawn("sentinel", command, dir);
-    let mut client = poll("it listens", || Client::connect("127.0.0.1", port.number()));
+    let mut client = poll("the daemon listens", || Client::connect("127.0.0.1", port.number()));
     for _ in 0..times {
         assert_eq!(client.call(&["SENTINEL", "FLUSHCONFIG"]).text(), "OK");
     }
@@ -87,7 +86,7 @@ fn every_line_of_a_group_is_written() {
 
 #[test]
 fn lines_of_several_groups_are_written() {
-    // The genuine program writes groups in random order, so the lines are compared without their order.
+    // redis-sentinel writes groups in random order, so the lines are compared without their order.
     let text = format!(
         "{FORCED}{ID}sentinel monitor one 127.0.0.1 1 2\nsentinel config-epoch one 0\nsentinel leader-epoch one 0\n\
          sentinel monitor two 127.0.0.1 2 2\nsentinel current-epoch 5\nuser default on nopass ~* &* +@all\n"

@@ -29,7 +29,8 @@ pub(crate) fn repeat(simulation: &str, seed: u64) -> String {
     format!("Repeat it: VEDETTE_SIM_SEED={seed} make simulation TESTS={simulation}")
 }
 
-/// Each commit runs other seeds: the first is taken from the commit's hash. It is 1 outside a git checkout.
+/// Derives the first seed from the commit's hash, so each commit runs different seeds. Returns 1 outside a
+/// git checkout.
 fn first_of_commit() -> u64 {
     let git =
         Command::new("git").args(["rev-parse", "HEAD"]).current_dir(env!("CARGO_MANIFEST_DIR")).output();

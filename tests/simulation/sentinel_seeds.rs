@@ -2,7 +2,7 @@
 //! and a simulated network.
 //!
 //! A long run prints its progress every 10,000 seeds, and can be continued from there. A failing seed prints
-//! its trace, reduced to the steps that it needs, and the command that repeats it.
+//! its trace, reduced to the steps that cause the failure, and the command that repeats it.
 
 use std::fmt::Write as _;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -152,7 +152,7 @@ fn the_rules_hold_in_every_run_and_the_fleet_recovers() {
             if seed >= first + runs {
                 break;
             }
-            // The earlier seeds are done, except the one that each other thread is running.
+            // All earlier seeds are done, except those that the other threads are still running.
             if seed > first && (seed - first).is_multiple_of(PROGRESS_EVERY) {
                 let (played, broken) = (seed - first - threads as u64, reports.lock().unwrap().len());
                 println!("{played} seeds done, from seed {first}: {broken} failed");
@@ -185,7 +185,7 @@ fn the_rules_hold_in_every_run_and_the_fleet_recovers() {
 }
 
 #[test]
-fn one_seed_gives_one_trace() {
+fn the_same_seed_always_gives_the_same_trace() {
     let (first, _) = seeds();
     let mut lines = 0;
     for seed in first..first + 10 {
@@ -194,7 +194,7 @@ fn one_seed_gives_one_trace() {
         let again = run(&plan, Keep::All);
         assert!(once.trace.text() == again.trace.text(), "seed {seed}");
         lines += once.trace.text().lines().count();
-        assert_eq!(once.digest, run(&plan, Keep::Nothing).digest, "seed {seed}: the trace changes the run");
+        assert_eq!(once.digest, run(&plan, Keep::Nothing).digest, "seed {seed}: tracing changes the result");
     }
     // A run that ends early has a short trace.
     assert!(lines > 1_000, "the traces from seed {first} on have only {lines} lines");

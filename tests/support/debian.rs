@@ -8,8 +8,8 @@ use tempfile::TempDir;
 
 use super::external;
 
-/// What a booted system has and the archive lacks. The services' folders of `/run` are made by systemd; here
-/// Debian's program `systemctl` starts the services of the unit files, without systemd.
+/// Prepares the unpacked archive like a booted system. systemd doesn't run here, so this script creates the
+/// services' folders in `/run`. Debian's standalone `systemctl` starts the services from their unit files.
 const BOOT: &str = "set -euo pipefail
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root DEBIAN_FRONTEND=noninteractive
 export PYTHONWARNINGS=ignore
@@ -26,7 +26,7 @@ pub(crate) struct Debian {
 }
 
 impl Debian {
-    /// Unpacks a Debian of `tests/external/get`, such as `debian-12`.
+    /// Unpacks a Debian root file system from `tests/external/get`, such as `debian-12`.
     pub(crate) fn new(name: &str) -> Self {
         let root = TempDir::with_prefix("vedette-debian").unwrap();
         let archive = external(name).join("root.tar");
@@ -40,8 +40,8 @@ impl Debian {
         fs::copy(file, self.root.path().join("root").join(file.file_name().unwrap())).unwrap();
     }
 
-    /// Runs a script of bash as root, with a network of its own. Returns its output. The services that it
-    /// starts end with it. The first command that fails ends the script and the test.
+    /// Runs a bash script as root in its own network namespace. Returns its output. Services that the script
+    /// starts are killed when it ends. If a command fails, the script stops and the test fails.
     #[track_caller]
     pub(crate) fn run(&self, script: &str) -> String {
         fs::write(self.root.path().join("root/.script"), format!("{BOOT}{script}")).unwrap();

@@ -1,4 +1,4 @@
-//! Commands of the documents, which tests run as they are printed.
+//! Extracts shell commands from the documentation, so that tests can run them unchanged.
 
 use std::fs;
 use std::path::Path;
@@ -9,6 +9,6 @@ pub(crate) fn printed(page: &str, text: &str) -> String {
     let page = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(page)).unwrap();
     let blocks = page.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next());
     let found: Vec<&str> = blocks.filter(|block| block.contains(text)).collect();
-    assert_eq!(found.len(), 1, "blocks with '{text}': {found:?}");
+    assert_eq!(found.len(), 1, "expected exactly one code block with '{text}': {found:?}");
     found[0].to_owned()
 }

@@ -30,9 +30,9 @@ pub(crate) struct Spec {
     pub(crate) group_lines: Vec<String>,
     pub(crate) down_after: Duration,
     pub(crate) failover_timeout: Duration,
-    /// The login of the tests at data nodes.
+    /// The credentials that tests use for data nodes.
     pub(crate) node_login: Login,
-    /// The login of the tests at Sentinels.
+    /// The credentials that tests use for Sentinels.
     pub(crate) sentinel_login: Login,
     /// If set, all processes accept only TLS.
     pub(crate) certs: Option<Rc<Certs>>,
@@ -159,16 +159,16 @@ impl Group {
         self.nodes.iter_mut().find(|node| node.port() == port).expect("a node at that port")
     }
 
-    /// Waits until all running Sentinels name the same primary. Returns its port.
+    /// Waits until all running Sentinels report the same primary. Returns its port.
     #[track_caller]
     pub(crate) fn primary_port(&self) -> u16 {
-        poll("all Sentinels name the same primary", || {
+        poll("all Sentinels report the same primary", || {
             let mut ports = self.running().map(|sentinel| sentinel.address(NAME).map(|(_, port)| port));
             let first = ports.next().flatten().ok_or_else(|| "no answer".to_owned())?;
             if ports.all(|port| port == Some(first)) {
                 Ok(first)
             } else {
-                Err("they name different ports".to_owned())
+                Err("the Sentinels report different ports".to_owned())
             }
         })
     }
@@ -178,11 +178,11 @@ impl Group {
         self.sentinels.iter().filter(|sentinel| sentinel.running())
     }
 
-    /// Waits until all Sentinels name another primary than `old` and have finished the failover.
+    /// Waits until all Sentinels report a primary other than `old` and have finished the failover.
     /// Returns the new primary's port.
     #[track_caller]
     pub(crate) fn wait_for_switch_from(&self, old: u16) -> u16 {
-        eventually("every Sentinel names a new primary", || {
+        eventually("every Sentinel reports a new primary", || {
             self.running().all(|sentinel| sentinel.address(NAME).is_some_and(|(_, port)| port != old))
         });
         let new = self.primary_port();

@@ -71,7 +71,7 @@ impl Host {
         &self.addresses
     }
 
-    /// The same host with another address, from a range that it has.
+    /// The same host with another address. The address must be in a range from [`Host::take_range`].
     pub(crate) fn under(&self, address: &str) -> Self {
         Self { namespace: self.namespace.clone(), addresses: vec![address.to_owned()] }
     }
@@ -214,7 +214,7 @@ impl Network {
         self.cut(side, &rest);
     }
 
-    /// Removes all cuts.
+    /// Ends all network partitions.
     pub(crate) fn heal(&self) {
         self.change(BTreeSet::clear);
     }
@@ -275,7 +275,7 @@ fn ip(words: &[&str]) {
     assert!(output.status.success(), "ip {}: {errors}", words.join(" "));
 }
 
-/// Fails early, with the name of what is missing.
+/// Panics with a clear message if the test doesn't run as root, or if `ip` or `nft` is missing.
 fn require() {
     assert!(
         rustix::process::geteuid().is_root(),

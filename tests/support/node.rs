@@ -31,8 +31,8 @@ pub(crate) fn newest_valkey() -> &'static str {
     &PATH
 }
 
-/// The data node program for tests that don't choose one: the newest Redis, the newest Valkey or Redis 7.0.
-/// The test's name decides, so that all of them are in use and a test always gets the same one.
+/// The data node program for tests that don't choose one: the newest Redis, the newest Valkey or Redis 7.0. A
+/// checksum of the test's name selects it, so all three are used and a test always gets the same one.
 pub(crate) fn server_of_this_test() -> &'static str {
     let thread = thread::current();
     let name = thread.name().unwrap_or_default();

@@ -33,7 +33,7 @@ impl Value {
             Self::Bulk(bytes) => String::from_utf8_lossy(bytes).into_owned(),
             Self::Int(number) => number.to_string(),
             Self::Null | Self::NullArray => String::new(),
-            other => panic!("no text: {other:?}"),
+            other => panic!("the reply isn't text: {other:?}"),
         }
     }
 
@@ -41,7 +41,7 @@ impl Value {
     pub(crate) fn items(&self) -> &[Self] {
         match self {
             Self::Array(items) | Self::Push(items) => items,
-            other => panic!("no array: {other:?}"),
+            other => panic!("the reply isn't an array: {other:?}"),
         }
     }
 
@@ -55,7 +55,7 @@ impl Value {
         match self {
             Self::Map(pairs) => pairs.iter().map(|(k, v)| (k.text(), v.text())).collect(),
             Self::Array(items) => items.chunks(2).map(|pair| (pair[0].text(), pair[1].text())).collect(),
-            other => panic!("no map: {other:?}"),
+            other => panic!("the reply isn't a map: {other:?}"),
         }
     }
 
@@ -233,7 +233,7 @@ pub(crate) fn parse(bytes: &[u8], at: &mut usize) -> io::Result<Option<Value>> {
     let kind = bytes[*at];
     let line = String::from_utf8_lossy(&bytes[*at + 1..end]).into_owned();
     *at = end + 2;
-    let number = || line.parse::<i64>().map_err(|_| invalid(format!("no number: {line:?}")));
+    let number = || line.parse::<i64>().map_err(|_| invalid(format!("not a number: {line:?}")));
     Ok(Some(match kind {
         b'+' => Value::Simple(line),
         b'-' => Value::Error(line),
@@ -269,6 +269,6 @@ pub(crate) fn parse(bytes: &[u8], at: &mut usize) -> io::Result<Option<Value>> {
             }
             Value::Map(pairs)
         }
-        other => return Err(invalid(format!("no RESP: {:?} {line:?}", char::from(other)))),
+        other => return Err(invalid(format!("invalid RESP: {:?} {line:?}", char::from(other)))),
     }))
 }

@@ -1,4 +1,4 @@
-//! A Sentinel process: the program under test or the genuine one.
+//! A Sentinel process: the program under test, redis-sentinel or valkey-sentinel.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -226,7 +226,7 @@ impl Sentinel {
         self.process().signal(Signal::TERM);
         let status = self.process().wait();
         self.process = None;
-        assert!(status.success(), "SIGTERM ended it with {status}");
+        assert!(status.success(), "after SIGTERM the Sentinel exited with {status}");
     }
 
     /// kill -9.
@@ -235,7 +235,7 @@ impl Sentinel {
         self.process = None;
     }
 
-    /// For a process that has ended by itself.
+    /// Marks the Sentinel as stopped after its process has exited by itself.
     pub(crate) fn forget_process(&mut self) {
         self.process = None;
     }

@@ -1,4 +1,4 @@
-//! A client that keeps writing to the primary that the Sentinels name.
+//! A client that keeps writing to the primary that the Sentinels report.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -64,7 +64,8 @@ impl Drop for Writer {
     }
 }
 
-/// A connection to the primary that the first answering Sentinel names. None if that node isn't a primary.
+/// Asks the Sentinels for the primary, and connects to the address in the first reply. None if that node
+/// isn't a primary.
 fn primary(host: &str, ports: &[u16], sentinel: &Login, node: &Login) -> Option<Client> {
     let reply = ports.iter().find_map(|port| {
         let mut client = Client::connect(host, *port).ok()?.login(sentinel).ok()?;

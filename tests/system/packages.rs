@@ -1,4 +1,4 @@
-//! The Debian package in fresh systems. The commands are those of the documents, as they are printed.
+//! The Debian package in fresh systems. The tests run the commands from the documentation unchanged.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -36,7 +36,7 @@ fn run(command: &mut Command) {
     assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
 }
 
-/// A Debian with the package `new/vedette_*.deb` and the last release's, `old/vedette_*.deb`, in root's home.
+/// Puts two packages in root's home: `new/vedette_*.deb` (under test) and `old/vedette_*.deb` (the last release).
 fn prepare(debian: &Debian, package: &Path) {
     debian.put(package);
     debian.put(Program::last_release().path());
@@ -51,7 +51,7 @@ fn prepare(debian: &Debian, package: &Path) {
     );
 }
 
-/// Installs, starts, upgrades, goes back and removes.
+/// Installs, starts, upgrades, downgrades and removes the package.
 fn check_service(debian: &Debian) {
     let script = [
         "redis-server --daemonize yes >/dev/null".to_owned(),
@@ -78,7 +78,8 @@ fn check_service(debian: &Debian) {
     assert!(output.contains("\n127.0.0.1\n6379\n"), "the service answers with the primary: {output}");
 }
 
-/// Runs as Debian's redis-sentinel, with its file, and gives everything back: by command, and when it is removed.
+/// vedette replaces Debian's redis-sentinel and uses its configuration file. Both the documented command and
+/// the removal of the package must restore redis-sentinel.
 fn check_redis_sentinel(debian: &Debian) {
     let script = [
         "program() { readlink /proc/$(cat /run/sentinel/redis-sentinel.pid)/exe; }".to_owned(),
@@ -98,7 +99,7 @@ fn check_redis_sentinel(debian: &Debian) {
 }
 
 fn check(name: &str) {
-    // Another one can be tested, such as that of a release.
+    // The variable selects another package to test, for example a released one.
     let other = std::env::var_os("VEDETTE_TEST_PACKAGE").map(PathBuf::from);
     let package = other.unwrap_or_else(|| PACKAGE.1.clone());
     for check in [check_service, check_redis_sentinel] {

@@ -31,7 +31,7 @@ const MOST_RECORDS: usize = 1000;
 /// Maximum number of groups that are remembered as changed. Further groups aren't recorded.
 const MOST_CHANGED: usize = 4096;
 
-/// What the admin port and its pages need.
+/// What the admin port and its web page need.
 #[derive(Default)]
 pub(super) struct AdminState {
     /// When this process began, in milliseconds since 1970, UTC.
@@ -202,7 +202,7 @@ impl Driver {
         }
     }
 
-    /// Keeps an event of a group for the history and for pages.
+    /// Keeps an event of a group for the history and for the web page.
     pub(super) fn record(&self, event: &Event) {
         let Some(group) = &event.group else { return };
         let facts = || {

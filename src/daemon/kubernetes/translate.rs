@@ -15,7 +15,7 @@ use crate::types::objects::{
     Container, Kind, LEAVING, Lease, Node, OUTSIDE, Object, Pod, Service, TargetPort,
 };
 
-/// The taint that an operator sets on a node that is shut down and stays so.
+/// The taint that an administrator sets on a node that is shut down and stays so.
 const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
 
 /// A watched kind that can be converted.

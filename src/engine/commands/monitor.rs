@@ -57,7 +57,7 @@ pub(crate) fn monitor(
     }
     let Ok(port) = u16::try_from(port) else { return Reply::err("ERR Invalid port number.").into() };
     if let Some(group) = outcome::named(state, words, 2) {
-        // Scripts and operators send the same settings repeatedly.
+        // Scripts and administrators send the same settings repeatedly.
         let same = state.shared.names.equals(&group.current().address, host, port)
             && (quorum == group.quorum() || group.options.majority_quorum);
         return if same { Reply::OK } else { Reply::err("ERR Duplicate master name.") }.into();

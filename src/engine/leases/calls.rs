@@ -19,7 +19,7 @@ const MOST_EVENTS: usize = 20;
 /// about five calls, one after the other. At the rate limit for writes, the last of them is sent well before
 /// the claim expires.
 const ROUTINE_CALL_LIMIT: usize = 32;
-/// With this many calls in transit, only claims that an operator requested begin ([`Admission::Requested`]).
+/// With this many calls in transit, only claims that an administrator requested begin ([`Admission::Requested`]).
 const URGENT_CALL_LIMIT: usize = 64;
 
 /// What a claim asks of the API server.

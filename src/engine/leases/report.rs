@@ -1,4 +1,4 @@
-//! Reports the progress of this member's claim to operators: events with Sentinel's names, Kubernetes Events,
+//! Reports the progress of this member's claim to administrators: events with Sentinel's names, Kubernetes Events,
 //! and metrics.
 
 use std::time::Duration;
@@ -192,7 +192,7 @@ fn report_end(leased: &LeaseGroup, before: &Progress, lease: &GroupLease, cx: &m
     }
 }
 
-/// Warns the operator in the log and with a Kubernetes Event.
+/// Warns the administrator in the log and with a Kubernetes Event.
 pub(crate) fn warn(leased: &LeaseGroup, reason: &'static str, text: &str, cx: &mut LeaseContext<'_, '_>) {
     cx.base.log(Level::Warning, Some(cx.group), text.to_owned());
     write_event(leased, true, reason, text, cx);
@@ -233,7 +233,7 @@ pub(crate) fn report_unknown_data(leased: &mut LeaseGroup, node: PodUid, cx: &mu
 }
 
 /// Warns once about a data node that holds the group's data while the primary is empty. It isn't promoted
-/// automatically, because an operator may just have deleted the data on purpose.
+/// automatically, because an administrator may just have deleted the data on purpose.
 pub(crate) fn report_kept_data(leased: &mut LeaseGroup, node: PodUid, cx: &mut LeaseContext<'_, '_>) {
     let (Some(place), Some(primary)) = (leased.pods.get(&node), leased.machine.committed()) else { return };
     let (pod, primary) = (&place.pod, &primary.instance.pod);

@@ -274,7 +274,7 @@ pub(crate) struct Leases {
     pub(crate) calls: Calls,
     /// Groups whose claims wait for admission, in the order in which they begin.
     pub(crate) queue: BTreeSet<(Admission, u64, GroupId)>,
-    /// Connections of claims to data nodes, each with the number of its fence.
+    /// Connections of claims to data nodes, each with the number of the call that fenced the node.
     pub(crate) conns: BTreeMap<ConnId, (GroupId, CallNo)>,
     pub(crate) stale: Stale,
     pub(crate) problems: Problems,
@@ -376,7 +376,7 @@ impl Leases {
 pub(crate) struct Progress {
     pub(crate) claim: ClaimId,
     pub(crate) kind: Purpose,
-    /// Requested by an operator, or because the primary's Pod is terminating.
+    /// Requested by an administrator, or because the primary's Pod is terminating.
     pub(crate) asked: bool,
     pub(crate) step: Step,
     pub(crate) candidate: Option<PodUid>,

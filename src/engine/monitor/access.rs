@@ -41,7 +41,7 @@ pub(crate) fn tls_failed(
     cx.warn_once(Some(group), &text.clone(), text);
 }
 
-/// Whether an error is a refusal that an operator must correct. ROLE and the steps of a switchover have
+/// Whether an error is a refusal that an administrator must correct. ROLE and the steps of a switchover have
 /// alternatives, and naming a connection is optional.
 pub(crate) fn is_refusal(text: &str, tag: &Tag) -> bool {
     let no_right = text.starts_with("NOPERM")

@@ -222,7 +222,7 @@ impl Group {
         if self.options.majority_quorum { u32::try_from(self.majority()).unwrap_or(u32::MAX) } else { 1 }
     }
 
-    /// Called when an operator has removed a daemon. With `vedette quorum NAME majority`, the quorum becomes
+    /// Called when an administrator has removed a daemon. With `vedette quorum NAME majority`, the quorum becomes
     /// a majority of the remaining daemons.
     pub(crate) fn lower_quorum(&mut self) {
         if self.options.majority_quorum {

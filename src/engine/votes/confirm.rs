@@ -4,7 +4,7 @@
 //! older than its request. If a majority replies that the primary is the same, at the same epoch and up, and
 //! that their last vote was in no later epoch, no elected daemon has replaced it.
 //!
-//! A failover that an operator forces needs no votes. So all daemons that were up recently must reply, and
+//! A failover that an administrator forces needs no votes. So all daemons that were up recently must reply, and
 //! none may be running a failover or know a later epoch. This can still miss a failover that is forced while
 //! the replies are under way, or by a daemon that was down for long.
 

@@ -11,7 +11,7 @@ use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
 use crate::types::action::Level;
 
-/// The epoch of an attempt that begins now. An attempt that an operator ordered needs no votes, and always
+/// The epoch of an attempt that begins now. An attempt that an administrator ordered needs no votes, and always
 /// takes a new epoch.
 pub(crate) fn of_new_attempt(group: &Group, forced: bool, cx: &mut Context<'_>) -> u64 {
     let epoch = cx.shared.current_epoch;

@@ -1,11 +1,11 @@
 //! A configuration that no other daemon accepts.
 //!
 //! The other daemons follow a newer configuration only if something confirms it (`newer_config`). If an
-//! operator forces a failover and the new primary dies or is demoted at once, or is a former primary that
+//! administrator forces a failover and the new primary dies or is demoted at once, or is a former primary that
 //! lacks data, the daemon that led it stays alone with its configuration. So it follows the majority, in a new
 //! epoch, which the others then follow.
 //!
-//! The same happens if an operator removes the group from the leader of a switchover, and adds it again. The new
+//! The same happens if an administrator removes the group from the leader of a switchover, and adds it again. The new
 //! primary then has no epoch. Daemons that start later follow it (`misnamed`). The others get no newer hello.
 
 use std::time::Duration;

@@ -37,7 +37,7 @@ const MOST_HOSTS: usize = 256;
 /// Longest file with tokens, in bytes.
 const LONGEST_FILE: u64 = 64 * 1024;
 
-/// Who may use pages and API.
+/// Who may use the web page and the API.
 #[derive(Debug, Default)]
 pub(in crate::http) struct Access {
     /// `vedette admin-host`: names that are answered besides IP addresses and localhost.

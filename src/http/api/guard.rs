@@ -1,4 +1,4 @@
-//! What protects pages and API in a browser: which host names are answered, and what a page may load.
+//! Protects the web page and the API: which host names are answered, and what the browser may load.
 
 use std::net::IpAddr;
 
@@ -14,7 +14,7 @@ use crate::http::routes::State;
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
                       base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-/// Answers only to IP addresses, `localhost` and the names in `vedette admin-host`. Otherwise a foreign page
+/// Answers only to IP addresses, `localhost` and the names in `vedette admin-host`. Otherwise another website
 /// could reach this port by a name of its own that resolves to this host (DNS rebinding).
 pub(in crate::http) async fn protect(Shared(state): Shared<State>, request: Request, next: Next) -> Response {
     let host = request.headers().get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();

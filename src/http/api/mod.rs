@@ -1,5 +1,5 @@
 //! The API: `/api/v1`. It reads through the same queries to the event loop as `/state`, a few groups at a time,
-//! so that a large fleet never delays the loop for long.
+//! so that a large number of groups never delays the loop for long.
 
 mod actions;
 pub(super) mod guard;

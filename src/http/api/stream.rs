@@ -34,7 +34,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// A comment is sent after this time without an event, so that a lost connection is noticed.
 const KEEP_ALIVE: Duration = Duration::from_secs(15);
 
-/// The rows of all groups, and the browser pages that subscribe to them.
+/// The rows of all groups, and the open web pages that subscribe to them.
 #[derive(Clone)]
 pub(in crate::http) struct Hub {
     table: Arc<Mutex<Table>>,
@@ -103,7 +103,7 @@ impl Hub {
         Ok((event("snapshot", table.revision, &everything), table.pages.subscribe()))
     }
 
-    /// Sends changes until no page is left.
+    /// Sends changes until no web page is open.
     async fn run(mut self, state: State) {
         loop {
             let has_event = matches!(timeout(POLL_INTERVAL, self.events.changed()).await, Ok(Ok(())));
@@ -116,7 +116,7 @@ impl Hub {
                 table.is_running = false;
                 return;
             }
-            // If the event loop doesn't answer, the pages keep showing the last state.
+            // If the event loop doesn't answer, the web pages keep showing the last state.
             let _ = table.update(&state, has_event).await;
         }
     }
@@ -147,7 +147,7 @@ impl Table {
             let rows: Vec<Row> = self.rows.values().cloned().collect();
             self.revision += 1;
             let change = Change { now: self.now, fleet: &Fleet::new(&rows), rows: &changed, gone: &gone };
-            // Sending fails if the last page has left meanwhile.
+            // Sending fails if the last web page was closed meanwhile.
             let _ = self.pages.send(event("change", self.revision, &change));
         }
         Ok(())
@@ -194,7 +194,7 @@ pub(super) async fn events(Shared(state): Shared<State>) -> Result<Response, Pro
             next = match timeout(KEEP_ALIVE, changes.recv()).await {
                 Ok(Ok(change)) => change,
                 Err(_) => Bytes::from_static(b": still here\n\n"),
-                // The page lags too far behind.
+                // The web page lags too far behind.
                 Ok(Err(_)) => return,
             };
         }

@@ -1,4 +1,4 @@
-//! The page: a few files that the program contains. There is no build step and no library; `main.js` is the
+//! The web page: a few files that the program contains. There is no build step and no library; `main.js` is the
 //! entry. All views have the same HTML, and `main.js` shows the one that the path names.
 
 use axum::Router;

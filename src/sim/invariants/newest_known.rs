@@ -76,7 +76,7 @@ impl Invariant for NewestKnown {
                     .is_some_and(|(old, new)| old == node && new == target);
                 match self.newest.get(&(d, group.clone())) {
                     // The first step of a planned switchover is allowed if it demotes the newest primary, or
-                    // if its epoch is newer. In the second case an operator requested it from a daemon that
+                    // if its epoch is newer. In the second case an administrator requested it from a daemon that
                     // could not confirm the newest primary.
                     Some(newest)
                         if hands_over

@@ -47,7 +47,7 @@ impl Invariant for OnePrimary {
 
 impl OnePrimary {
     fn commit(&mut self, seen: &Seen<'_>, group: &str, epoch: u64, address: &str) -> Result<(), String> {
-        // Epoch 0 is the operator's own configuration.
+        // Epoch 0 is the administrator's own configuration.
         if epoch == 0 {
             return Ok(());
         }

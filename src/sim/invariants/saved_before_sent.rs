@@ -23,7 +23,7 @@ pub(super) struct SavedBeforeSent {
     saved: BTreeSet<(DaemonId, String, String)>,
     /// Primaries that the running process follows although they couldn't be saved.
     in_memory: BTreeSet<(DaemonId, String, String)>,
-    /// Groups that were removed, and possibly added again, since the last write: only the operator's settings
+    /// Groups that were removed, and possibly added again, since the last write: only the administrator's settings
     /// are known.
     by_hand: BTreeSet<(DaemonId, String)>,
 }
@@ -74,7 +74,7 @@ impl Invariant for SavedBeforeSent {
                 not_below("a hello of epoch", &hello.group, hello.current_epoch, seen.saved.current_epoch)?;
                 let Some(saved) = saved(&hello.group).filter(|_| !seen.write_failed) else { return Ok(()) };
                 not_below("a configuration of epoch", &hello.group, hello.config_epoch, saved.config_epoch)?;
-                // Epoch 0 is the operator's own configuration.
+                // Epoch 0 is the administrator's own configuration.
                 let same_epoch = hello.config_epoch > 0 && hello.config_epoch == saved.config_epoch;
                 if same_epoch && hello.address != address(saved) {
                     return Err(format!(
@@ -112,7 +112,7 @@ impl Invariant for SavedBeforeSent {
                 let held = saved(group).map(address);
                 let known = (d, group.clone(), sent.clone());
                 let followed = self.saved.contains(&known) || self.in_memory.contains(&known);
-                // A group that isn't in the file yet has only the operator's settings.
+                // A group that isn't in the file yet has only the administrator's settings.
                 if held.is_none() || followed || seen.write_failed {
                     return Ok(());
                 }

@@ -28,10 +28,10 @@ pub(super) struct Daemon {
     /// The process is stopped until then.
     pub(super) frozen_until: Option<Time>,
     waiting: VecDeque<Input>,
-    /// Commands that the engine hasn't answered: the peer's connection, or `None` for the operator.
+    /// Commands that the engine hasn't answered: the peer's connection, or `None` for the administrator.
     clients: BTreeMap<ClientId, Option<Conn>>,
     next_client: u64,
-    /// Replies to the operator.
+    /// Replies to the administrator.
     pub(super) replies: Vec<Reply>,
     pub(super) events: Vec<String>,
     pub(super) logs: Vec<String>,
@@ -119,7 +119,7 @@ impl World {
         self.rules.forget_member(at);
     }
 
-    /// Sends an operator's command. Returns the reply, if the daemon gives it at once.
+    /// Sends an administrator's command. Returns the reply, if the daemon gives it at once.
     pub(super) fn command(&mut self, at: usize, words: &[&str]) -> Option<Reply> {
         let daemon = &mut self.daemons[at];
         daemon.next_client += 1;

@@ -33,7 +33,7 @@ impl Rules {
         self.broken.get_or_insert((rule, what));
     }
 
-    /// An operator may lower epochs; daemons may not.
+    /// An administrator may lower epochs; daemons may not.
     #[cfg(test)]
     pub(super) const fn allow_lower_epochs(&mut self) {
         (self.lease, self.service) = (0, 0);

@@ -100,7 +100,7 @@ pub fn run_fleet(seed: u64) -> FleetOutcome {
     world.loads = seed % 5 < 3;
     if !world.has_boot_guard {
         // Without the boot guard restarted nodes are primaries, and without a commit in the Lease only an
-        // operator can choose between them.
+        // administrator can choose between them.
         world.run_to(HEAL, |world| world.lease().is_some_and(|lease| lease.primary.is_some()));
     }
     let mut undo: Vec<(crate::types::time::Time, Undo)> = Vec::new();
@@ -294,11 +294,11 @@ impl World {
         }
     }
 
-    /// Does what the Event DataDiverged asks an operator to do: deletes data that seem to belong to another
+    /// Does what the Event DataDiverged asks an administrator to do: deletes data that seem to belong to another
     /// database. Returns whether there were any.
     ///
     /// A node's data seem to be foreign if the node has lost its replication id, and was down when its group
-    /// was first recorded or while the record was lost. If no primary is recorded at all, the operator keeps
+    /// was first recorded or while the record was lost. If no primary is recorded at all, the administrator keeps
     /// the node with the most data.
     fn remove_foreign_data(&mut self) -> bool {
         let reported = |what: &str| {

@@ -203,7 +203,7 @@ fn observing_daemons_agree_after_random_faults() {
             world.heal_path(&one, &other);
         }
         let last = sentinels.primary;
-        // An operator's changes are reverted after a minute at most.
+        // An administrator's changes are reverted after a minute at most.
         sentinels.until(&mut world, &format!("seed {seed}"), 120, |world| world.follow(last));
         assert!(world.lease().is_none());
     }

@@ -1,4 +1,4 @@
-//! Draws the steps of a plan: faults and operators' commands.
+//! Draws the steps of a plan: faults and administrators' commands.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The plan of a run: fleet, groups, network, faults and operators' commands, all drawn from one seed.
+//! The plan of a run: fleet, groups, network, faults and administrators' commands, all drawn from one seed.
 
 mod draw;
 mod step;

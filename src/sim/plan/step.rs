@@ -27,7 +27,7 @@ pub(crate) enum File {
     Kept,
     /// An earlier file, such as a restored backup.
     Old,
-    /// The operator's original file: no id of the daemon, no discovered replicas or peers.
+    /// The administrator's original file: no id of the daemon, no discovered replicas or peers.
     Lost,
 }
 
@@ -75,9 +75,9 @@ pub(crate) enum StepKind {
     BrokenResolver { daemon: DaemonId, lasts: Duration },
     /// A data node runs a script and replies with BUSY.
     Busy { target: Target, lasts: Duration, killable: bool },
-    /// An operator sends SLAVEOF to a replica, with another node of its group.
+    /// An administrator sends SLAVEOF to a replica, with another node of its group.
     SlaveofByHand { node: NodeId, to: NodeId },
-    /// An operator sends SLAVEOF NO ONE to a replica.
+    /// An administrator sends SLAVEOF NO ONE to a replica.
     PromoteByHand { node: NodeId },
     /// SENTINEL FAILOVER, at one daemon.
     Failover { daemon: DaemonId, group: usize },

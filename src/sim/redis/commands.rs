@@ -86,7 +86,7 @@ impl FakeRedis {
         true
     }
 
-    /// Executes an operator's command. The simulation has no connection for it.
+    /// Executes an administrator's command. The simulation has no connection for it.
     pub(crate) fn execute_directly(&mut self, words: &[&str], now: Time, effects: &mut Vec<Effect>) {
         let args: Vec<Bytes> = words.iter().map(|word| Bytes::from((*word).to_owned())).collect();
         if self.loading_until.is_none() {

@@ -28,7 +28,7 @@ impl World {
         }
     }
 
-    /// The operator's original settings of a daemon.
+    /// The administrator's original settings of a daemon.
     fn written_settings(&self, daemon: DaemonId) -> Settings {
         let groups = self.plan.groups.iter().map(|plan| {
             let mut host = self.ip(self.node_host(plan.nodes[0]));
@@ -125,7 +125,7 @@ impl World {
         self.forgot_state.contains(&daemon) || self.forgot_state.len() < minority
     }
 
-    /// Replaces the last file by an older one or by the operator's original.
+    /// Replaces the last file by an older one or by the administrator's original.
     fn choose_file(&mut self, daemon: DaemonId, file: File) {
         if file == File::Kept || !self.may_forget(daemon) {
             return;

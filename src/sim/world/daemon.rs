@@ -275,7 +275,7 @@ impl World {
         }
     }
 
-    /// Sends a command of an operator or a client. The simulation has no connection for it.
+    /// Sends a command of an administrator or a client. The simulation has no connection for it.
     pub(super) fn command(&mut self, daemon: DaemonId, words: &[&str]) {
         let machine = &mut self.daemons[daemon];
         let host = &self.hosts[daemon];

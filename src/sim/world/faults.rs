@@ -230,7 +230,7 @@ impl World {
         self.queue.push(end, Event::Undo(undo));
     }
 
-    /// Sends an operator's command to a node if it is a replica. Returns whether it was.
+    /// Sends an administrator's command to a node if it is a replica. Returns whether it was.
     fn command_replica(&mut self, node: usize, words: &[&str]) -> bool {
         let replica = self.nodes[node].process.as_ref().is_some_and(|process| !process.is_primary());
         if replica {
@@ -239,7 +239,7 @@ impl World {
         replica
     }
 
-    /// Sends an operator's command to a node.
+    /// Sends an administrator's command to a node.
     pub(super) fn command_node(&mut self, node: usize, words: &[&str]) {
         let now = self.now;
         let Some(process) = self.nodes[node].process.as_mut() else { return };

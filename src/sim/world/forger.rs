@@ -70,7 +70,7 @@ impl World {
         self.command(daemon, &["PUBLISH", CHANNEL, &hello]);
     }
 
-    /// A daemon switches to another primary: a daemon or an operator must have promoted that node.
+    /// A daemon switches to another primary: a daemon or an administrator must have promoted that node.
     pub(super) fn check_switch(&mut self, daemon: DaemonId, address: &str) {
         let promoted = self.node_at(address).is_some_and(|node| self.promoted.contains(&node));
         if !promoted {

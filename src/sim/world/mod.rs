@@ -76,13 +76,13 @@ pub struct Figures {
     /// Times that a daemon lost state: it started from another file than its last one, or received SENTINEL
     /// REMOVE or RESET.
     pub forgotten: usize,
-    /// Nodes and daemons that the simulated operator had to reconfigure after daemons lost state.
+    /// Nodes and daemons that the simulated administrator had to reconfigure after daemons lost state.
     pub repaired_by_hand: usize,
     /// Times that a daemon entered TILT.
     pub tilts: usize,
     /// Acknowledged writes.
     pub writes: u32,
-    /// Acknowledged writes that the fleet has lost.
+    /// Acknowledged writes that the data nodes have lost.
     pub lost: u64,
     /// Milliseconds from the end of the faults until the fleet agreed.
     pub settled_after_ms: u64,
@@ -194,7 +194,7 @@ pub(crate) struct World {
     writes: Writes,
     /// Data nodes that were killed for the rest of the run.
     dead_for_good: BTreeSet<usize>,
-    /// Data nodes that were ever primaries: from the start, or promoted by a daemon or an operator.
+    /// Data nodes that were ever primaries: from the start, or promoted by a daemon or an administrator.
     promoted: BTreeSet<usize>,
     /// Daemons that ever lost state: see [`Figures::forgotten`].
     forgot_state: BTreeSet<usize>,

@@ -91,7 +91,7 @@ impl World {
         self.wake_node(node);
     }
 
-    /// A node becomes a primary without a daemon's command: an operator promotes it, or it was killed before
+    /// A node becomes a primary without a daemon's command: an administrator promotes it, or it was killed before
     /// it saved that it is a replica. The daemons don't notice at once, and writes that it accepts until it
     /// is demoted are lost.
     pub(super) fn note_unplanned_primary(&mut self, node: NodeId) {

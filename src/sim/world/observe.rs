@@ -128,7 +128,7 @@ impl World {
         self.check_fact(daemon, &Fact::Voted { group, leader, epoch: u64::try_from(*epoch).unwrap_or(0) });
     }
 
-    /// A daemon replies to an operator or a client.
+    /// A daemon replies to an administrator or a client.
     pub(super) fn observe_answer(&mut self, daemon: DaemonId, args: &[Bytes], reply: &Reply) {
         let sub = word(args, 1);
         if sub.eq_ignore_ascii_case("MASTER") {

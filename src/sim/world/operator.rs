@@ -1,4 +1,4 @@
-//! A client that asks daemons for the primary and writes there, and an operator that configures daemons again
+//! A client that asks daemons for the primary and writes there, and an administrator that configures daemons again
 //! after they lost state.
 
 use std::time::Duration;
@@ -33,7 +33,7 @@ impl World {
         }
     }
 
-    /// The operator adds missing groups to daemons, and then sets their options.
+    /// The administrator adds missing groups to daemons, and then sets their options.
     fn configure_daemons(&mut self) {
         for daemon in 0..self.plan.daemons {
             for at in 0..self.plan.groups.len() {
@@ -57,7 +57,7 @@ impl World {
             .filter_map(|other| self.daemons[other].engine.as_ref())
             .map(Engine::snapshot)
             .find_map(|settings| group(&settings, &plan.name).map(address));
-        // If no daemon knows the primary, the operator looks at the nodes.
+        // If no daemon knows the primary, the administrator looks at the nodes.
         let is_primary =
             |node: &usize| self.nodes[*node].process.as_ref().is_some_and(|process| process.is_primary());
         let found = || plan.nodes.iter().copied().find(is_primary).map(|node| self.node_address(node));
@@ -89,7 +89,7 @@ impl World {
         }
     }
 
-    /// After daemons lost state, the protocol alone can't repair some groups. The operator keeps the primary
+    /// After daemons lost state, the protocol alone can't repair some groups. The administrator keeps the primary
     /// that most daemons agree on.
     pub(super) fn repair_by_operator(&mut self) {
         if self.figures.forgotten == 0 {

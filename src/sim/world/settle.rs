@@ -11,12 +11,12 @@ use crate::types::machine::Machine;
 use crate::types::time::Time;
 use crate::types::view::InstanceView;
 
-/// How long the daemons may take to discover the fleet before the faults.
+/// How long the daemons may take to discover each other and the replicas before the faults.
 const DISCOVERY: Duration = Duration::from_secs(60);
 /// How long the fleet may take to agree after the faults: TILT, waits between attempts and slow corrections
 /// may follow each other.
 const SETTLING: Duration = Duration::from_secs(300);
-/// When the operator intervenes.
+/// When the administrator intervenes.
 const OPERATOR_DELAY: Duration = Duration::from_secs(60);
 /// How long the agreement must last.
 const STEADY: Duration = Duration::from_secs(3);
@@ -90,8 +90,8 @@ impl World {
         }
     }
 
-    /// Why the fleet doesn't agree yet. It agrees if each group has one primary, all other nodes are replicas
-    /// with the same data, and all daemons know that.
+    /// Why daemons and data nodes don't agree yet. They agree if each group has one primary, all other nodes are
+    /// replicas with the same data, and all daemons know that.
     pub(crate) fn disagreement(&self) -> Option<String> {
         for group in &self.plan.groups {
             let mut first: Option<(String, u64)> = None;

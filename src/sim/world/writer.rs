@@ -67,7 +67,7 @@ impl World {
     }
 
     /// Allows a node's group to lose acknowledged writes: after an unplanned failover, after a node lost its
-    /// data, or after an operator promoted a node.
+    /// data, or after an administrator promoted a node.
     pub(super) fn allow_losses(&mut self, node: usize) {
         let group = self.plan.group_of(node);
         self.writes.losses_allowed.insert(group);

@@ -1,4 +1,4 @@
-//! All groups together: one row for each, and the answers to the three questions for the whole fleet.
+//! All groups together: one row for each, and the answers to the three questions for all of them.
 
 use serde::{Deserialize, Serialize};
 

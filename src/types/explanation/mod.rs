@@ -1,5 +1,5 @@
 //! The explanation of a group: can clients write, what the daemon is doing, which replica would be promoted and
-//! why, and what helps. Page, commands, API and notifications print it, and none of them concludes anything itself.
+//! why, and what helps. Web page, commands, API and notifications print it, and none of them concludes anything itself.
 
 mod addresses;
 mod answers;

@@ -1,6 +1,6 @@
 //! Sentences that contain moments, and the format of times and sizes.
 //!
-//! A sentence stays correct while time goes on: the page or the command fills in the present age of each moment.
+//! A sentence stays correct while time goes on: the web page or the command fills in the present age of each moment.
 
 use serde::{Deserialize, Serialize};
 

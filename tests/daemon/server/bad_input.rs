@@ -120,7 +120,7 @@ fn half_open_and_slow_clients_are_served() {
     half.expect("$4\nhalf\n").expect_end();
     // A client that disconnects in the middle of a request.
     server.client().send("*2\r\n$4\r\nPING\r\n$5\r\nsl");
-    server.until("that client is removed", |stats| stats.connected_clients == 150);
+    server.until("the disconnected client is removed", |stats| stats.connected_clients == 150);
     check_memory(&server);
     drop(silent);
 }
@@ -157,7 +157,7 @@ fn a_stalled_pipeline_continues_when_the_client_reads() {
             writer.write_all(format!("PING {number}\r\nSENTINEL INFO-CACHE {size}\r\n").as_bytes()).unwrap();
         }
     });
-    server.until("replies pile up", |stats| stats.output_buffered > 0);
+    server.until("replies wait in the output buffer", |stats| stats.output_buffered > 0);
     check_memory(&server);
     let large = "x".repeat(size);
     for number in 0..count {

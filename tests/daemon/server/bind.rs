@@ -44,7 +44,7 @@ fn only_an_address_with_a_minus_sign_may_be_missing() {
 }
 
 #[test]
-fn listening_nowhere_is_refused() {
+fn a_configuration_without_a_port_or_socket_is_refused() {
     let mut general = general();
     general.port = 0;
     let error = Server::bind(config(general, Identity::Redis70)).unwrap_err();

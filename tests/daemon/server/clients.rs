@@ -7,7 +7,7 @@ fn field<'a>(line: &'a str, name: &str) -> &'a str {
     let start = format!("{name}=");
     line.split([' ', '\n'])
         .find_map(|word| word.strip_prefix(&start))
-        .unwrap_or_else(|| panic!("{name} in {line}"))
+        .unwrap_or_else(|| panic!("no field {name} in {line}"))
 }
 
 #[test]
@@ -124,7 +124,7 @@ fn client_kill_selects_clients() {
 }
 
 #[test]
-fn replies_can_be_silenced() {
+fn client_reply_off_and_skip_suppress_replies() {
     let server = Running::start();
     let mut client = server.client();
     client.send("CLIENT REPLY SKIP\r\nPING 1\r\nPING 2\r\n").expect("$1\n2\n");

@@ -79,7 +79,7 @@ fn fields_are_those_of_redis_7_0() {
 }
 
 #[test]
-fn other_identities_have_these_fields_and_more() {
+fn newer_identities_extend_the_fields_of_redis_7_0() {
     for (identity, version, more) in [
         (
             Identity::Redis80,
@@ -102,7 +102,7 @@ fn other_identities_have_these_fields_and_more() {
         let shown = names(&text);
         let shown: Vec<&str> = shown.split(' ').collect();
         for name in REDIS_7_0.iter().flat_map(|(_, fields)| fields.split(' ')) {
-            // Valkey calls `redis_mode` `server_mode`, and has no `atomicvar_api`.
+            // Valkey has `server_mode` instead of `redis_mode`, and has no `atomicvar_api`.
             let absent = valkey && ["redis_mode", "atomicvar_api"].contains(&name);
             assert_eq!(shown.contains(&name), !absent, "{name} of {identity:?}");
         }
@@ -132,7 +132,7 @@ fn fields_show_the_actual_values() {
         &format!("tcp_port:{}", server.port),
         &format!("process_id:{}", std::process::id()),
     ] {
-        assert!(text.contains(&format!("\r\n{line}\r\n")), "{line} in {text}");
+        assert!(text.contains(&format!("\r\n{line}\r\n")), "{line} is missing in {text}");
     }
     let stats = server.stats();
     assert_eq!((stats.connections_received, stats.error_replies, stats.commands["info"]), (2, 1, 1));

@@ -37,7 +37,7 @@ fn clients_that_have_not_logged_in_are_closed_to_make_room() {
     }
     let stats = server.stats();
     assert_eq!((stats.rejected_connections, stats.connections_received), (0, 216));
-    server.until("enough of the others are closed", |stats| stats.connected_clients <= 20);
+    server.until("enough unauthenticated clients are closed", |stats| stats.connected_clients <= 20);
     drop(unauthenticated);
 }
 
@@ -66,13 +66,13 @@ fn texts_that_clients_store_have_a_limit() {
 }
 
 #[test]
-fn the_clients_that_use_most_memory_are_closed_when_all_use_too_much() {
+fn the_largest_clients_are_evicted_above_maxmemory_clients() {
     let server = Running::with(|general| general.maxmemory_clients = 4 << 20);
     let mut modest = server.client();
     modest
         .expect_reply("CLIENT SETNAME modest", "+OK\n")
         .expect_reply("SUBSCRIBE a", "*3\n$9\nsubscribe\n$1\na\n:1\n");
-    // Each client stays within its own limit: its request never ends.
+    // Each client sends an incomplete request, which stays buffered but is below the limit for one client.
     let word = "x".repeat(1 << 20);
     let mut greedy: Vec<_> = (0..8).map(|_| server.client()).collect();
     for client in &mut greedy {
@@ -125,7 +125,7 @@ fn a_subscriber_that_does_not_read_is_closed_at_the_hard_limit() {
     let wanted = format!("*3\n$7\nmessage\n$1\na\n${}\n{payload}\n", payload.len());
     let mut published = 0;
     while server.stats().output_limit_disconnections == 0 {
-        assert!(published < 2000, "never closed");
+        assert!(published < 2000, "the slow subscriber was never disconnected");
         assert!(server.publish("a", &payload) >= 1);
         quick.expect(&wanted);
         published += 1;
@@ -142,7 +142,7 @@ fn a_subscriber_that_does_not_read_is_closed_at_the_hard_limit() {
 }
 
 #[test]
-fn a_subscriber_over_the_soft_limit_is_closed_after_its_time() {
+fn a_subscriber_over_the_soft_limit_is_closed_after_soft_seconds() {
     let server = Running::with(|general| {
         general.output_limit_pubsub = OutputLimit { hard: 0, soft: 64 * 1024, soft_seconds: 1 };
     });
@@ -153,7 +153,7 @@ fn a_subscriber_over_the_soft_limit_is_closed_after_its_time() {
     for _ in 0..16 {
         assert_eq!(server.publish("a", &payload), 1);
     }
-    server.until("it is closed", |stats| {
+    server.until("the slow subscriber is disconnected", |stats| {
         stats.output_limit_disconnections == 1 && stats.connected_clients == 0
     });
 }

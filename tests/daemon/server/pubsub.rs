@@ -102,7 +102,7 @@ fn a_thousand_subscribers_get_every_message() {
 }
 
 #[test]
-fn silenced_clients_still_get_their_subscriptions() {
+fn subscribers_get_messages_after_client_reply_off() {
     let server = Running::start();
     let mut client = server.client();
     client.send("CLIENT REPLY OFF\r\nSUBSCRIBE a\r\nPING\r\n").expect("*3\n$9\nsubscribe\n$1\na\n:1\n");

@@ -52,7 +52,7 @@ fn requests_are_more_limited_before_authentication() {
 }
 
 #[test]
-fn users_have_their_rights() {
+fn acl_rules_restrict_commands_and_channels() {
     let server = Running::with(|general| {
         general.users = vec![user(
             "u on >p resetchannels &+switch* -@all +ping +subscribe +psubscribe +sentinel|masters",
@@ -76,7 +76,7 @@ fn users_have_their_rights() {
 }
 
 #[test]
-fn deleted_users_are_disconnected_the_caller_after_its_reply() {
+fn acl_deluser_replies_and_disconnects_the_clients_of_the_user() {
     let server = Running::start();
     let mut admin = server.client();
     admin.expect_reply("ACL SETUSER u on >p allchannels +@all", "+OK\n");

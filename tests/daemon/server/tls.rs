@@ -92,7 +92,7 @@ fn client_certificates_are_checked_as_configured() {
     authority.issue("server");
     authority.issue("client");
     other.issue("client");
-    // Another authority signed this certificate. The server's own one is trusted.
+    // The `foreign` client has a certificate from another CA, but still trusts the server's certificate.
     for ending in ["crt", "key"] {
         std::fs::copy(other.path(&format!("client.{ending}")), authority.path(&format!("foreign.{ending}")))
             .unwrap();

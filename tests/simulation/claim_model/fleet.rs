@@ -14,11 +14,11 @@ use super::world::{INVARIANTS, World};
 /// How often each event can happen in total. This keeps the number of states finite.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Budget {
-    /// The time of a claim passes.
+    /// The clock advances by the duration of a claim.
     pub(crate) jumps: usize,
     /// A member considers the primary down, rightly or not.
     pub(crate) alarms: usize,
-    /// A member no longer considers it down.
+    /// A member no longer considers the primary down.
     pub(crate) lapses: usize,
     /// A member detects wrong roles.
     pub(crate) repairs: usize,
@@ -66,7 +66,7 @@ pub(crate) struct Member {
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct State {
-    /// In units of a claim's time.
+    /// The current time. The unit is the duration of a claim.
     clock: u64,
     members: Vec<Member>,
     /// Requests whose answer was lost, but that may still be carried out, each with its member.
@@ -81,9 +81,9 @@ pub(crate) enum Action {
     Jump,
     /// A member's deadline expires.
     Tick(usize),
-    /// The watch shows the present Lease.
+    /// The watch shows the current Lease.
     Watch(usize),
-    /// The watch shows the present Service.
+    /// The watch shows the current Service.
     WatchService(usize),
     Alarm(usize),
     Lapse(usize),
@@ -229,7 +229,7 @@ impl State {
         }
     }
 
-    /// Drops late requests that can't change anything any more, so that otherwise equal states are the same.
+    /// Drops late requests that can have no effect, so that states that differ only in them become equal.
     fn forget(&mut self) {
         let late = std::mem::take(&mut self.late);
         self.late = late.into_iter().filter(|(member, asked)| self.matters_late(*member, asked)).collect();
@@ -263,7 +263,7 @@ impl State {
         if left.crashes > 0 {
             actions.push(Action::Crash(at));
         }
-        // Requests are carried out in order. Those for the Service have an order of their own.
+        // Requests are carried out in order. Requests for the Service form a separate queue.
         let of_service =
             |asked: &&Request| matches!(asked.output, Output::Patch(..) | Output::ReadService(_));
         let first = asked.iter().position(|asked| !of_service(&asked));

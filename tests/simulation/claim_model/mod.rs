@@ -1,10 +1,10 @@
 //! Model check of the failover by Leases: two members with lagging watches fail a group over, repair it,
 //! route its Service and crash, in every order of events within small bounds.
 //!
-//! The failover state machine is the daemon's own. The model adds an API server whose answers can be lost,
+//! The model uses the daemon's real failover state machine. It adds an API server whose answers can be lost,
 //! data nodes that carry out commands late or restart without their data, members that crash or are
-//! suspended, and people who delete the Lease or edit the Service. Each safety rule is also switched off
-//! once, to show that an invariant is violated without it.
+//! suspended, and administrators who delete the Lease or edit the Service. Each safety rule is also switched
+//! off once, to show that an invariant is violated without it.
 
 mod fleet;
 mod world;
@@ -22,8 +22,8 @@ fn fleet(budget: Budget) -> Fleet {
     Fleet { members: 2, nodes: 2, service: false, budget, rules: Rules::default() }
 }
 
-/// Checks all reachable states. `states` is the least number expected: with fewer, a mistake in the model
-/// would make the check too easy.
+/// Checks all reachable states. `states` is the minimum number of states. Fewer states mean that a mistake in
+/// the model makes the check trivial.
 fn check(model: Fleet, states: usize) {
     let checker = model.checker().threads(2).spawn_dfs().join();
     println!("{:?}: {} states", model.budget, checker.unique_state_count());
@@ -47,12 +47,12 @@ fn is_needed(rule: Rule, invariant: Invariant, model: Fleet) {
 }
 
 #[test]
-fn two_alarms() {
+fn invariants_hold_with_two_down_reports() {
     check(fleet(Budget { alarms: 2, ..Budget::default() }), 300);
 }
 
 #[test]
-fn an_alarm_and_a_lost_answer() {
+fn invariants_hold_with_a_down_report_and_a_lost_answer() {
     check(fleet(Budget { alarms: 1, losses: 1, jumps: 1, ..Budget::default() }), 20_000);
 }
 
@@ -69,7 +69,7 @@ fn only_fenced_nodes_are_relied_on() {
 }
 
 #[test]
-fn only_the_recorded_run_is_promoted() {
+fn only_a_node_with_the_recorded_run_id_is_promoted() {
     let budget = Budget { alarms: 1, restarts: 1, jumps: 1, ..Budget::default() };
     is_needed(Rule::RunId, Invariant::CommittedHasData, fleet(budget));
 }
@@ -104,7 +104,7 @@ fn a_claim_expires_for_its_holder_first() {
 }
 
 #[test]
-fn the_time_of_a_claim_counts_from_its_start() {
+fn the_duration_of_a_claim_counts_from_the_start_of_the_lease_write() {
     let budget = Budget { alarms: 1, repairs: 1, jumps: 1, delays: 1, ..Budget::default() };
     is_needed(Rule::FromTheStart, Invariant::NotDemoted, fleet(budget));
 }
@@ -115,7 +115,7 @@ fn another_member_continues_after_a_crash() {
 }
 
 #[test]
-fn two_alarms_and_a_repair() {
+fn invariants_hold_with_two_down_reports_and_a_repair() {
     check(fleet(Budget { alarms: 2, repairs: 1, ..Budget::default() }), 1_000);
 }
 

@@ -38,7 +38,7 @@ pub(crate) const INVARIANTS: [(Invariant, &str); 6] = [
     (Invariant::ServiceForward, "the Service never returns to an earlier primary"),
 ];
 
-/// A claim's connection: the member, the run of its process, and the number.
+/// Identifies a claim's connection: the member's index, how often the member has started, and the call number.
 pub(crate) type Connection = (usize, u64, CallNo);
 
 /// One data node.
@@ -141,7 +141,7 @@ impl World {
         if version != self.shown().as_ref().map(|(version, _)| version) {
             return Written::Conflict;
         }
-        // A write can update the primary's offset. Another run id or epoch is a commit.
+        // A write that only updates the primary's offset isn't a commit. A new run id or epoch is a commit.
         let before = self.lease.as_ref().and_then(|lease| lease.primary.clone());
         let again = |primary: &Primary| {
             let one = |known: &Primary| known.epoch == primary.epoch && known.instance == primary.instance;
@@ -169,7 +169,7 @@ impl World {
         }
     }
 
-    /// An operator deletes the Lease.
+    /// An administrator deletes the Lease.
     pub(crate) fn delete(&mut self) {
         self.lease = None;
         self.version += 1;
@@ -186,7 +186,7 @@ impl World {
         Written::Landed(self.service.version.clone())
     }
 
-    /// An operator or a controller edits the Service.
+    /// An administrator or a controller edits the Service.
     pub(crate) fn edit(&mut self, pod: String, epoch: u64) {
         self.service_version += 1;
         self.service = Service { version: Version::from(self.service_version.to_string()), pod, epoch };

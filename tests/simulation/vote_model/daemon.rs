@@ -42,7 +42,7 @@ pub(crate) struct Daemon {
     pub(crate) disk: Disk,
     /// The highest epochs that were ever on the disk.
     pub(crate) highest: Disk,
-    /// The last write failed: what was sent since may not be saved.
+    /// Whether the last write failed. If so, votes and epochs that were sent since then may be missing on disk.
     pub(crate) write_failed: bool,
 }
 
@@ -90,7 +90,7 @@ impl Daemon {
         }
     }
 
-    /// The epoch of this daemon's attempt, if it is elected once it receives all votes that were sent.
+    /// The epoch of this daemon's attempt, if the votes sent so far are enough to elect the daemon.
     pub(crate) fn elected(&self, me: Id, needed: usize, network: &Network) -> Option<u64> {
         let Attempt { epoch, .. } = self.attempt.filter(|attempt| attempt.own_vote_saved)?;
         let replies = network.votes.iter().filter(|(voter, _)| *voter != me).map(|(_, vote)| vote);
@@ -124,15 +124,15 @@ impl Daemon {
                 Waiting::OwnVote { epoch } => self.own_vote_saved(me, epoch, network),
             }
         }
-        // No save is pending: the numbers start again, so that states that differ only in them are equal.
+        // No save is pending. Reset the save numbers, so that states that differ only in them become equal.
         if self.newest_save.is_none() {
             self.saves = Saves::default();
         }
     }
 
-    /// The process crashes and starts again from its file. If `landed`, a write in progress succeeded. After
-    /// a failed write the real daemon gives no vote for ten seconds. By then the elections of that time have
-    /// ended and their epochs have arrived in hellos; here it knows them at once.
+    /// The process crashes and restarts from its file. If `landed`, the write in progress reached the disk.
+    /// After a failed write, the real daemon doesn't vote for ten seconds. In that time the running elections
+    /// end, and the daemon learns their epochs from hellos. In the model it learns them at once.
     pub(crate) fn crash(&mut self, landed: bool) {
         if let Some((_, disk)) = self.writing
             && landed

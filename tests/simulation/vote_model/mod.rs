@@ -62,7 +62,7 @@ fn four_and_five_daemons() {
 /// Part of `make soak`. The variables enlarge the model; it can then run for hours.
 #[test]
 #[ignore = "millions of states"]
-fn as_large_as_wanted() {
+fn a_large_model_with_bounds_from_the_environment() {
     let wanted = |name: &str, default| std::env::var(name).map_or(default, |text| text.parse().unwrap());
     let epochs = wanted("VEDETTE_MODEL_EPOCHS", 2);
     check(

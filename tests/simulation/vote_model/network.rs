@@ -1,5 +1,5 @@
-//! All messages that were ever sent. They stay, and any daemon may receive any of them at any time, again or
-//! never. This covers lost, repeated, late and reordered messages without a rule for each.
+//! All messages that were ever sent. No message is removed: a daemon may receive it at any time, several
+//! times or never. This models lost, repeated, late and reordered messages without a rule for each.
 
 use std::collections::BTreeSet;
 

@@ -18,7 +18,7 @@ pub(crate) enum Bug {
     VoteSentBeforeSaved,
     /// Votes are requested and counted before the daemon's own vote is saved.
     VotesRequestedBeforeSaved,
-    /// The quorum elects a leader, even if it is no majority.
+    /// The quorum elects a leader, even if it isn't a majority.
     QuorumIsEnough,
     /// The last request in an epoch gets the vote.
     LastRequestWins,
@@ -189,7 +189,7 @@ impl Model for Vote {
                     && requests.all(|(from, epoch)| holds(*from, *epoch))
                     && (state.failures > 0 || state.network.hellos.iter().all(|epoch| Some(*epoch) <= saved))
             }),
-            // Without elections the other properties would say little.
+            // If no daemon were ever elected, the other properties could hold trivially.
             Property::sometimes("elected", |_: &Self, state: &State| !state.leaders.is_empty()),
             Property::sometimes(
                 "elected at the last epoch, after all crashes and failed writes",

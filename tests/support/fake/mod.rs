@@ -1,4 +1,4 @@
-//! Thousands of fake data nodes on one thread, which answer what a Sentinel asks a redis-server.
+//! Thousands of fake data nodes on one thread. They reply to a Sentinel's commands as redis-server does.
 //!
 //! All nodes of a fleet use one port. Each has its own address, on loopback or in a range that a host has.
 //! They hold no data. What a Sentinel can see is the same as with Redis: roles, links, run ids, transactions,

@@ -71,10 +71,10 @@ impl Admin {
         runtime.spawn(async move {
             let _ = sender.send(work.await);
         });
-        receiver.recv().expect("an answer: the request panicked")
+        receiver.recv().expect("the task of the request panicked")
     }
 
-    /// A client of its own. Use it on a runtime whose threads are on the cluster's host.
+    /// A new, separate client. Use it on a runtime whose threads are on the cluster's host.
     pub(crate) fn client(&self) -> Client {
         Client::try_from(self.config.clone()).unwrap()
     }

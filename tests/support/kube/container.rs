@@ -26,9 +26,9 @@ pub(crate) const PORT: u16 = 6379;
 /// Interval between two PINGs of the readiness probe.
 const PROBE: Duration = Duration::from_millis(150);
 
-/// Interval between two runs of another probe until it succeeds.
+/// Interval between two exec or HTTP probes while the container isn't ready.
 const EXEC_PROBE: Duration = Duration::from_millis(300);
-/// The same afterwards. Each run starts a process.
+/// Interval between two exec or HTTP probes while the container is ready. Each exec probe starts a process.
 const SETTLED_PROBE: Duration = Duration::from_secs(2);
 
 /// Waits until the next probe is due, or the container ends.
@@ -45,8 +45,8 @@ pub(crate) struct Launch {
     command: Vec<String>,
     arguments: Vec<String>,
     probe: Probe,
-    /// Its own file system, if it mounts volumes. Other containers get the options that redis-server needs to run
-    /// without one.
+    /// The container's own file system, if it mounts volumes. Otherwise redis-server gets its address, folder
+    /// and log file as command line options.
     root: Option<Root>,
 }
 
@@ -97,7 +97,7 @@ impl Launch {
         assert!(status.success(), "the init container {self:?} ended with {status}");
     }
 
-    /// Runs the command of a hook or probe inside the container with this process.
+    /// Runs the command of a hook or probe inside the container whose process id is `process`.
     pub(super) fn inside(
         &self,
         process: u32,
@@ -142,8 +142,8 @@ pub(crate) struct Container {
 }
 
 impl Container {
-    /// Starts it on `host` with its files in `dir`. It is ready if its probe succeeds, or without one if it
-    /// answers PING.
+    /// Starts the container on `host` with its files in `dir`. It is ready when its readiness probe succeeds.
+    /// The default probe is PING.
     pub(crate) fn start(pod: &str, host: &Host, dir: &PathBuf, launch: &Launch) -> Self {
         static SERIAL: AtomicU64 = AtomicU64::new(1);
         fs::create_dir_all(dir).unwrap();
@@ -175,8 +175,7 @@ impl Container {
         thread::spawn(move || {
             while !ended.load(Ordering::Relaxed) {
                 let answer = host.connect(PORT).and_then(|mut client| client.command(&["PING"]));
-                // An instance that loads its data answers with an error: it isn't ready.
-                // A missing login or primary is no reason to be unready.
+                // An error reply, such as LOADING, means not ready. NOAUTH and MASTERDOWN count as ready.
                 let good = answer.is_ok_and(|reply| {
                     let runs = ["MASTERDOWN", "NOAUTH"].iter().any(|error| reply.text().starts_with(error));
                     !reply.is_error() || runs
@@ -187,7 +186,7 @@ impl Container {
         })
     }
 
-    /// Probes with a command, whose exit status decides.
+    /// Probes with a command. Exit status 0 means ready.
     fn exec_probe(&self, host: Host, dir: PathBuf, launch: Launch, command: Vec<String>) -> JoinHandle<()> {
         let (ready, ended) = (Arc::clone(&self.ready), Arc::clone(&self.ended));
         let process = self.process.pid();
@@ -200,7 +199,7 @@ impl Container {
         })
     }
 
-    /// Probes with an HTTP request, whose status decides.
+    /// Probes with an HTTP request. Status 200 means ready.
     fn http_probe(&self, host: Host, port: u16, path: String) -> JoinHandle<()> {
         let (ready, ended) = (Arc::clone(&self.ready), Arc::clone(&self.ended));
         thread::spawn(move || {

@@ -202,7 +202,7 @@ impl ApiCommand {
     fn build(&self, keys: &Keys) -> Command {
         let mut command = Command::new(&self.program[0]);
         command.args(&self.program[1..]);
-        // Each test has an API server for some seconds: memory is cheaper than collecting garbage.
+        // Collect garbage less often to save CPU time. The API server of a test needs the memory only briefly.
         command.env("GOGC", "400");
         let file = |name: &str| keys.path(name).display().to_string();
         let flags = [

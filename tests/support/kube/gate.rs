@@ -1,6 +1,6 @@
 //! A proxy in front of the API server that injects faults into requests.
 //!
-//! It ends TLS with a certificate of the cluster's authority and takes one request per connection. It
+//! It terminates TLS with a certificate from the cluster's CA and accepts one request per connection. It
 //! forwards tokens, but no client certificates.
 
 use std::fmt;
@@ -110,7 +110,7 @@ impl Gate {
     }
 
     /// Applies `fault` to requests whose first line starts with `begins` and contains `has`: to the next
-    /// `times` of them, or to all. If several rules apply, the oldest one counts.
+    /// `times` of them, or to all. If several rules apply, the oldest one is used.
     pub(crate) fn rule(&self, begins: &'static str, has: &'static str, fault: Fault, times: Option<usize>) {
         let line = move |request: &str| {
             let line = request.lines().next().unwrap_or_default();

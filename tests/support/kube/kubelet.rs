@@ -1,8 +1,8 @@
 //! A simulated kubelet and scheduler: runs Redis Pods as real processes at their own addresses, and reports
 //! their status as a kubelet does.
 //!
-//! Each Pod gets a host that no Pod had before. Restarts of its container keep the address. A new Pod starts
-//! without files, unless it uses a PersistentVolumeClaim.
+//! Each Pod gets an unused host while there is one. Restarts of its container keep the address. A new Pod
+//! starts without files, unless it uses a PersistentVolumeClaim.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -26,7 +26,7 @@ use super::volumes::Volumes;
 use crate::support::tls::Certs;
 use crate::support::{Client as RedisClient, Host, Network};
 
-/// The port with TLS of the operator's Pods.
+/// The TLS port of the Pods that the operator creates.
 const TLS_PORT: u16 = 6380;
 /// Interval between two passes over all Pods. Each one costs a request.
 const STEP: Duration = Duration::from_millis(150);
@@ -55,7 +55,7 @@ struct Shared {
 struct State {
     /// By name. A StatefulSet uses the same names again.
     pods: BTreeMap<String, Pod>,
-    /// The last one is used next. The host of a Pod that has ended is used again when all others were.
+    /// Free hosts; the last is used next. The host of a deleted Pod is reused only after all other free hosts.
     free: Vec<Host>,
     /// Nodes that report nothing any more.
     lost: BTreeSet<String>,
@@ -132,26 +132,26 @@ impl Kubelet {
 
     /// Sends a signal to the container of a Pod. If the container ends, it is restarted.
     pub(crate) fn signal(&self, pod: &str, signal: Signal) {
-        self.shared.state().pods.get(pod).expect("that Pod").signal(signal);
+        self.shared.state().pods.get(pod).expect("a Pod with that name").signal(signal);
     }
 
     /// Sends SIGSTOP to the container of a Pod and waits until it takes effect: it keeps its
     /// connections but answers nothing.
     pub(crate) fn pause(&self, pod: &str) {
-        self.shared.state().pods.get(pod).expect("that Pod").pause();
+        self.shared.state().pods.get(pod).expect("a Pod with that name").pause();
     }
 
     /// kill -9 of the container. It isn't restarted until [`Kubelet::release`].
     pub(crate) fn kill_and_hold(&self, pod: &str) {
         let mut state = self.shared.state();
-        let pod = state.pods.get_mut(pod).expect("that Pod");
+        let pod = state.pods.get_mut(pod).expect("a Pod with that name");
         pod.held = true;
         pod.signal(Signal::KILL);
     }
 
     /// Lets a held container restart.
     pub(crate) fn release(&self, pod: &str) {
-        self.shared.state().pods.get_mut(pod).expect("that Pod").held = false;
+        self.shared.state().pods.get_mut(pod).expect("a Pod with that name").held = false;
     }
 
     /// Cuts a node and its Pods off from all other hosts. The API server keeps the last status of its Pods.
@@ -235,7 +235,7 @@ impl Shared {
                 let started = Pod::start(pod, node, host, self.files(pod, uid), None);
                 state.pods.insert(name.to_owned(), started);
             }
-            let running = state.pods.get_mut(name).expect("it is there");
+            let running = state.pods.get_mut(name).expect("a started Pod");
             if deleted {
                 let grace = pod.metadata.deletion_grace_period_seconds.unwrap_or(30);
                 let grace = Duration::from_secs(u64::try_from(grace).unwrap_or_default());
@@ -353,7 +353,7 @@ impl Shared {
     }
 }
 
-/// Whether the Pod's author mounts volumes. The API server adds a token of the ServiceAccount to every Pod.
+/// Whether the Pod mounts a volume other than the ServiceAccount token, which the API server adds to every Pod.
 fn has_mounts(pod: &core::Pod) -> bool {
     let containers = pod.spec.iter().flat_map(|spec| &spec.containers);
     let mut mounts = containers.flat_map(|container| container.volume_mounts.iter().flatten());

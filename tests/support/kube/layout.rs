@@ -58,7 +58,7 @@ pub(crate) const CLAIMS: &str = "
 pub(crate) struct Layout<'a> {
     /// The address family of all hosts.
     pub(crate) family: Family,
-    /// How many Pods can replace others.
+    /// The number of spare hosts for replacement Pods.
     pub(crate) spare: usize,
     /// How many hosts are free for the test's own purposes, from `World::OTHERS` on.
     pub(crate) others: usize,

@@ -66,7 +66,7 @@ impl Member {
         Self { process: None, program, name: name.to_owned(), host: host.clone(), dir, lines }
     }
 
-    /// Runs another program from the next start on.
+    /// Sets the program that the next start runs.
     pub(crate) fn run(&mut self, program: &Path) {
         self.program = program.to_owned();
     }
@@ -152,7 +152,7 @@ impl Member {
         self.connect()?.command(words)
     }
 
-    /// The address of the group's primary that it answers to clients.
+    /// The address of the group's primary that this member reports to clients.
     pub(crate) fn primary(&self, group: &str) -> Option<String> {
         match self.command(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", group]) {
             Ok(Value::Array(items)) => Some(items[0].text()),

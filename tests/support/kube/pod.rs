@@ -31,11 +31,11 @@ pub(super) struct Pod {
     last: Value,
     restarts: u32,
     began: Timestamp,
-    /// Whether the Pod is ready, and since when this has its value.
+    /// Whether the Pod is ready, and when that last changed.
     ready_since: (bool, Timestamp),
     /// The end of the grace period, once the Pod is being deleted.
     killed_at: Option<Instant>,
-    /// The running preStop hook. The container gets SIGTERM when it has ended.
+    /// The running preStop hook. The container gets SIGTERM when the hook has ended.
     hook: Option<Process>,
     /// If set, a container that ends isn't restarted.
     pub(super) held: bool,

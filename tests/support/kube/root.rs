@@ -66,7 +66,7 @@ impl Root {
     }
 }
 
-/// The program of an image without a command. `None` if there is no such image.
+/// The program that an image runs if the container sets no command. `None` if the image is unknown.
 pub(super) fn entry_point(image: &str) -> Option<&'static str> {
     let name = Path::new(image).file_name()?.to_str()?.split(':').next()?;
     match name {

@@ -1,4 +1,4 @@
-//! A cluster with the operator: it creates everything, and the simulated kubelet runs what it creates.
+//! A cluster with the operator. The operator creates the objects, and the simulated kubelet runs their Pods.
 
 use std::cell::RefCell;
 use std::fs;
@@ -29,7 +29,7 @@ use crate::support::{Client, Host, Login, Network, Process, poll};
 pub(crate) const NAMESPACE: &str = "shop";
 /// The shipped definition of RedisGroup.
 pub(crate) const DEFINITION: &str = "deploy/helm/vedette-operator/definition/redisgroups.yaml";
-/// The other manifests of the operator. No controller of the tests runs the Deployment.
+/// The other manifests of the operator. The Deployment is left out: the tests start the operator as a process.
 const MANIFESTS: [&str; 4] = ["namespace", "serviceaccount", "clusterrole", "clusterrolebinding"];
 /// The port of the fleet's members.
 const SENTINEL_PORT: u16 = 26379;
@@ -37,11 +37,11 @@ const SENTINEL_PORT: u16 = 26379;
 const ADMIN_PORT: u16 = 9355;
 const OPERATOR: &str = "vedette-operator";
 
-/// How long a group may rest between two writes. After a crash in the middle of an eviction, Kubernetes allows the
-/// next one only after two minutes.
+/// Timeout for the operator's next write. If the operator crashes during an eviction, Kubernetes allows the
+/// next eviction only after two minutes.
 const CRASH_LIMIT: Duration = Duration::from_secs(240);
 
-/// Interval between two passes of the kubelet, and between two looks at the state of a group.
+/// Interval between two checks of a group's state.
 const STEP: Duration = Duration::from_millis(120);
 
 /// The hosts: the API server and the operator, the clients, and then the Pods.
@@ -60,7 +60,7 @@ pub(crate) struct Site {
 }
 
 impl Site {
-    /// Starts everything. `pods` is how many Pods can be created, with those of the fleet.
+    /// Starts everything. `pods` is how many Pods can be created, including the fleet's Pods.
     pub(crate) fn new(pods: usize) -> Self {
         Self::with_control_plane(pods, ControlPlane::start)
     }
@@ -106,7 +106,7 @@ impl Site {
     fn start_operator(&self) {
         let mut command = Command::new(env!("CARGO_BIN_EXE_vedette"));
         command.args(["operator", "--image", "vedette", "--server-image", "redis:7"]);
-        // A new process may continue at once under the name of the old one, as the container of a Pod does.
+        // Each process has the same Pod name, like a restarted container, so it can take over at once.
         command.env("KUBECONFIG", self.dir.path().join("kubeconfig")).env("POD_NAME", "operator-0");
         let place = Some(self.network.host(API));
         let process = Process::spawn_at(place, "operator", command, self.dir.path());
@@ -133,7 +133,7 @@ impl Site {
         self.crash_until(|site| site.ready(name).is_ok_and(|(status, _)| status == "True"));
     }
 
-    /// Kills the operator as soon as it reports a write, and starts the next one, until `is_done` holds.
+    /// Kills and restarts the operator each time it logs a write, until `is_done` returns true.
     #[track_caller]
     pub(crate) fn crash_until(&mut self, is_done: impl Fn(&Self) -> bool) {
         let out = self.dir.path().join("out.txt");
@@ -169,7 +169,7 @@ impl Site {
         }
     }
 
-    /// The memory that the operator needs, in KB.
+    /// The operator's resident memory in kB.
     pub(crate) fn operator_memory(&self) -> u64 {
         self.operator.borrow().as_ref().expect("a running operator").resident_kb()
     }
@@ -199,7 +199,7 @@ impl Site {
         self.get("vedette.dev/v1alpha1", "RedisGroup", name)["status"].take()
     }
 
-    /// The condition `Ready` of a RedisGroup, if it describes the present spec: its status and its reason.
+    /// The condition `Ready` of a RedisGroup, if it describes the current spec: its status and its reason.
     pub(crate) fn ready(&self, name: &str) -> Result<(String, String), String> {
         thread::sleep(STEP);
         self.keep_operator_running();
@@ -223,7 +223,7 @@ impl Site {
         });
     }
 
-    /// Waits until a RedisGroup isn't ready for this reason.
+    /// Waits until the condition `Ready` of a RedisGroup has this reason.
     #[track_caller]
     pub(crate) fn wait_for_reason(&self, name: &str, reason: &str) {
         poll(reason, || match self.ready(name) {
@@ -291,7 +291,7 @@ impl Site {
         endpoints(self.admin(), service)
     }
 
-    /// The answers of all members of the fleet to Prometheus, with the metrics of the data nodes.
+    /// Scrapes the metrics of all members of the fleet, including the metrics of the data nodes.
     pub(crate) fn metrics(&self) -> String {
         let members = self.endpoints("vedette");
         let scrape = |member: &String| {

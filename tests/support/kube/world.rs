@@ -54,8 +54,8 @@ impl World {
     /// The number of the first host that is free for the test's own purposes.
     pub(crate) const OTHERS: usize = PODS;
 
-    /// Starts everything and waits until all agree on a primary. `spare` is the number of
-    /// Pods that can replace others.
+    /// Starts everything and waits until all agree on a primary. `spare` is the number of spare hosts for
+    /// replacement Pods.
     pub(crate) fn new(spare: usize) -> Self {
         Self::prepare(spare, |text| text, &[])
     }
@@ -160,11 +160,11 @@ impl World {
         poll("all agree on a primary", || self.agreed())
     }
 
-    /// As [`World::wait_for_primary`], but the primary must be another Pod than `pod`.
+    /// As [`World::wait_for_primary`], but the primary must be a Pod other than `pod`.
     #[track_caller]
     pub(crate) fn wait_for_other_primary(&self, pod: &str) -> String {
         poll(&format!("all agree on a primary that is not {pod}"), || match self.agreed() {
-            Ok(primary) if primary == pod => Err(format!("it is {pod}")),
+            Ok(primary) if primary == pod => Err(format!("the primary is still {pod}")),
             other => other,
         })
     }
@@ -184,7 +184,7 @@ impl World {
         for member in self.running() {
             let named = member.primary(GROUP);
             if named.as_ref() != Some(&address) {
-                return Err(format!("{} names {named:?}, not {address}", member.name()));
+                return Err(format!("{} reports the primary {named:?}, not {address}", member.name()));
             }
         }
         for (pod, ..) in self.pods() {
@@ -212,11 +212,11 @@ impl World {
         }
     }
 
-    /// Succeeds if the Service selects another Pod than `pod`.
+    /// Succeeds if the Service selects a Pod other than `pod`.
     pub(crate) fn selects_another_than(&self, pod: &str) -> Result<(), String> {
         match self.primary() {
             Some(primary) if primary != pod => Ok(()),
-            other => Err(format!("it selects {other:?}")),
+            other => Err(format!("the Service selects {other:?}")),
         }
     }
 

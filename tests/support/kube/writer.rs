@@ -50,7 +50,7 @@ impl Writer {
                         // If this fails, so does the next command.
                         let _ = client.command(&["AUTH", password]);
                     }
-                    // Forgets what an earlier client has counted.
+                    // Reset the counter: an earlier client may have used the same key.
                     if count.load(Ordering::SeqCst) == 0 {
                         let _ = client.command(&["SET", key, "0"]);
                     }
@@ -76,8 +76,8 @@ impl Writer {
         Duration::from_millis(self.longest_pause.load(Ordering::SeqCst))
     }
 
-    /// Ends the client. Returns how many acknowledged writes are missing on the primary. This is a lower
-    /// bound, because a write that took effect without an answer makes up for a lost one.
+    /// Stops the client. Returns how many acknowledged writes are missing on the primary. This is a lower
+    /// bound: a write that was applied but not acknowledged hides one lost write.
     pub(crate) fn lost(self, world: &World, primary: &str) -> i64 {
         self.lost_on(world.kubelet.connect(primary).unwrap())
     }

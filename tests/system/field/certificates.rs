@@ -11,8 +11,8 @@ use crate::support::poll::holds_for;
 use crate::support::sentinel::SentinelSpec;
 use crate::support::{Node, Port, Sentinel, eventually, poll};
 
-/// Creates a self-signed certificate and its key, which `pass` protects if there is one. Returns
-/// lines for a configuration file.
+/// Creates a self-signed certificate and its key. If `pass` is set, the key is encrypted with it. Returns lines for
+/// a configuration file.
 fn self_signed(dir: &TempDir, name: &str, newkey: &[&str], pass: Option<&str>) -> Vec<String> {
     let [cert, key] =
         ["crt", "key"].map(|suffix| dir.path().join(format!("{name}.{suffix}")).display().to_string());
@@ -65,7 +65,7 @@ impl Nodes {
 
     fn fail_over(&mut self, sentinels: &[(Sentinel, Port)]) {
         for (sentinel, _) in sentinels {
-            poll("it knows all others", || {
+            poll("the daemon knows the replica and all other daemons", || {
                 let master = sentinel.master(NAME);
                 let others = (sentinels.len() - 1).to_string();
                 let good = master["flags"] == "master"

@@ -1,5 +1,5 @@
-//! Clients and data nodes that use too many resources: memory, connections, descriptors, the log. Others
-//! must be served all the same.
+//! Clients and data nodes that use too many resources: memory, connections, descriptors, the log. The daemon must
+//! still serve the other clients.
 
 use std::fs;
 use std::io::{Read, Write};
@@ -175,7 +175,7 @@ fn with_few_files(dir: &Path, files: usize) -> Program {
 }
 
 #[test]
-fn silent_replicas_leave_descriptors_for_others() {
+fn replicas_that_never_answer_do_not_use_all_file_descriptors() {
     let dir = tempfile::tempdir().unwrap();
     let mut group = one_sentinel(with_few_files(dir.path(), 256), &[]).start();
     let rogue = Rogue::start(250, false);
@@ -197,7 +197,7 @@ fn silent_replicas_leave_descriptors_for_others() {
 }
 
 #[test]
-fn all_replicas_that_answer_are_connected_to() {
+fn the_daemon_connects_to_all_replicas_that_answer() {
     let dir = tempfile::tempdir().unwrap();
     let group = one_sentinel(with_few_files(dir.path(), 256), &[]).start();
     let many = Rogue::start(80, true);

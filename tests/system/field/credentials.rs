@@ -51,17 +51,17 @@ fn the_former_password_is_tried_too() {
     let sentinel = Sentinel::start(&SentinelSpec { lines, ..SentinelSpec::default() });
     let connections = |node: &Node| node.call(&["CLIENT", "LIST"]).text().matches("name=sentinel-").count();
     let watched = |node: &Node| {
-        eventually("it is logged in on both connections", || {
+        eventually("the daemon is logged in on both connections", || {
             connections(node) == 2 && sentinel.master_field(NAME, "flags") == "master"
         });
     };
     watched(&node);
-    // First the node changes to the password in the file's first line. Then the file gets a third
-    // password, and after that the node.
+    // Round 1: the node changes to the password in the file's first line. Round 2: the file changes to a third
+    // password, then the node changes to it.
     for (password, new_text) in [("two", None), ("three", Some("three"))] {
         if let Some(text) = new_text {
             fs::write(&file, text).unwrap();
-            eventually("it was read", || sentinel.log().contains("was read again"));
+            eventually("the file is read again", || sentinel.log().contains("was read again"));
             watched(&node);
         }
         node.call(&["CONFIG", "SET", "requirepass", password]);

@@ -102,7 +102,7 @@ fn included_lines_and_defaults_stay_where_they_are() {
     assert!(text.contains(&default) && !text.contains("sentinel monitor"), "{text}");
     sentinel.terminate();
     sentinel.restart();
-    poll("it knows the replica", || {
+    poll("the daemon knows the replica", || {
         let rows = sentinel.rows("REPLICAS", NAME);
         if rows.len() == 1 && rows[0]["flags"] == "slave" { Ok(()) } else { Err(rows) }
     });

@@ -16,7 +16,7 @@ use crate::support::{Login, Node, Program, Sentinel, eventually};
 /// Just below the largest signed 64-bit integer.
 const TOP: &str = "9223372036854775806";
 
-/// A fleet in which a lost attempt would block the next one for six minutes.
+/// A fleet in which a failed failover attempt would delay the next attempt by six minutes.
 fn with_long_timeout() -> Spec {
     Spec { failover_timeout: Duration::from_secs(180), ..Spec::default() }
 }
@@ -54,7 +54,7 @@ fn a_hello_that_names_another_primary_is_not_followed() {
 }
 
 #[test]
-fn no_request_for_a_vote_prevents_the_next_failover() {
+fn forged_vote_requests_do_not_prevent_the_next_failover() {
     let mut group = with_long_timeout().start();
     let primary = group.primary_port();
     let ids: Vec<String> =

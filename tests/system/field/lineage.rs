@@ -1,5 +1,5 @@
-//! Data nodes of other groups at reused addresses, and failovers that must not fail to happen: with late
-//! replicas, after a RESET, after a restart without data.
+//! Data nodes of other groups at reused addresses. Also failovers in difficult cases: with late replicas, after a
+//! RESET, after a restart without data.
 
 use std::fs;
 use std::time::Duration;

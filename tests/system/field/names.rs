@@ -45,7 +45,7 @@ fn names_that_appear_after_the_start_are_resolved() {
             sentinel.log().contains("Failed to resolve hostname 'db0'") && !is_well(sentinel, NAME)
         });
         assert_eq!(sentinel.address(NAME), None);
-        eventually("and counts the primary as down", || {
+        eventually("the daemon counts the primary as down", || {
             sentinel.master_field(NAME, "flags").contains("s_down")
         });
     }
@@ -109,7 +109,7 @@ fn names_that_are_never_resolved_delay_no_others() {
         (0..100).map(|number| format!("sentinel monitor g{number} hangs{number}.example {port} 1")).collect();
     lines.push(format!("sentinel monitor good good.example {port} 1"));
     let sentinel = Sentinel::start(&spec(&names, "hangs.example", port, 1, &lines));
-    eventually("the good one is watched", || is_well(&sentinel, "good"));
+    eventually("the group 'good' is monitored", || is_well(&sentinel, "good"));
     assert!(!is_well(&sentinel, "g0"));
 }
 

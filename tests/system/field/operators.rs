@@ -1,12 +1,12 @@
-//! What operators do by hand or by script: forget nodes that no longer exist, add a known group again,
-//! leave the quorum to the daemon.
+//! What administrators do by hand or by script: remove nodes that no longer exist, add a known group again, let the
+//! daemon calculate the quorum.
 
 use std::fs;
 
 use crate::support::group::NAME;
 use crate::support::{Group, Program, Sentinel, Spec, eventually};
 
-/// A primary with two replicas, and daemons whose quorum follows their number.
+/// A primary with two replicas. The quorum is always a majority of the known daemons.
 fn fleet(daemons: usize) -> Group {
     Spec {
         programs: vec![Program::subject(); daemons],
@@ -65,7 +65,7 @@ fn redis_sentinel_can_take_over_from_a_daemon_with_an_automatic_quorum() {
     let sentinel = &mut group.sentinels[0];
     assert_eq!(quorum(sentinel), "2");
     let line = format!("sentinel monitor {NAME} 127.0.0.1 {port} 2\n");
-    eventually("the file has the number", || sentinel.conf_text().contains(&line));
+    eventually("the file has the calculated quorum", || sentinel.conf_text().contains(&line));
     let refused = sentinel.call(&["SENTINEL", "SET", NAME, "quorum", "1"]).text();
     assert!(refused.contains("at least 2"), "{refused}");
     sentinel.terminate();

@@ -34,7 +34,7 @@ fn a_monitor_line_that_names_a_replica_leads_to_its_primary() {
     let sentinels =
         spec.programs.iter().map(|program| Sentinel::start(&spec.sentinel(program, named.port())));
     let mut group = Group { sentinels: sentinels.collect(), nodes: vec![primary, named], spec };
-    eventually("all follow the real primary", || {
+    eventually("all daemons name the real primary", || {
         group.sentinels.iter().all(|sentinel| sentinel.address(NAME).is_some_and(|(_, at)| at == port))
     });
     group.wait_until_settled();

@@ -13,7 +13,7 @@ use crate::support::{Program, poll};
 const FAULTS: usize = 200;
 
 #[test]
-fn faults_of_all_kinds_in_a_row_leave_nothing_behind() {
+fn a_series_of_all_kinds_of_faults_leaks_no_resources() {
     let count = if soaking() { FAULTS } else { ALL.len() };
     let mut fleet = Fleet::start(spec(&Program::subject(), 3, 2), 3, &[0, 1, 2], &[0, 1, 2]);
     fleet.wait_until_healthy();

@@ -36,13 +36,13 @@ impl Health {
             file: fs::metadata(sentinel.conf()).unwrap().len(),
             files: fs::read_dir(sentinel.dir())
                 .unwrap()
-                // The history begins with the first failover.
+                // Ignore the history files: the daemon creates them at the first failover.
                 .filter(|entry| !entry.as_ref().unwrap().file_name().to_string_lossy().contains(".history"))
                 .count(),
         }
     }
 
-    /// Waits until the daemon uses as many resources as in the beginning. Memory is left to the caller.
+    /// Waits until the daemon uses as many resources as in the beginning. The caller checks the memory.
     #[track_caller]
     pub(crate) fn back_to(self, sentinel: &mut Sentinel) -> Self {
         poll("the daemon uses as many resources as in the beginning", || {

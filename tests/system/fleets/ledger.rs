@@ -46,7 +46,7 @@ pub(crate) struct Loss {
     pub(crate) during: usize,
     /// Lost writes that were acknowledged after the cut was healed.
     pub(crate) after: usize,
-    /// The time between the healing and the last lost write.
+    /// The time from the end of the network partition to the last lost write.
     pub(crate) last: Option<Duration>,
 }
 
@@ -119,7 +119,7 @@ impl Ledger {
         let writes = self.writes.lock().unwrap();
         let lost: Vec<&Write> = writes.iter().filter(|write| !kept.contains(&write.number)).collect();
         let own = lost.iter().filter(|write| write.node == primary.port() && write.at > cut).count();
-        assert_eq!(own, 0, "the primary that was kept lost writes that it acknowledged itself");
+        assert_eq!(own, 0, "the final primary lost writes that it acknowledged itself");
         let count = |keep: &dyn Fn(Instant) -> bool| lost.iter().filter(|write| keep(write.at)).count();
         Loss {
             acknowledged: writes.len(),

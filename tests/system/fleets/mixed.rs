@@ -54,15 +54,15 @@ fn check_failovers(server: &'static str, programs: &[Program]) {
     writer.wait_for_writes();
     let mut rows = Vec::new();
     let mut epoch = epoch_of(&group);
-    // For each fault, where the events of each daemon begin. An event that comes late still
-    // counts for the fault before.
+    // For each fault, the index of each daemon's first event. A late event belongs to that fault until the next
+    // fault begins.
     let mut marks: Vec<Vec<usize>> = Vec::new();
     for number in 0..count {
         marks.push(events.iter().map(Events::mark).collect());
         let fault = FAULTS[number % FAULTS.len()];
         let begin = Instant::now();
         let old = group.primary_port();
-        // Each daemon gets the order in turn.
+        // The daemons receive SENTINEL FAILOVER in turn.
         let asked = number / FAULTS.len() % programs.len();
         match fault {
             Fault::Kill => group.node(old).kill(),

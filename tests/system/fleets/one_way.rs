@@ -43,12 +43,12 @@ fn a_daemon_that_can_only_send_or_only_receive_starts_no_failover() {
         } else {
             fleet.network.cut_one_way(&[DAEMONS[0]], &all);
         }
-        eventually("it considers all others down", || {
+        eventually("daemon 0 considers the primary and the other daemons down", || {
             let sentinel = &fleet.group.sentinels[0];
             sentinel.master_field(NAME, "flags").contains("s_down")
                 && sentinel.rows("SENTINELS", NAME).iter().all(|row| row["flags"].contains("s_down"))
         });
-        eventually("the others consider it down", || {
+        eventually("the other daemons consider daemon 0 down", || {
             fleet.group.sentinels[1..].iter().all(|sentinel| {
                 sentinel.rows("SENTINELS", NAME).iter().any(|row| row["flags"].contains("s_down"))
             })
@@ -73,7 +73,7 @@ fn a_replica_that_the_primary_no_longer_reaches_is_not_chosen() {
         let (behind, good) = (replicas[round % 2], replicas[(round + 1) % 2]);
         fleet.network.cut_one_way(&[primary], &[behind]);
         fleet.group.nodes[primary].write_replicated("late", &round.to_string(), 1);
-        eventually("the daemons see its link down", || {
+        eventually("the daemons see that the replica's link is down", || {
             let port = fleet.group.nodes[behind].port();
             fleet.group.sentinels.iter().all(|sentinel| {
                 sentinel.replica(NAME, port).is_some_and(|row| row["master-link-status"] == "err")

@@ -1,4 +1,4 @@
-//! Several commands of operators at the same time.
+//! Commands that several administrators send at the same time.
 
 use std::sync::Barrier;
 use std::thread;
@@ -28,10 +28,10 @@ fn at_once(requests: &[(u16, &[&str])]) -> Vec<Value> {
     })
 }
 
-/// Waits until no failover is running and everything agrees. Returns the primary's port.
+/// Waits until no failover is running and all daemons agree. Returns the primary's port.
 #[track_caller]
 fn wait_until_stable(group: &Group, writer: &Writer) -> u16 {
-    eventually("no failover is under way", || {
+    eventually("no failover is running", || {
         group.running().all(|sentinel| sentinel.master_field(NAME, "flags") == "master")
     });
     group.wait_until_settled();
@@ -96,13 +96,13 @@ fn a_reset_during_the_failover_of_a_killed_primary_leaves_one_primary() {
         let old = group.primary_port();
         group.node(old).kill();
         let reset = &group.sentinels[round % 3];
-        eventually("it holds the primary down", || {
+        eventually("the daemon considers the primary down or names a new primary", || {
             reset.master_field(NAME, "flags").contains("down")
                 || reset.address(NAME).is_some_and(|(_, port)| port != old)
         });
         assert_eq!(reset.call(&["SENTINEL", "RESET", NAME]), Value::Int(1));
-        // After the reset it still names the same primary. The others then give it the new one,
-        // or it waits for the old one.
+        // After the reset the daemon still names the same primary. Then it learns the new primary from the other
+        // daemons, or waits until the old primary returns.
         group.node(old).restart();
         wait_until_stable(&group, &writer);
     }

@@ -86,7 +86,7 @@ fn split_five_hosts(program: &Program) -> Vec<Run> {
     inside.wait_for_writes(Some(old));
     assert_eq!(fleet.role(old), "master");
     for few in [0, 1] {
-        assert_eq!(fleet.switches(&marks)[few], 0, "a minority switched");
+        assert_eq!(fleet.switches(&marks)[few], 0, "a daemon in the minority switched");
     }
     let tries: usize =
         [2, 3, 4].map(|one| fleet.events[one].since(marks[one], "+try-failover").len()).iter().sum();
@@ -99,7 +99,7 @@ fn split_five_hosts(program: &Program) -> Vec<Run> {
     let healed = Instant::now();
     fleet.network.heal();
     let kept = fleet.wait_until_healthy();
-    assert_eq!(kept, new, "the majority's choice stands");
+    assert_eq!(kept, new, "the primary that the majority chose must stay");
     inside.wait_for_writes(Some(new));
     outside.wait_for_writes(Some(new));
     let node = &fleet.group.nodes[2];
@@ -140,7 +140,7 @@ fn primary_cut(program: &Program, from: &[usize], spec: Spec) -> Vec<Run> {
     follows.wait_for_writes(Some(new));
     let healed = Instant::now();
     fleet.network.heal();
-    assert_eq!(fleet.wait_until_healthy(), new, "the majority's choice stands");
+    assert_eq!(fleet.wait_until_healthy(), new, "the primary that the majority chose must stay");
     for client in [&beside, &stays, &follows] {
         client.wait_for_writes(Some(new));
     }

@@ -1,4 +1,4 @@
-//! A fleet whose daemons are upgraded from the last release one by one, and then go back.
+//! A fleet whose daemons are upgraded from the last release one by one, and then downgraded.
 
 use std::time::Instant;
 
@@ -7,18 +7,18 @@ use super::ledger::{Habit, Ledger};
 use crate::support::group::NAME;
 use crate::support::{Program, poll};
 
-/// The host of the client. The daemons have the hosts before it.
+/// The host of the client. The daemons run on hosts 0 to 2.
 const CLIENT: usize = 3;
 
-/// The id, which must never change, and the epoch, which must never fall.
+/// The id, which must never change, and the epoch, which must never decrease.
 fn id_and_epoch(fleet: &Fleet, daemon: usize) -> (String, u64) {
     let sentinel = &fleet.group.sentinels[daemon];
     let epoch = sentinel.master_field(NAME, "config-epoch").parse().unwrap();
     (sentinel.call(&["SENTINEL", "MYID"]).text(), epoch)
 }
 
-/// Replaces one daemon, which keeps its file. Then it leads a planned failover, and the fleet replaces a
-/// primary that was killed.
+/// Replaces the program of one daemon and keeps its file. This daemon then leads a planned failover. Finally the
+/// test kills the primary, and the fleet replaces it.
 fn replace(fleet: &mut Fleet, daemon: usize, program: &Program) {
     let host = fleet.network.host(CLIENT).clone();
     let (id, epoch) = id_and_epoch(fleet, daemon);
@@ -39,7 +39,7 @@ fn replace(fleet: &mut Fleet, daemon: usize, program: &Program) {
     assert_eq!(fleet.wait_until_healthy(), new, "the primary moved again");
     let now = Instant::now();
     let loss = writer.lost(fleet.group.node(new), now, now);
-    assert_eq!(loss.before, 0, "of {} writes", loss.acknowledged);
+    assert_eq!(loss.before, 0, "some of the {} acknowledged writes are lost", loss.acknowledged);
 
     fleet.group.fail_over();
     fleet.wait_until_healthy();

@@ -1,6 +1,6 @@
 run 'docker push'
 run 'helm install'
-# The guide names two ways to install it.
+# The guide names two ways to install the operator.
 helm uninstall vedette-operator --namespace vedette-operator
 run 'kubectl apply --server-side'
 

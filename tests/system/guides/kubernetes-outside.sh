@@ -6,7 +6,7 @@ run 'NODE=203.0.113.5'
 run 'kubectl annotate'
 run NetworkPolicy
 
-# The node's port leads to a vedette.
+# Simulate the NodePort: a daemon listens on the node's address and port.
 ip addr add 203.0.113.5 dev lo
 port=$(kubectl get service vedette-outside -o jsonpath='{.spec.ports[0].nodePort}')
 daemon "$port" vedette

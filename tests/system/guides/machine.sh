@@ -1,8 +1,8 @@
-# The machine of somebody who follows a guide: a shell as root, with namespaces of its own. What the commands
-# change ends with the shell.
+# Simulates the machine of an administrator who follows a guide: a root shell with its own namespaces. All changes
+# are discarded when the shell exits.
 #
 # $GUIDE is the guide, $SOURCE the repository, $VEDETTE the program under test, $MACHINE a folder. The file
-# $printed has the output of the last printed command.
+# $printed has the output of the last command from the guide.
 
 set -eE -o pipefail
 [ $$ = 1 ] || { echo "this script changes the machine: run it by 'make system TESTS=guides'" >&2; exit 1; }
@@ -64,9 +64,9 @@ docker() { :; }
 kind() { :; }
 minikube() { :; }
 
-# No node runs the cluster's Pods, so a rollout never ends, and no RedisGroup gets ready. The command of `kubectl exec` runs on this machine, after
-# the API server has found the Pod and its container. No controller creates default ServiceAccounts, or ends a
-# deletion that keeps the dependent objects.
+# No node runs the cluster's Pods, so a rollout never ends, and no RedisGroup gets ready. The command of `kubectl
+# exec` runs on this machine, after the API server has found the Pod and its container. No controller creates
+# default ServiceAccounts or completes a deletion with `--cascade=orphan`.
 kubectl() {
     case " $* " in
     *' rollout status '*)
@@ -105,7 +105,7 @@ for folder in /etc /usr/lib/systemd/system /usr/local /var/lib /var/log /run; do
 done
 mount -o remount,bind,ro /
 
-# The guides begin without vedette and Redis, which this machine may have.
+# The guides assume that vedette and Redis are not installed. Remove their configuration and users.
 rm -rf /etc/vedette /etc/redis /etc/systemd/system/{vedette,redis-sentinel}.service*
 sed -i '/^vedette:/d; /^redis:/d' /etc/{passwd,group,shadow,gshadow}
 
@@ -135,7 +135,7 @@ echo '10.0.0.1 redis vedette' >>/etc/hosts
 
 # ---- Processes
 
-# The addresses in the guides' examples belong to this machine. Its own one is 10.0.0.1.
+# The addresses in the guides' examples belong to this machine. Its main address is 10.0.0.1.
 ip addr add 10.0.0.1/32 dev lo
 ip route add local 10.0.0.0/24 dev lo src 10.0.0.1
 
@@ -149,7 +149,7 @@ start() {
     echo $! >"$MACHINE/$1.pid"
 }
 
-# stop NAME: ends it, if it runs.
+# stop NAME: stops the program, if it runs.
 stop() {
     local pid
     pid=$(cat "$MACHINE/$1.pid") && kill "$pid" || return 0
@@ -174,7 +174,7 @@ daemon() {
     start "$name" "$2" "$file" --port "$1" --daemonize no "${@:3}"
 }
 
-# operator: starts it on this machine, with the rights of the administrator. Its groups have Pods that no node runs.
+# operator: starts the operator on this machine, with the administrator's permissions. No node runs its Pods.
 operator() {
     command kubectl create serviceaccount default
     KUBECONFIG=$HOME/.kube/config "$VEDETTE" operator --image vedette >"$MACHINE/operator.log" 2>&1 </dev/null &

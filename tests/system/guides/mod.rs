@@ -2,7 +2,7 @@
 //!
 //! `machine.sh` is the machine on which they run. It also lists what can't run in a test, with the reasons. Each
 //! guide has a script with its name in this folder. The script prepares what the guide assumes, runs the
-//! guide's blocks, and checks what an exit status doesn't show. A block that it leaves out fails the test.
+//! guide's blocks, and checks what an exit status doesn't show. The test fails if the script skips a block.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -18,7 +18,7 @@ use crate::support::{Network, external};
 const FOR_DEVELOPERS: [&str; 4] =
     ["CONTRIBUTING.md", "docs/architecture.md", "docs/benchmarks.md", "docs/simulation.md"];
 
-/// The tests `packages` and `kubernetes::chart` run its commands in fresh systems.
+/// The tests `packages` and `kubernetes::chart` run the commands of this page in fresh systems.
 const PACKAGES: &str = "docs/packages.md";
 
 fn follow(guide: &str) {

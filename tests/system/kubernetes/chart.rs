@@ -1,4 +1,4 @@
-//! The chart of a release: the commands of the documents install, upgrade, take back and remove it.
+//! The Helm chart of a release: the documented commands install, upgrade, roll back and uninstall it.
 
 use std::path::Path;
 use std::process::Command;

@@ -1,4 +1,4 @@
-//! Members that end, stop or restart, at rest and while they hold a claim.
+//! Members that exit, are paused or restart, both while idle and while they hold a claim.
 
 use std::time::Duration;
 
@@ -68,7 +68,7 @@ fn a_claimant_that_was_stopped_for_longer_than_its_claim_changes_nothing() {
     holds_for(Duration::from_secs(8), "the Service stays", || world.primary() == primary);
     world.members[claimant].process().signal(Signal::CONT);
     finish_failover(&world, &first, &silent);
-    assert!(world.epoch() >= epoch, "an epoch never goes back");
+    assert!(world.epoch() >= epoch, "the epoch must not decrease");
 }
 
 #[test]
@@ -111,7 +111,7 @@ fn new_replicas_are_added_and_deleted_ones_removed() {
     let first = world.wait_for_primary();
     for (size, replicas) in [(5, "4"), (2, "1")] {
         world.scale(size);
-        poll("all know so many replicas", || {
+        poll("all members know the expected number of replicas", || {
             let known: Vec<_> = world
                 .running()
                 .map(|member| member.master(GROUP).remove("num-slaves").unwrap_or_default())

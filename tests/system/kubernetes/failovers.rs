@@ -31,7 +31,7 @@ fn a_primary_whose_container_is_killed_is_replaced() {
     let changed = world.events("PrimaryChanged");
     assert!(changed.iter().any(|note| note.contains(&format!("'{second}' is the primary"))), "{changed:?}");
 
-    // Each member has seen it, and shows it once. One that starts anew has it from the group's Lease.
+    // Each member lists the failover exactly once. A restarted member reads it from the group's Lease.
     let history = |member: &Member| -> Vec<FailoverRecord> {
         let records = member.command(&["SENTINEL", "HISTORY", GROUP]).unwrap().texts();
         records.iter().map(|record| serde_json::from_str(record).unwrap()).collect()
@@ -78,7 +78,7 @@ fn a_service_whose_endpoints_are_outdated_is_touched() {
     let touches = |member: &Member| {
         member.lines(" changing an annotation of the Service").into_iter().filter(|line| !line.contains(&own))
     };
-    // The controllers are stopped, so the members repeat it.
+    // The controllers are paused, so the endpoints stay outdated and the members change the annotation again.
     poll("the members have touched the Service four times", || {
         match world.running().flat_map(touches).count() {
             4.. => Ok(()),
@@ -105,7 +105,7 @@ fn a_primary_whose_pod_is_deleted_hands_over_without_loss() {
     let second = world.wait_for_other_primary(&first);
     writer.wait_for_writes();
     world.wait_for_switches(&switches, 1);
-    assert!(writer.lost(&world, &second) <= 0, "the switchover comes before the end of the process");
+    assert!(writer.lost(&world, &second) <= 0, "the switchover must finish before the process ends");
 }
 
 #[test]
@@ -176,10 +176,10 @@ fn a_primary_on_a_lost_node_is_replaced() {
     let first = world.wait_for_primary();
     let node = world.node(&first);
     world.kubelet.disconnect_node(&node);
-    // The API server still shows the Pod as running. The data node only doesn't answer.
+    // The API server still shows the Pod as running, but the data node doesn't answer.
     poll("another primary", || world.selects_another_than(&first));
     let others: Vec<_> = world.pods().into_iter().map(|(pod, ..)| pod).filter(|pod| *pod != first).collect();
-    poll("the others have one primary", || {
+    poll("exactly one of the other Pods is a primary", || {
         let roles: Vec<_> = others.iter().map(|pod| world.role(pod)).collect();
         let primaries = roles.iter().filter(|role| role.as_deref() == Ok("master")).count();
         if primaries == 1 { Ok(()) } else { Err(roles) }

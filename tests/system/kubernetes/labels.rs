@@ -47,7 +47,7 @@ fn the_pods_of_another_application_are_left_alone() {
     manifests::into_namespace(&mut cache, &world.namespace);
     world.admin().apply(cache);
     // Both applications have three Pods, and "cache" is first in the alphabet.
-    poll("the other's Pods run", || {
+    poll("the Pods of the other application run", || {
         let pods = world.pods();
         let others = pods.iter().filter(|(name, ..)| name.starts_with("cache-"));
         if others.count() == 3 { Ok(()) } else { Err(pods) }

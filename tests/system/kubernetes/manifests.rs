@@ -179,7 +179,7 @@ fn the_rules_for_data_nodes_are_the_same_by_helm_and_kustomize_and_promtool_acce
     let namespace = "vedette-operator";
     let mut chart = render(namespace, "any", namespace, &["--set", "monitoring=true"]).unwrap();
     chart.retain(|object| object["apiVersion"] == "monitoring.coreos.com/v1");
-    // Helm installs objects without a namespace into that of the release.
+    // If an object has no namespace, Helm installs it into the namespace of the release.
     chart.iter_mut().for_each(|object| object["metadata"]["namespace"] = namespace.into());
     let chart = by_name(chart);
     assert_eq!(chart.len(), 2);
@@ -402,7 +402,7 @@ fn a_restricted_namespace_accepts_all_objects() {
         if found.iter().any(|name| name == "other-0") { Ok(()) } else { Err(found) }
     });
 
-    // Check that the namespace does refuse a Pod with one privilege more.
+    // Check that the profile is enforced: the namespace must refuse a Pod with one extra privilege.
     let mut fleet = helm(&[]).into_iter().find(|object| object["kind"] == "StatefulSet").unwrap();
     let mut pod =
         json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "loose", "namespace": NAMESPACE}});

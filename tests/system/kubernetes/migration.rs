@@ -236,7 +236,7 @@ impl Migration {
             if primary != pod && roles == [wanted.clone(), wanted] {
                 Ok((primary, epoch))
             } else {
-                Err(format!("{primary} leads {roles:?}"))
+                Err(format!("the primary is {primary}, the other roles are {roles:?}"))
             }
         });
         let end = format!(" {} {PORT}", self.world.kubelet.address(&after.0).unwrap());
@@ -276,7 +276,7 @@ impl Migration {
 
 impl Migration {
     /// Checks that the fleet follows the Sentinels' first primary and, after a failover, the next one.
-    /// Returns that one and its epoch.
+    /// Returns the new primary and its epoch.
     #[track_caller]
     fn check_following(&self) -> (String, u64) {
         let (first, epoch) = poll("the fleet follows the Sentinels", || self.followed_primary());
@@ -331,7 +331,7 @@ fn a_fleet_follows_sentinels_takes_over_and_goes_back() {
     let third = migration.world.wait_for_other_primary(&second);
     writer.wait_for_writes();
 
-    // The way back to Sentinels.
+    // Migrate back to Sentinels.
     migration.roll("yes");
     let ahead = migration.world.epoch();
     migration.world.delete::<Lease>(&format!("{FLEET}-group-{GROUP}"), DeleteParams::default());
@@ -339,7 +339,7 @@ fn a_fleet_follows_sentinels_takes_over_and_goes_back() {
     migration.wait_for_sentinels();
     let (same, theirs) = poll("the fleet follows the Sentinels", || migration.followed_primary());
     assert_eq!((same, theirs), (third.clone(), 0));
-    assert_eq!(migration.world.epoch(), ahead, "epochs don't go back");
+    assert_eq!(migration.world.epoch(), ahead, "the epoch must not decrease");
     let (_, theirs) = migration.fail_over_by_sentinels(&third);
     assert!(migration.world.epoch() > ahead && theirs < ahead, "{} {theirs}", migration.world.epoch());
     writer.wait_for_writes();

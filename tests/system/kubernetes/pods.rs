@@ -167,7 +167,7 @@ fn a_pod_that_is_being_deleted_is_no_endpoint_and_ends_within_the_grace_period()
     assert_eq!(ending.metadata.uid, before.metadata.uid);
     assert!(ending.metadata.deletion_timestamp.is_some(), "the Pod exists until its container has ended");
     assert_eq!(ending.metadata.deletion_grace_period_seconds, Some(5));
-    poll("it is no endpoint any more", || {
+    poll("the Pod is no longer an endpoint", || {
         let found = world.endpoints();
         if found.iter().any(|known| known == address(&before)) { Err(found) } else { Ok(()) }
     });

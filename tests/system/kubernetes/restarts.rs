@@ -10,8 +10,8 @@ use crate::k8s::container::{Container, Launch};
 use crate::k8s::world::{GROUP, World, by_force};
 use crate::support::poll;
 
-/// Deletes all Pods at once, and waits until the new ones, at other addresses, agree. The primary's Pod is
-/// deleted last. If it were the first one, the role could move to a Pod that is deleted a moment later.
+/// Deletes all Pods at once, and waits until the new Pods, which have new addresses, agree on a primary. The
+/// primary's Pod is deleted last. Otherwise the role could move to a Pod that is deleted a moment later.
 fn replace_all_pods(world: &World, primary: &str) -> String {
     let mut before = world.pods();
     before.sort_by_key(|(pod, ..)| pod == primary);
@@ -127,8 +127,8 @@ fn a_rolling_restart_of_redis_loses_no_write() {
     });
     by_service.wait_for_writes();
     by_sentinel.wait_for_writes();
-    assert!(by_service.lost(&world, &primary) <= 0, "through the Service");
-    assert!(by_sentinel.lost(&world, &primary) <= 0, "through the Sentinel protocol");
+    assert!(by_service.lost(&world, &primary) <= 0, "writes lost through the Service");
+    assert!(by_sentinel.lost(&world, &primary) <= 0, "writes lost through the Sentinel protocol");
 }
 
 #[test]

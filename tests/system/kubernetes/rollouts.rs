@@ -16,14 +16,14 @@ const ARGS: &str = "args: [";
 
 #[test]
 fn a_pod_is_replaced_only_when_the_previous_one_has_the_data() {
-    // Any member will do; in a cluster the Service selects one. The preStop hook
+    // The commands can ask any member; in a cluster the Service selects one. The preStop hook
     // alone would not wait long enough.
     let fleet = format!("--vedettes, '10.77.0.2:{}'", member::PORT);
     let tools = format!(
         "          readinessProbe: {{exec: {{command: [/vedette/vedette, ready, mymaster, {fleet}]}}}}\n          \
          lifecycle: {{preStop: {{exec: {{command: [/vedette/vedette, leave, mymaster, --within, '1', {fleet}]}}}}}}\n"
     );
-    // As with a data set of some GB: a synchronization takes longer than a Pod may take to end.
+    // Simulates several GB of data: a synchronization takes longer than the Pod's grace period.
     let slow = format!("{ARGS}--repl-diskless-sync-delay, '8', --repl-diskless-sync-max-replicas, '0', ");
     let objects = REDIS.replace(CONTAINER, &format!("{CONTAINER}{tools}")).replace(ARGS, &slow);
     let objects = objects.replace("GracePeriodSeconds: 5", "GracePeriodSeconds: 2");

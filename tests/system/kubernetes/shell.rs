@@ -128,7 +128,7 @@ impl Shell {
         let all = self.inputs.borrow();
         let times =
             all.iter().filter(|input| matches!(input, Input::Answered(one) if one.call == number)).count();
-        assert_eq!(times, 1, "answered once");
+        assert_eq!(times, 1, "each call must get exactly one answer");
         answer
     }
 
@@ -281,7 +281,7 @@ fn leases_of_other_fleets_are_ignored_and_nodes_need_a_permission() {
             .await;
         assert_eq!(all, []);
         let off = Seen::Watching(Kind::Node, false);
-        shell.seen("that nodes can't be watched", |seen| (*seen == off).then_some(())).await;
+        shell.seen("the failed watch of nodes", |seen| (*seen == off).then_some(())).await;
         let lines = shell.lines.0.borrow();
         assert_eq!(lines.iter().filter(|line| line.contains("right to watch nodes")).count(), 1, "{lines:?}");
     });

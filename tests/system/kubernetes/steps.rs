@@ -19,7 +19,7 @@ struct Point {
     done: &'static str,
     /// Recognizes the request that belongs to the step.
     at: fn(&str) -> bool,
-    /// Whether the API server still carries this request out.
+    /// Whether the request still reaches the API server.
     arrives: bool,
 }
 

@@ -1,4 +1,4 @@
-//! A fleet with Leases whose members are upgraded from the last release one by one, and then go back.
+//! A fleet with Leases whose members are upgraded from the last release one by one, and then downgraded.
 
 use std::path::Path;
 
@@ -8,7 +8,8 @@ use crate::k8s::Member;
 use crate::k8s::world::{GROUP, World};
 use crate::support::{Program, poll};
 
-/// Replaces one member. Then it starts a planned failover, and the fleet replaces a primary that was killed.
+/// Replaces the program of one member. This member then starts a planned failover. Finally the test kills the
+/// primary, and the fleet replaces it.
 fn replace(world: &mut World, member: usize, program: &Path) {
     let writers = [world.service_writer(), world.sentinel_writer()];
     writers.iter().for_each(|writer| writer.wait_for_writes());

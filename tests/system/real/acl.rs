@@ -162,7 +162,7 @@ fn renamed_commands_reply_as_in_redis_sentinel() {
 }
 
 #[test]
-fn the_identity_decides_what_is_listed() {
+fn the_command_list_depends_on_the_identity() {
     let start = |name: &'static str| {
         let program = Program::subject().named(name);
         Sentinel::start(&SentinelSpec { program, ..SentinelSpec::default() })

@@ -31,7 +31,7 @@ fn a_group_can_be_announced_by_host_names() {
         assert_eq!(sentinel.address(NAME).unwrap().0, "localhost");
         assert!(sentinel.conf_text().contains("monitor mymaster localhost "), "{}", sentinel.conf_text());
     }
-    // Host names are only announced. Without `announce-hostnames` the same instances have addresses.
+    // Without `announce-hostnames`, the daemons report the same instances by IP address.
     for sentinel in &group.sentinels {
         sentinel.ok(&["SENTINEL", "CONFIG", "SET", "announce-hostnames", "no"]);
         assert_eq!(sentinel.address(NAME).unwrap().0, "127.0.0.1");
@@ -51,7 +51,7 @@ fn a_host_name_is_refused_without_resolve_hostnames() {
     assert_eq!(sentinel.call(&words).text(), "ERR Invalid IP address or hostname specified");
     sentinel.ok(&["SENTINEL", "CONFIG", "SET", "resolve-hostnames", "yes"]);
     sentinel.ok(&words);
-    eventually("the named group is well", || {
+    eventually("the group 'named' is healthy", || {
         sentinel.master_field("named", "flags") == "master"
             && sentinel.master_field("named", "num-slaves") == "2"
     });

@@ -1,4 +1,4 @@
-//! The commands that ask a daemon, and the page, against live daemons and a genuine Sentinel.
+//! Tests the command-line tools and the web console against running daemons and a genuine Sentinel.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -52,7 +52,7 @@ fn a_failover_is_seen_and_a_switchover_loses_nothing() {
     let (status, text) = ask(first, &["history", NAME]);
     assert!(status == 0 && text.contains("primary down") && text.contains(&new.to_string()), "{text}");
 
-    // The replica that would not be chosen.
+    // Switch over to the replica that the daemon ranks second.
     let (_, text) = ask(first, &["explain", NAME]);
     let second = text.lines().find(|line| line.contains("promoted second")).unwrap();
     let to = second.split_whitespace().next().unwrap();
@@ -71,7 +71,7 @@ fn a_failover_is_seen_and_a_switchover_loses_nothing() {
     let (status, text) = ask(first, &["switchover", NAME, "--yes", "--to", "10.9.9.9:1"]);
     assert!(status == 1 && text.contains("has no replica 10.9.9.9:1"), "{text}");
 
-    // The daemons that only followed know the switchover, too. A shutdown saves it.
+    // The daemons that did not lead the switchover also record it. They save the history at shutdown.
     for sentinel in &mut group.sentinels {
         sentinel.terminate();
         sentinel.restart();
@@ -107,7 +107,7 @@ fn a_refused_failover_names_the_command_that_helps() {
     let new = group.wait_for_switch_from(old);
     assert_eq!(new, replica.port());
 
-    // The other replica must never be promoted, unless a person says so.
+    // The other replica still has priority 0. It is promoted only if an administrator forces it.
     let other = group.nodes.iter().map(Node::port).find(|port| ![old, new].contains(port)).unwrap();
     let to = format!("127.0.0.1:{other}");
     eventually("the other replica follows", || {
@@ -126,7 +126,7 @@ fn a_refused_failover_names_the_command_that_helps() {
 }
 
 #[test]
-fn a_genuine_sentinel_is_asked_in_the_same_way() {
+fn the_console_commands_work_with_a_genuine_sentinel() {
     let group = Spec { programs: vec![Program::genuine(); 3], ..Spec::default() }.start();
     let first = &group.sentinels[0];
     let (status, text) = ask(first, &["status"]);
@@ -257,10 +257,10 @@ fn the_api_says_what_is_wrong_with_a_request() {
     assert!(response.contains(" 200 ") && response.contains("\"quorum\":3"), "{response}");
     let response = send(&reset, "");
     assert!(response.ends_with(r#"{"forgotten":[]}"#), "{response}");
-    // Each page explains only its own groups, and names the next one.
+    // The list is paginated. There is only one group, so there is no cursor for a next page.
     assert!(request(&admin, "GET /api/v1/groups?limit=1", local, "").contains("\"cursor\":null"));
 
-    // Further values, also invalid ones, and each answer is compared with the document.
+    // Schemathesis sends more values, valid and invalid, and checks each response against the OpenAPI document.
     let url = format!("http://127.0.0.1:{}/api/v1/openapi.json", admin.number());
     let output = Command::new(external("schemathesis").join("venv/bin/schemathesis"))
         .args([
@@ -337,7 +337,7 @@ fn a_disagreement_and_its_end_are_reported() {
 }
 
 #[test]
-fn a_failover_is_reported_until_it_is_received_and_a_lost_quorum_once() {
+fn a_failover_notification_is_retried_and_a_lost_quorum_is_reported_once() {
     let folder = tempfile::tempdir().unwrap();
     let (listener, directive) = webhook(folder.path());
     let mut group = Spec { head: vec![directive], ..Spec::default() }.start();

@@ -101,7 +101,7 @@ impl Small {
     /// Waits until the daemon knows and has saved everything.
     fn wait_until_settled(&self) {
         poll("the daemon answers", || self.sentinel.connect()?.command(&["PING"]));
-        poll("it knows the replica", || {
+        poll("the daemon knows the replica", || {
             let rows = self.sentinel.rows("REPLICAS", NAME);
             if rows.len() == 1 && rows[0]["flags"] == "slave" { Ok(()) } else { Err(rows) }
         });
@@ -201,7 +201,7 @@ fn serves(client: &mut Client, primary: u16) {
     assert_eq!(address.texts(), ["127.0.0.1", &primary.to_string()]);
 }
 
-/// Also the genuine program, because both must behave in the same way.
+/// The program under test and redis-sentinel. Both must behave in the same way.
 fn both_programs() -> [Program; 2] {
     [Program::subject(), Program::genuine()]
 }
@@ -258,7 +258,7 @@ fn a_start_on_a_full_disk_serves_and_saves_its_id_later() {
 }
 
 #[test]
-fn a_vote_is_given_although_it_can_not_be_saved_but_not_right_after_a_start() {
+fn a_daemon_with_a_full_disk_votes_except_right_after_its_start() {
     let mut small = Small::start(Program::subject());
     let [first, second] = ["a", "b"].map(|letter| letter.repeat(40));
     assert_eq!(small.ask_vote(1, &first), (first.clone(), 1));

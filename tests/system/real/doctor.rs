@@ -12,7 +12,8 @@ fn doctor(group: &Group) -> (i32, String) {
     ask(&group.sentinels[0], &["doctor", "--node-user", "default"])
 }
 
-/// Waits until doctor finds this, and then, after `repair`, until it finds nothing.
+/// Waits until doctor reports `title` and exits with `status`. Then runs `repair` and waits until doctor reports no
+/// problem.
 fn finds(group: &mut Group, status: i32, title: &str, repair: impl FnOnce(&mut Group)) {
     let mut last = String::new();
     eventually(&format!("doctor finds '{title}'"), || {
@@ -34,7 +35,7 @@ fn is_healthy(group: &Group) {
 #[test]
 fn each_fault_is_found_with_its_remedy_and_a_healthy_fleet_has_none() {
     let node_lines = ["min-replicas-to-write 1", "appendonly yes"].map(str::to_owned).to_vec();
-    // Long enough that no PING of a busy machine is a finding.
+    // `down_after` is long, so that doctor doesn't report slow PING replies on a busy machine.
     let mut group = Spec { node_lines, down_after: Duration::from_secs(6), ..Spec::default() }.start();
     let primary = group.primary_port();
     let replicas: Vec<u16> =
@@ -96,7 +97,7 @@ fn each_fault_is_found_with_its_remedy_and_a_healthy_fleet_has_none() {
         });
     });
 
-    // Each SYNC is a full synchronization. They count for an hour, so this is the last fault.
+    // Each SYNC is a full synchronization. Doctor reports them for an hour, so this fault comes last.
     for _ in 0..8 {
         let mut stream = TcpStream::connect(("127.0.0.1", primary)).unwrap();
         stream.write_all(b"SYNC\r\n").unwrap();

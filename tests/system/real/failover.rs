@@ -78,7 +78,7 @@ fn a_primary_that_restarts_before_it_counts_as_down_stays_the_primary() {
 }
 
 #[test]
-fn an_old_primary_with_its_data_takes_over_the_new_data() {
+fn an_old_primary_replaces_its_data_with_the_data_of_the_new_primary() {
     let mut group = Spec { node_lines: vec!["appendonly yes".to_owned()], ..Spec::default() }.start();
     let old = group.primary_port();
     group.node(old).write_replicated("key", "old", 2);
@@ -201,7 +201,7 @@ fn a_replica_of_the_wrong_primary_is_reconfigured() {
     let other = group.nodes[2].port();
     group.node(wrong).call(&["REPLICAOF", "127.0.0.1", &other.to_string()]);
     eventually("it follows the primary again", || group.nodes[1].follows(primary));
-    eventually("a daemon says so", || {
+    eventually("a daemon logs the correction", || {
         group.running().any(|sentinel| sentinel.log().contains("+fix-slave-config"))
     });
 }
@@ -213,7 +213,7 @@ fn a_replica_that_was_promoted_by_mistake_is_demoted() {
     let wrong = group.nodes[1].port();
     group.node(wrong).call(&["REPLICAOF", "NO", "ONE"]);
     eventually("it follows the primary again", || group.nodes[1].follows(primary));
-    eventually("a daemon says so", || {
+    eventually("a daemon logs the correction", || {
         group.running().any(|sentinel| sentinel.log().contains("+convert-to-slave"))
     });
     holds_for(Duration::from_secs(2), "the primary stays", || {

@@ -5,7 +5,7 @@ use crate::support::fake::{FakeRole, State};
 use crate::support::sentinel::SentinelSpec;
 use crate::support::{FakeFleet, Program, Sentinel, poll};
 
-/// Starts three Sentinels that monitor all groups, and waits until they know everything.
+/// Starts three Sentinels that monitor all groups, and waits until they know all replicas and each other.
 fn watch(fleet: &FakeFleet, program: &Program) -> Vec<Sentinel> {
     let spec = SentinelSpec {
         program: program.clone(),

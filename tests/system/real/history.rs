@@ -16,7 +16,7 @@ use vedette::types::history::{FailoverRecord, FailoverStep, Reason, StepName};
 
 use crate::support::{Certs, Port, Process, eventually, external, poll};
 
-/// It has to be encoded in a URL.
+/// Contains characters that must be percent-encoded in a URL.
 const PASSWORD: &str = "p@ss:word/secret";
 const ENCODED: &str = "p%40ss:word%2Fsecret";
 
@@ -59,7 +59,7 @@ impl Database {
                 command
             }
             Kind::MariaDb => {
-                // One statement for each line.
+                // The init file must have one statement per line.
                 let text = format!(
                     "CREATE DATABASE IF NOT EXISTS vedette CHARACTER SET latin1;\n\
                      CREATE USER IF NOT EXISTS vedette IDENTIFIED BY '{PASSWORD}';\n\
@@ -163,7 +163,8 @@ fn option(name: &str, path: PathBuf) -> String {
     format!("--{name}={}", path.display())
 }
 
-/// A program of the databases. These refuse root, so they run as another user, who is root outside of its namespace.
+/// The command for a database program. These programs refuse to run as root, so a user namespace maps root to user
+/// 1000.
 fn program(path: &str) -> Command {
     let folder = external("databases");
     let mut command = Command::new("unshare");
@@ -224,7 +225,7 @@ fn loaded(place: HistoryPlace, me: &str) -> Vec<FailoverRecord> {
 }
 
 fn keeps_failovers(kind: Kind) {
-    // It accepts connections, and never answers.
+    // A server that accepts connections and never answers.
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("postgres://127.0.0.1:{}/x", silent.local_addr().unwrap().port());
     let (waits, mut late_news) = start(HistoryPlace::Server(DatabaseUrl::parse(&url).unwrap()), "a");
@@ -238,7 +239,8 @@ fn keeps_failovers(kind: Kind) {
         assert!(text.contains(&place) && text.contains("Connection refused"), "{text}");
         assert!(!text.contains("secret"), "{text}");
     }
-    // The one that leads sees more phases. Both write at the same time, into a table that doesn't exist yet.
+    // The leader records more phases than the follower. Both write at the same time, into a table that doesn't
+    // exist yet.
     let full = [StepName::Detect, StepName::Agree, StepName::Elect];
     leader.save(record(1, FailoverRecord::OWN, &full));
     leader.save(record(2, FailoverRecord::OWN, &full));
@@ -249,7 +251,7 @@ fn keeps_failovers(kind: Kind) {
         // A server that is starting may answer with other errors first.
         while !problem(&mut first_news).contains("can be used again") {}
     }
-    eventually("all is saved", || leader.waiting() + follower.waiting() == 0);
+    eventually("all records are saved", || leader.waiting() + follower.waiting() == 0);
     let by = |leader| [record(1, leader, &full), record(2, leader, &full)];
     assert_eq!(loaded(database.place(""), "a"), by(FailoverRecord::OWN));
     assert_eq!(loaded(database.place(""), "b"), by("a"));
@@ -284,7 +286,7 @@ fn keeps_failovers(kind: Kind) {
     let mut late = record(4, "b", &full);
     late.started_at += u64::try_from(Duration::from_secs(401 * 86_400).as_millis()).unwrap();
     leader.save(late.clone());
-    eventually("the last one is saved", || leader.waiting() == 0);
+    eventually("the last record is saved", || leader.waiting() == 0);
     assert_eq!(loaded(database.place(""), "a"), [late]);
     assert!(problem(&mut late_news).contains("no answer within 10 s"));
     assert_eq!(waits.waiting(), 1);

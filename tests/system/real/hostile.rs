@@ -172,7 +172,7 @@ fn half_open_and_slow_clients_delay_no_other_client() {
     }
     let mut first = [0; 1];
     slow.read_exact(&mut first).unwrap();
-    assert_eq!(&first, b"*", "a request byte by byte is answered");
+    assert_eq!(&first, b"*", "a request that is sent byte by byte must get a reply");
     for (index, stream) in idle.iter_mut().enumerate() {
         let mut rest = Vec::new();
         stream
@@ -225,7 +225,7 @@ fn a_data_node_with_invalid_replies_is_down_and_disturbs_no_other_group() {
     sentinel.ok(&["SENTINEL", "MONITOR", "broken", "127.0.0.1", &port, "1"]);
     sentinel.ok(&["SENTINEL", "SET", "broken", "down-after-milliseconds", "1000"]);
     eventually("it is down", || sentinel.master_field("broken", "flags").contains("s_down"));
-    holds_for(Duration::from_secs(3), "the other group is well", || {
+    holds_for(Duration::from_secs(3), "the other group is healthy", || {
         sentinel.master_field(NAME, "flags") == "master"
     });
     serves(sentinel);

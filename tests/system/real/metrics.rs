@@ -328,9 +328,9 @@ fn metrics_count_failovers_and_votes() {
         assert!(near(after[&name], 1.0), "{phase} in {after:#?}");
     }
     assert!(near(before["vedette_history_waiting"], 0.0));
-    assert!(near(after["vedette_history_waiting"], 1.0), "it can't be saved");
+    assert!(near(after["vedette_history_waiting"], 1.0), "the record must wait: its folder is missing");
     assert!(near(after["vedette_votes_total"], 1.0));
-    assert!(near(after["vedette_fast_downs_total"], 0.0), "down-after was over");
+    assert!(near(after["vedette_fast_downs_total"], 0.0), "down-after must detect this failure");
     assert!(near(after["vedette_current_epoch"], 1.0));
     assert!(near(watched.of_group("redis_sentinel_master_config_epoch"), 1.0));
     assert!(near(after["vedette_events_total{event=\"+switch-master\"}"], 1.0));
@@ -378,7 +378,7 @@ fn metrics_of_the_process_and_its_clients_change() {
     assert!(after["vedette_inputs_total"] >= before["vedette_inputs_total"] + 3.0);
     assert!(after["process_open_fds"] >= before["process_open_fds"] + 3.0);
     held.extend((0..30).map(|_| watched.first().connect_bare().unwrap()));
-    watched.until("those above maxclients are refused", |samples| {
+    watched.until("clients beyond maxclients are refused", |samples| {
         samples["vedette_rejected_connections_total"] > before["vedette_rejected_connections_total"]
     });
     drop(held);
@@ -419,13 +419,13 @@ fn metrics_of_the_process_and_its_clients_change() {
             && samples["redis_sentinel_scripts_queue_length"] >= 1.0
     });
     fs::write(&go, "").unwrap();
-    watched.until("it has ended", |samples| {
+    watched.until("the script has ended", |samples| {
         near(samples["redis_sentinel_running_scripts"], 0.0)
             && near(samples["redis_sentinel_scripts_queue_length"], 0.0)
     });
     watched.set("notification-script", "");
 
-    // A stopped process: its timers are late, and long enough for TILT.
+    // Pause the process, so that its timers are late enough to trigger TILT.
     let before = watched.samples();
     assert!(near(before["redis_sentinel_tilt"], 0.0));
     watched.first().ok(&["SENTINEL", "DEBUG", "TILT-TRIGGER", "300", "TILT-PERIOD", "1500"]);
@@ -551,7 +551,7 @@ const CHANGING: [&str; 14] = [
 #[test]
 fn the_data_nodes_have_the_metrics_that_the_exporter_shows() {
     let mut watched = Watched::start(Spec::default());
-    // The lowest id answers for a group.
+    // Only the daemon with the lowest id exports the metrics of a group's data nodes, so stop the others.
     watched.group.sentinels[1..].iter_mut().for_each(Sentinel::terminate);
     let port = watched.group.nodes[0].port();
     let expected: Samples = exported(port)
@@ -560,7 +560,7 @@ fn the_data_nodes_have_the_metrics_that_the_exporter_shows() {
         .filter(|(series, _)| !NOT_IN_INFO.iter().any(|start| series.starts_with(start)))
         .collect();
     let labels = format!("{{master_name=\"{NAME}\",instance=\"127.0.0.1:{port}\"");
-    let shown = poll("the daemon answers for the data nodes", || {
+    let shown = poll("the daemon exports the metrics of the data nodes", || {
         let (_, text) = watched.get("/metrics?nodes=all");
         let own = samples(&text).into_iter().filter(|(series, _)| series.contains(&labels));
         let found: Samples = own

@@ -8,7 +8,7 @@ fn settled_and_writing(group: &Group, writer: &Writer) {
     writer.wait_for_writes();
 }
 
-/// Checks that all Sentinels have the operator's changes, whichever program runs.
+/// Checks that all Sentinels have the administrator's changes, whichever program runs.
 fn changes_hold(group: &Group, down_after: &str) {
     for sentinel in &group.sentinels {
         assert_eq!(sentinel.master_field(NAME, "down-after-milliseconds"), down_after);

@@ -1,4 +1,5 @@
-//! A real Prometheus scrapes a failover: every query of the dashboard answers, and the alerts say what happened.
+//! A real Prometheus scrapes a daemon during a failover. Every query of the dashboard must return data, and the
+//! expected alerts must fire.
 
 use std::fs;
 use std::path::Path;
@@ -21,7 +22,7 @@ struct Prometheus {
 }
 
 impl Prometheus {
-    /// Scrapes one daemon and its data nodes, by the rules of this project.
+    /// Scrapes one daemon and its data nodes, with the alert rules of this project.
     fn start(daemon: u16) -> Self {
         let (port, folder) = (Port::reserve(), TempDir::with_prefix("vedette-prometheus").unwrap());
         let rules = Path::new(env!("CARGO_MANIFEST_DIR")).join("deploy/alerts.yml");
@@ -89,7 +90,7 @@ fn every_query_of_the_dashboard_answers_and_the_alerts_name_a_failover() {
 
     group.fail_over();
     eventually("the failover is reported", || prometheus.alerts("firing") == ["VedetteFailover"]);
-    eventually("so is the failover that can't be saved", || {
+    eventually("the alert about the unsaved history is pending", || {
         prometheus.alerts("pending").iter().any(|name| name == "VedetteHistoryNotSaved")
     });
     // Alertmanager starts late, so the message is sent again.

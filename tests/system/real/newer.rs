@@ -1,4 +1,4 @@
-//! Behaviour that the Sentinel tests of Redis versions after 7.0 check, with the default identity.
+//! Behaviour that Redis's own Sentinel tests check in versions after 7.0. The daemon has its default identity.
 
 use std::collections::BTreeSet;
 
@@ -98,7 +98,7 @@ fn a_reset_removes_all_other_sentinels_and_replicas() {
     let group = Group::start();
     let sentinel = &group.sentinels[0];
     let empty = (0..10).any(|_| {
-        // Sent in one go, so that nothing is discovered again between the reset and the questions.
+        // The commands are pipelined, so that nothing is discovered again between the reset and the queries.
         let mut client = sentinel.connect().unwrap();
         for words in [
             &["SENTINEL", "RESET", NAME][..],
@@ -159,7 +159,7 @@ fn several_settings_can_be_read_and_changed_at_once() {
         ),
     ] {
         assert_eq!(set(words), error);
-        assert_eq!(get(&["announce-port"]), ["announce-port", "1234"], "an error applies nothing");
+        assert_eq!(get(&["announce-port"]), ["announce-port", "1234"], "an error must change nothing");
     }
 }
 
@@ -224,7 +224,7 @@ fn valkey_s_names_of_commands_and_options_work() {
     for option in ["master-reboot-down-after-period", "primary-reboot-down-after-period"] {
         sentinel.ok(&["SENTINEL", "SET", NAME, option, "5000"]);
     }
-    // A request for a vote with a higher epoch gets one, even if the primary isn't down.
+    // The daemon grants a vote for a higher epoch, even if the primary isn't down.
     let id = group.sentinels[1].call(&["SENTINEL", "MYID"]).text();
     for (command, epoch) in [("IS-PRIMARY-DOWN-BY-ADDR", "50"), ("IS-MASTER-DOWN-BY-ADDR", "99")] {
         let vote = sentinel.call(&["SENTINEL", command, &ip, &port.to_string(), epoch, &id]);
@@ -263,7 +263,7 @@ fn clients_that_kill_themselves_get_their_answer() {
 }
 
 #[test]
-fn quit_and_shutdown_end_it_cleanly() {
+fn quit_closes_the_connection_and_shutdown_stops_the_daemon() {
     let mut group = one_sentinel();
     let sentinel = &mut group.sentinels[0];
     let mut client = sentinel.connect().unwrap();

@@ -59,7 +59,7 @@ fn after_a_restart_an_old_primary_is_demoted_with_sentinel_s_delay() {
     postpone_corrections(&group);
     group.node(old).resume();
     for sentinel in group.running() {
-        eventually("the daemon knows that it reports the role of a primary", || {
+        eventually("the daemon sees that the old primary reports the role 'master'", || {
             sentinel.replica(NAME, old).is_some_and(|row| row["role-reported"] == "master")
         });
     }
@@ -117,7 +117,7 @@ fn restarted_at_once(spec: Spec, patience: u32) -> (Group, u16) {
         client.call(&["SET", &format!("key:{key}"), "value"]);
     }
     assert_eq!(client.call(&["WAIT", "2", "30000"]).text(), "2");
-    // The primary sends its replicas nothing before the daemons could react.
+    // Delay the full synchronization, so that the daemons can react before the replicas are overwritten.
     group.node(old).call(&["CONFIG", "SET", "repl-diskless-sync-delay", "120"]);
     group.node(old).call(&["CONFIG", "REWRITE"]);
     group.node(old).kill();

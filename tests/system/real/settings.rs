@@ -26,7 +26,7 @@ fn groups_can_be_added_changed_and_removed_at_run_time() {
     sentinel.ok(&["SENTINEL", "MONITOR", "other", "127.0.0.1", &port, "2"]);
     assert_eq!(next(), ("+monitor".to_owned(), format!("master other 127.0.0.1 {port} quorum 2")));
     let again = sentinel.call(&["SENTINEL", "MONITOR", "other", "127.0.0.1", &port, "2"]);
-    assert_eq!(again.text(), "OK", "the same values again");
+    assert_eq!(again.text(), "OK", "repeating MONITOR with the same values must succeed");
     let other = sentinel.call(&["SENTINEL", "MONITOR", "other", "127.0.0.1", &port, "3"]);
     assert_eq!(other.text(), "ERR Duplicate master name.");
     eventually("its replicas are found", || sentinel.master("other")["num-slaves"] == "2");
@@ -111,7 +111,7 @@ fn log_levels_change_what_is_logged() {
     }
     let quiet = sentinel.log();
     sentinel.ok(&["SENTINEL", "SET", NAME, "quorum", "1"]);
-    assert_eq!(sentinel.log(), quiet, "nothing is logged at level nothing");
+    assert_eq!(sentinel.log(), quiet, "nothing is logged at the level 'nothing'");
     sentinel.ok(&["SENTINEL", "CONFIG", "SET", "loglevel", "notice"]);
     sentinel.ok(&["SENTINEL", "SET", NAME, "quorum", "1"]);
     eventually("events are logged again", || sentinel.log().len() > quiet.len());

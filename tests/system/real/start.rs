@@ -353,7 +353,8 @@ fn debian_s_unit_allows_all_system_calls_that_the_daemon_needs() {
     rustix::process::kill_process(rustix::process::Pid::from_raw(pid).unwrap(), Signal::TERM).unwrap();
     traced.wait();
     let text = fs::read_to_string(&trace).unwrap();
-    // SQLite gives a new journal the owner of its database, but only as root, which the unit's user isn't.
+    // SQLite calls fchown on a new journal only when it runs as root. The unit doesn't run as root, so the test can
+    // ignore this call.
     assert_eq!(unit("User"), ["redis"]);
     allowed.push("fchown".to_owned());
     let mut forbidden: Vec<&str> = text

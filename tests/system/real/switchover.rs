@@ -192,7 +192,7 @@ fn moves_without_loss(mut spec: Spec, times: usize) -> Vec<Duration> {
         loads.iter().for_each(Load::wait_for_writes);
         pauses.extend(loads.iter().map(Load::longest));
         group.wait_for_replicas(new);
-        assert_eq!(stays.lost(&group, new), 0, "lost by the client that stays");
+        assert_eq!(stays.lost(&group, new), 0, "writes lost by the client 'Stays'");
         group.wait_until_settled();
     }
     let primary = group.primary_port();
@@ -326,8 +326,8 @@ fn failover_with_slow_stream(group: &Group, proxy: &SlowProxy) {
             row["master-port"] == proxy.port.to_string() && row["master-link-status"] == "ok"
         })
     });
-    // This is longer than the limit for pausing writes, and shorter than the time that the replica has to
-    // show that it receives the stream.
+    // The delay is longer than the limit for pausing writes. It is shorter than the timeout of the check that the
+    // replica receives the stream.
     proxy.late_ms.store(1_500, Ordering::SeqCst);
     failover(group);
 }
@@ -351,7 +351,7 @@ fn writes_are_not_paused_for_a_frozen_replica() {
 }
 
 #[test]
-fn without_the_right_to_pause_it_works_as_in_sentinel_and_is_logged_once() {
+fn a_switchover_works_without_the_client_pause_permission_and_warns_once() {
     let admin = Port::reserve();
     let lines = |lines: &[&str]| lines.iter().map(|line| (*line).to_owned()).collect();
     let group = Spec {
@@ -438,7 +438,7 @@ fn the_group_recovers_if_the_daemon_ends_after_demoting_the_primary() {
     load.wait_for_writes();
     let old = group.primary_port();
     let (candidate, client) = (group.nodes[1].port().to_string(), group.node(old).connect());
-    // These are the commands that the daemon has sent before it ends.
+    // Simulate a daemon that sends these commands and then crashes.
     let mut client = client.unwrap();
     client.call(&["CLIENT", "PAUSE", "60000", "WRITE"]);
     wait_for_streams(&group);

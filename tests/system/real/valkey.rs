@@ -200,12 +200,12 @@ fn both_programs_read_each_other_s_reboot_down_after_period() {
     genuine.replace_by(Program::subject().named("valkey-sentinel"));
     subject.replace_by(Program::genuine_valkey());
     for (sentinel, who) in [(&genuine, "master"), (&subject, "primary")] {
-        eventually("the node is well", || sentinel.master_field(NAME, "flags") == "master");
+        eventually("the node is healthy", || sentinel.master_field(NAME, "flags") == "master");
         sentinel.ok(&["SENTINEL", "FLUSHCONFIG"]);
         assert!(sentinel.conf_text().contains(&line(who, 6000)), "{}", sentinel.conf_text());
     }
-    // The genuine program has kept the other line besides its own. The last line counts, and
-    // this program writes only one.
+    // valkey-sentinel has saved the directive under both names. This program uses the last line and writes only one
+    // line.
     subject.replace_by(Program::subject());
     subject.ok(&["SENTINEL", "FLUSHCONFIG"]);
     let text = subject.conf_text();
@@ -237,7 +237,7 @@ fn debian_s_valkey_file_works_with_both_programs() {
         let started = program.command().arg(&conf).stdin(Stdio::null()).output().unwrap();
         assert!(started.status.success(), "{started:?}");
         let mut client = poll("it answers", || Client::connect("127.0.0.1", port.number()));
-        eventually("the node is well", || {
+        eventually("the node is healthy", || {
             client.call(&["SENTINEL", "PRIMARY", NAME]).fields()["flags"] == "master"
         });
         ids.insert(client.call(&["SENTINEL", "MYID"]).text());

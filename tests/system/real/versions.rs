@@ -17,7 +17,7 @@ fn pair(genuine: Program, subject: Program, lines: &[&str]) -> (Node, [Sentinel;
         Sentinel::start(&SentinelSpec { program, lines: lines.clone(), ..SentinelSpec::default() })
     });
     for sentinel in &both {
-        eventually("the node is well", || sentinel.master_field(NAME, "flags") == "master");
+        eventually("the node is healthy", || sentinel.master_field(NAME, "flags") == "master");
     }
     (node, both)
 }
@@ -79,8 +79,8 @@ fn look_alike(genuine: &Sentinel, subject: &Sentinel) {
     assert!(missing.is_empty(), "CLIENT INFO lacks {missing:?}");
 }
 
-/// Whether the program has this version. Debian's newest version changes; one that no
-/// identity shows isn't compared.
+/// Whether the program has this version. Debian's newest version changes over time. The tests skip the comparison
+/// if the version differs from that of the identity.
 fn is_version(program: &Program, version: &str) -> bool {
     let output = program.command().arg("--version").output().unwrap();
     let text = String::from_utf8(output.stdout).unwrap();

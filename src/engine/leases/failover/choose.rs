@@ -54,7 +54,7 @@ fn as_candidate(name: String, status: &NodeStatus, unfit: bool) -> Candidate {
     }
 }
 
-/// The best node by Sentinel's rules, except those that are `unfit`. Only `unfit` decides whether an empty
+/// The best node by Sentinel's rules, among the eligible ones. Only `unfit` decides whether an empty
 /// node can be chosen.
 fn best<'g>(
     all: impl Iterator<Item = (&'g PodUid, &'g NodeStatus)>,
@@ -166,7 +166,7 @@ pub(crate) fn choose_restarted(
 }
 
 /// Chooses the target of a planned switchover: a replica of the primary's own history whose link is up and
-/// which isn't far behind. If an operator requested a target, only that node is considered.
+/// which isn't far behind. If an administrator requested a target, only that node is considered.
 pub(crate) fn switchover_target(
     hold: &HeldLease,
     nodes: &BTreeMap<PodUid, Listed>,
@@ -189,7 +189,7 @@ pub(crate) fn switchover_target(
     }
 }
 
-/// The node that an operator requested, unless it is `unfit` or must never be promoted.
+/// The node that an administrator requested, unless it isn't eligible (`unfit`) or must never be promoted.
 fn named(
     hold: &HeldLease,
     target: &Target,
@@ -200,7 +200,7 @@ fn named(
     (status.priority != 0 || target.accepts_loss).then(|| instance(&target.uid, status, nodes)).flatten()
 }
 
-/// Chooses the replica that replaces a primary that is down. If an operator requested a target, only that
+/// Chooses the replica that replaces a primary that is down. If an administrator requested a target, only that
 /// node is considered. With ACCEPT-LOSS the target may lack writes, but it may not be empty while another
 /// node has data.
 fn replacement(

@@ -77,7 +77,7 @@ pub(crate) struct HeldLease {
     pub(crate) forced: bool,
     /// The planned switchover, until the candidate is promoted.
     pub(crate) planned: Option<HandOver>,
-    /// The node that an operator requested as the next primary.
+    /// The node that an administrator requested as the next primary.
     pub(crate) target: Option<Target>,
     /// The old primary, if a planned switchover has made it a replica, until its clients are disconnected.
     pub(crate) demoted_primary: Option<Instance>,

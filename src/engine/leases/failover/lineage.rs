@@ -1,5 +1,5 @@
 //! Which nodes are known to hold the group's data. Only their data may be replaced by the primary's. Other
-//! data is never overwritten without an operator.
+//! data is never overwritten without an administrator.
 
 use std::collections::BTreeMap;
 

@@ -23,7 +23,7 @@ use crate::types::ids::{CallNo, ClaimId, Version};
 use crate::types::lease::Purpose;
 use crate::types::time::Time;
 
-/// How long a requested failover waits for another claim to end. After that the operator no longer expects it
+/// How long a requested failover waits for another claim to end. After that the administrator no longer expects it
 /// to start.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long both nodes of a planned switchover may take to be ready, before anything is changed.

@@ -24,7 +24,7 @@ pub struct Listed {
     pub leaving: bool,
 }
 
-/// The node that an operator requested as the next primary.
+/// The node that an administrator requested as the next primary.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Target {
     /// Its Pod.
@@ -159,7 +159,7 @@ pub enum Input {
     Service(CallNo, Option<Service>),
     /// The answer to [`Output::Patch`].
     Patched(CallNo, Written),
-    /// An operator requests a failover, whatever the members' opinions are.
+    /// An administrator requests a failover, whatever the members' opinions are.
     FailoverRequested,
     /// A failover to this node is requested. If the primary works, writes may be paused for that time, as in a
     /// planned switchover.

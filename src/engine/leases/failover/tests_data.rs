@@ -66,7 +66,7 @@ fn a_node_with_data_does_not_follow_an_empty_primary() {
         assert_eq!(world.logged("c keeps its data"), !busy, "{:?}", world.log);
         assert!(!world.logged("c Follow") && world.lease().holder.is_none(), "{:?}", world.log);
     }
-    // The operator decides to keep c's data: the primary stops, and restarts empty.
+    // The administrator decides to keep c's data: the primary stops, and restarts empty.
     let empty = status("a2", Some(NOWHERE), 0);
     world.nodes.insert(PodUid::from("a"), NodeStatus { empty: true, ..empty });
     let mut member = world.member("m");
@@ -271,7 +271,7 @@ fn diverged_data_is_checked_every_minute() {
     }
     let seen = world.log.iter().filter(|line| *line == "diverged").count();
     assert!((10..=15).contains(&seen), "{seen} times in ten minutes");
-    // An operator has removed the data of one of them.
+    // An administrator has removed the data of one of them.
     let b = world.nodes.get_mut(&PodUid::from("b")).unwrap();
     b.empty = true;
     let shown = Input::Seen(world.shown());

@@ -285,7 +285,7 @@ fn restore(group: &mut Group, since: Time, cx: &mut Context<'_>) -> bool {
         give_up(group, "-failover-abort-slave-timeout", FailoverResult::ReplicaTimeout, cx);
         return false;
     }
-    // This is another process without the data, or another daemon or an operator has reconfigured it.
+    // This is another process without the data, or another daemon or an administrator has reconfigured it.
     if report.stream < target || !follows_candidate(group, &report, cx) {
         undo(group, cx);
         return false;

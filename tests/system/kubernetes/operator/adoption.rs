@@ -1,5 +1,5 @@
-//! A StatefulSet with Sentinels beside it is taken over, and given back. The operator is killed after each write
-//! of the takeover.
+//! The operator takes over a StatefulSet that Sentinels monitor. Then the takeover is undone. During the takeover,
+//! the test kills the operator after each of its writes.
 
 use serde_json::{Value, json};
 
@@ -81,7 +81,7 @@ fn start_sentinels(site: &Site, primary: &str) -> Vec<Sentinel> {
     (0..3).map(start).collect()
 }
 
-/// All objects that the user has, without what controllers write.
+/// The user's objects, without the fields that controllers write.
 fn kept(site: &Site) -> Vec<Value> {
     let set = site.get("apps/v1", "StatefulSet", "redis");
     let pods = PODS.map(|pod| site.get("v1", "Pod", pod));
@@ -116,14 +116,14 @@ fn a_group_with_sentinels_is_taken_over_without_a_lost_write_and_given_back() {
     site.crash_until(|site| site.ready("cache").is_ok_and(|(_, reason)| reason == "WaitingForCutover"));
     eventually("the Service follows the Sentinels", || site.primary("cache").as_deref() == Some("redis-0"));
     let writers = site.writers("cache");
-    assert_eq!(kept(&site), before, "nothing of the user's changes before the cutover");
+    assert_eq!(kept(&site), before, "the user's objects must not change before the cutover");
 
     let cutover = |site: &Site, value: &str| {
         let annotations = json!({"metadata": {"annotations": {"vedette.dev/cutover": value}}});
         site.patch("vedette.dev/v1alpha1", "RedisGroup", "cache", annotations);
     };
     cutover(&site, "yes");
-    // It waits as long as a Sentinel monitors the group.
+    // The operator waits as long as a Sentinel monitors the group.
     site.wait_for_reason("cache", "WaitingForPrimary");
     assert_eq!(kept(&site), before);
     sentinels.iter_mut().for_each(Sentinel::terminate);
@@ -131,13 +131,13 @@ fn a_group_with_sentinels_is_taken_over_without_a_lost_write_and_given_back() {
     writers.wait_for_writes();
     let evicted = site.evictions();
     assert_eq!(evicted.len(), PODS.len(), "{evicted:?}");
-    assert_eq!(evicted.last().map(String::as_str), Some("redis-0"), "the primary is the last");
+    assert_eq!(evicted.last().map(String::as_str), Some("redis-0"), "the primary is evicted last");
     eventually("the user's Service still leads to all Pods", || site.endpoints("redis").len() == PODS.len());
     let primary = site.primary("cache").unwrap();
     assert_eq!(call(&site, &primary, &["GET", "key"]).text(), "kept");
     writers.end(&site, "cache");
 
-    // The way back.
+    // Undo the takeover.
     cutover(&site, "false");
     site.wait_for_reason("cache", "WaitingForCutover");
     let taken = PODS.map(|pod| site.get("v1", "Pod", pod)["metadata"]["uid"].clone());

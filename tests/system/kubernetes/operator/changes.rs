@@ -9,7 +9,7 @@ pub(super) fn setting(site: &Site, pod: &str, name: &str) -> String {
     site.connect("cache", pod).call(&["CONFIG", "GET", name]).texts().remove(1)
 }
 
-/// A spec with the setting that the tests change first. Only a restart would remove it.
+/// Adds the setting that the tests change first. Later specs keep it, because removing it needs a restart.
 pub(super) fn spec(mut more: Value) -> Value {
     more["config"]["maxmemory-policy"] = "allkeys-lru".into();
     more
@@ -97,6 +97,6 @@ pub(super) fn a_paused_group_is_left_alone(site: &Site) {
     site.wait_for_reason("cache", "Paused");
     assert_eq!(annotation(), "7000");
     site.apply("cache", spec(false, "24h")).unwrap();
-    eventually("the annotation is set back", || annotation() == "5000");
+    eventually("the annotation is restored", || annotation() == "5000");
     site.wait_until_ready("cache");
 }

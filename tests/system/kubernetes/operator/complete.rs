@@ -90,14 +90,14 @@ fn argo_cd_shows_the_state(site: &Site, primary: &str) {
     assert_eq!(health(&group), "Degraded");
 }
 
-/// What another program changes in the operator's fields is set back.
+/// The operator reverts changes to its own fields, and keeps the fields that other programs add.
 fn fields_of_others_are_kept(site: &Site) {
     let selected = site.primary("cache");
     let ours = "vedette.dev/down-after-milliseconds";
     let changes = json!({"metadata": {"annotations": {"theirs": "kept", ours: "7000"}}});
     site.patch("v1", "Service", "cache", changes);
     let annotation = |name| site.get("v1", "Service", "cache")["metadata"]["annotations"][name].clone();
-    eventually("the annotation is set back", || annotation(ours) == "5000");
+    eventually("the annotation is restored", || annotation(ours) == "5000");
     assert_eq!(annotation("theirs"), "kept");
     assert_eq!(site.primary("cache"), selected);
 }

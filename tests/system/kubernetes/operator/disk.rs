@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::k8s::site::{NAMESPACE, Site};
 use crate::support::{Certs, Value as Reply, poll};
 
-/// What the operator needs of cert-manager's definition.
+/// The part of cert-manager's CustomResourceDefinition that the operator needs.
 const CERTIFICATES: &str = "
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -29,7 +29,7 @@ spec:
           properties: {spec: {type: object, x-kubernetes-preserve-unknown-fields: true}}
 ";
 
-/// Plays the storage driver: binds all claims. Returns their sizes.
+/// Simulates the storage driver: binds all claims. Returns their sizes.
 fn bind_claims(site: &Site) -> Vec<String> {
     site.admin().run(|client| async move {
         let api: Api<PersistentVolumeClaim> = Api::namespaced(client, NAMESPACE);
@@ -99,7 +99,7 @@ fn a_group_with_volumes_keeps_its_data_and_changes_to_tls_under_writes() {
     a_renewed_certificate_takes_effect_without_a_restart(&site, &certs);
 }
 
-/// Plays cert-manager.
+/// Simulates cert-manager.
 fn write_secret(site: &Site, certs: &Certs) {
     let text = |name: &str| fs::read_to_string(certs.dir().join(name)).unwrap();
     site.admin().apply(json!({

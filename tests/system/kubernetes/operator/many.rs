@@ -60,7 +60,7 @@ fn a_thousand_groups_need_little_memory_and_no_writes_at_rest() {
     assert_eq!(written, [json!(["leases", "vedette-operator"])]);
 }
 
-/// Reports all Pods as ready, and lets the Services lead to them. Returns the number of groups that are ready.
+/// Reports all Pods as ready, and makes the Services select them. Returns the number of groups that are ready.
 fn run_pods(site: &Site, address: &str) -> usize {
     let address = address.to_owned();
     site.admin().run(|client| async move {

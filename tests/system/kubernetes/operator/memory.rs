@@ -1,4 +1,5 @@
-//! A group without volumes, from its creation to its deletion. The operator is killed after each write in between.
+//! A group without volumes, from its creation to its deletion. In several steps, the test kills the operator after
+//! each of its writes.
 
 use serde_json::{Value, json};
 
@@ -13,7 +14,7 @@ fn a_group_in_memory_loses_no_write_from_its_creation_to_its_deletion() {
     site.finish_with_crashes("cache");
     complete::check(&site);
 
-    // Nothing of this replaces a Pod.
+    // None of these changes replaces a Pod.
     let before = site.pods("cache");
     let writers = site.writers("cache");
     changes::settings_change_and_wrong_ones_are_reported(&site);
@@ -28,7 +29,7 @@ fn a_group_in_memory_loses_no_write_from_its_creation_to_its_deletion() {
     a_wrong_image_stops_after_one_replica(&site);
     an_update_replaces_the_primary_last(&mut site);
     maxmemory_stays_within_the_limit_of_an_old_pod(&site);
-    // The second change removes the primary's Pod, if that isn't the first one.
+    // Scaling down to 1 removes the primary's Pod, unless the primary is `cache-0`.
     for replicas in [4, 1] {
         site.apply("cache", json!({"replicas": replicas})).unwrap();
         site.finish_with_crashes("cache");
@@ -48,7 +49,7 @@ fn a_wrong_image_stops_after_one_replica(site: &Site) {
     assert_eq!(kept(), 2);
     site.apply("cache", changes::spec(json!({}))).unwrap();
     site.wait_until_ready("cache");
-    assert_eq!(kept(), 2, "only the broken one is replaced");
+    assert_eq!(kept(), 2, "only the broken Pod is replaced");
 }
 
 fn an_update_replaces_the_primary_last(site: &mut Site) {
@@ -61,9 +62,9 @@ fn an_update_replaces_the_primary_last(site: &mut Site) {
     site.finish_with_crashes("cache");
     assert!(site.pods("cache").iter().all(|pod| !before.contains(pod)), "all Pods are new");
     let evicted = site.evictions().split_off(evictions);
-    assert_eq!(evicted.last(), Some(&first), "the primary is the last: {evicted:?}");
+    assert_eq!(evicted.last(), Some(&first), "the primary is evicted last: {evicted:?}");
     let primary = site.primary("cache").unwrap();
-    poll("the new setting holds", || match changes::setting(site, &primary, "databases") {
+    poll("the new setting is active", || match changes::setting(site, &primary, "databases") {
         value if value == "32" => Ok(()),
         value => Err(value),
     });
