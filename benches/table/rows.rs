@@ -163,11 +163,11 @@ pub(crate) const CHAPTERS: &[Chapter] = &[
             share(
                 "memory-100",
                 "idle with 100 groups (down-after 30000), one replica each: memory",
-                "MB",
+                "MiB",
                 1,
                 1.0,
             ),
-            share("memory-500", "idle with 500 groups: memory", "MB", 1, 1.0),
+            share("memory-500", "idle with 500 groups: memory", "MiB", 1, 1.0),
             share("cpu-100", "idle with 100 groups: CPU time", "ms/s", 1, 1.0),
             share("cpu-500", "idle with 500 groups: CPU time", "ms/s", 1, 1.0),
             share("descriptors", "idle: file descriptors per group", "", 2, 1.0),

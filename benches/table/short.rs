@@ -101,7 +101,6 @@ fn without_replication(fleet: &mut Fleet, port: u16) {
 /// Measures a failover with fast-down-after-milliseconds 100.
 pub(crate) fn fast(kind: Kind, plan: &Plan, sheet: &mut Sheet) {
     let line = format!("vedette fast-down-after-milliseconds {NAME} 100");
-    // The directive must follow the definition of its group.
     let mut fleet = Fleet::start(kind, Duration::from_millis(1000), &[&line], &[]);
     let events = Arc::new(fleet.events());
     for round in 0..plan.rounds {

@@ -291,7 +291,7 @@ fn a_new_node_is_ready_if_there_is_no_primary() {
     let node = Node::start(&NodeSpec { lines, ..NodeSpec::default() });
     let (is_ready, why) = ready(closed.number(), node.port());
     assert!(is_ready && why.contains("no vedette answers"), "{why}");
-    let mut group = fleet(Spec { replicas: 0, down_after: Duration::from_millis(500), ..Spec::default() });
+    let mut group = fleet(Spec { replicas: 0, ..Spec::default() });
     let (vedettes, primary) = (group.sentinels[0].port(), group.primary_port());
     assert!(!ready(vedettes, node.port()).0);
     group.node(primary).kill();

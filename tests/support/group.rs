@@ -129,6 +129,13 @@ impl Group {
         Spec::default().start()
     }
 
+    /// Waits until a running daemon has logged this text. Returns that daemon.
+    pub(crate) fn wait_for_log(&self, text: &str) -> &Sentinel {
+        poll(&format!("a daemon logs '{text}'"), || {
+            self.running().find(|sentinel| sentinel.log().contains(text)).ok_or("none has")
+        })
+    }
+
     /// Waits until every Sentinel knows every other process and sees no fault.
     #[track_caller]
     pub(crate) fn wait_until_settled(&self) {

@@ -74,9 +74,7 @@ fn a_replica_that_returns_after_a_failed_attempt_is_promoted_at_once() {
     let old = group.primary_port();
     group.nodes[1].kill();
     group.node(old).kill();
-    eventually("an attempt found no replica", || {
-        group.running().any(|sentinel| sentinel.log().contains("-failover-abort-no-good-slave"))
-    });
+    group.wait_for_log("-failover-abort-no-good-slave");
     group.nodes[1].restart();
     assert_eq!(group.wait_for_switch_from(old), group.nodes[1].port());
 }
@@ -92,9 +90,7 @@ fn a_primary_that_died_while_no_daemon_ran_is_replaced() {
     });
     group.sentinels.iter_mut().for_each(Sentinel::restart);
     group.wait_for_switch_from(old);
-    assert!(
-        group.running().any(|sentinel| sentinel.log().contains("although it had no link to the primary"))
-    );
+    group.wait_for_log("although it had no link to the primary");
 }
 
 #[test]

@@ -28,8 +28,9 @@ fn a_primary_whose_container_is_killed_is_replaced() {
     let started = world.event("FailoverStarted");
     assert!(started.ends_with(&format!("report primary '{first}' as down")), "{started}");
     world.event("FailoverEnded");
-    let changed = world.events("PrimaryChanged");
-    assert!(changed.iter().any(|note| note.contains(&format!("'{second}' is the primary"))), "{changed:?}");
+    eventually("an Event names the new primary", || {
+        world.events("PrimaryChanged").iter().any(|note| note.contains(&format!("'{second}' is the primary")))
+    });
 
     // Each member lists the failover exactly once. A restarted member reads it from the group's Lease.
     let history = |member: &Member| -> Vec<FailoverRecord> {

@@ -48,7 +48,7 @@ fn a_failover_is_seen_and_a_switchover_loses_nothing() {
     group.wait_for_replicas(new);
     group.wait_until_settled();
     // A daemon can learn of the new primary before it notices that the old one is down.
-    let first = group.running().find(|sentinel| sentinel.log().contains("+elected-leader")).unwrap();
+    let first = group.wait_for_log("+elected-leader");
     let (status, text) = ask(first, &["history", NAME]);
     assert!(status == 0 && text.contains("primary down") && text.contains(&new.to_string()), "{text}");
 
@@ -129,8 +129,10 @@ fn a_refused_failover_names_the_command_that_helps() {
 fn the_console_commands_work_with_a_genuine_sentinel() {
     let group = Spec { programs: vec![Program::genuine(); 3], ..Spec::default() }.start();
     let first = &group.sentinels[0];
-    let (status, text) = ask(first, &["status"]);
-    assert!(status == 0 && text.contains("to all 1 group") || text.contains("yes"), "{text}");
+    poll("the group is healthy", || match ask(first, &["status"]) {
+        (0, text) if text.contains("yes") => Ok(()),
+        other => Err(other),
+    });
     let (status, text) = ask(first, &["explain", NAME]);
     assert!(status == 0 && text.contains("promoted first"), "{text}");
     let (status, text) = ask(first, &["doctor"]);
@@ -351,8 +353,7 @@ fn a_failover_notification_is_retried_and_a_lost_quorum_is_reported_once() {
     let start = format!("{NAME}: 127.0.0.1:{new} replaced 127.0.0.1:{old}, which was down.");
     assert!(text.starts_with(&start), "{text}");
     assert_eq!(message["failovers"][0]["result"], "switched");
-    let has_warned = |sentinel: &Sentinel| sentinel.log().contains("the answer is 503 Service Unavailable");
-    eventually("the log has the reason", || group.sentinels.iter().any(has_warned));
+    group.wait_for_log("the answer is 503 Service Unavailable");
 
     group.sentinels[1..].iter_mut().for_each(Sentinel::terminate);
     let lost = receive(&listener, "204 No Content");

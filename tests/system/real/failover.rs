@@ -150,9 +150,7 @@ fn without_any_replica_nothing_is_promoted() {
     let reply = group.sentinels[0].call(&["SENTINEL", "FAILOVER", NAME]);
     assert_eq!(reply.text(), "NOGOODSLAVE No suitable replica to promote");
     group.node(old).kill();
-    eventually("an attempt is aborted", || {
-        group.running().any(|sentinel| sentinel.log().contains("-failover-abort-no-good-slave"))
-    });
+    group.wait_for_log("-failover-abort-no-good-slave");
     assert!(group.running().all(|s| s.address(NAME).is_some_and(|(_, port)| port == old)));
     // When the primary is back, the group works again with the same address.
     group.node(old).restart();
@@ -201,9 +199,7 @@ fn a_replica_of_the_wrong_primary_is_reconfigured() {
     let other = group.nodes[2].port();
     group.node(wrong).call(&["REPLICAOF", "127.0.0.1", &other.to_string()]);
     eventually("it follows the primary again", || group.nodes[1].follows(primary));
-    eventually("a daemon logs the correction", || {
-        group.running().any(|sentinel| sentinel.log().contains("+fix-slave-config"))
-    });
+    group.wait_for_log("+fix-slave-config");
 }
 
 #[test]
@@ -213,9 +209,7 @@ fn a_replica_that_was_promoted_by_mistake_is_demoted() {
     let wrong = group.nodes[1].port();
     group.node(wrong).call(&["REPLICAOF", "NO", "ONE"]);
     eventually("it follows the primary again", || group.nodes[1].follows(primary));
-    eventually("a daemon logs the correction", || {
-        group.running().any(|sentinel| sentinel.log().contains("+convert-to-slave"))
-    });
+    group.wait_for_log("+convert-to-slave");
     holds_for(Duration::from_secs(2), "the primary stays", || {
         group.running().all(|s| s.address(NAME).is_some_and(|(_, port)| port == primary))
     });
@@ -241,7 +235,7 @@ fn the_events_of_a_failover_have_the_same_order_as_in_sentinel() {
     let old = group.primary_port();
     group.node(old).kill();
     group.wait_for_switch_from(old);
-    let leader = group.running().find(|s| s.log().contains("+elected-leader")).expect("a leader");
+    let leader = group.wait_for_log("+elected-leader");
     eventually("the failover's end is logged", || leader.log().contains("+switch-master"));
     let expected = [
         "+sdown master",

@@ -27,7 +27,7 @@ fn an_old_primary_that_resumes_is_demoted_at_once() {
     let new = group.wait_for_switch_from(old);
     group.node(old).resume();
     group.wait_for_replicas(new);
-    assert!(group.running().any(|sentinel| count(sentinel, "+convert-to-slave") > 0));
+    group.wait_for_log("+convert-to-slave");
 }
 
 #[test]
@@ -76,6 +76,7 @@ fn with_a_short_down_after_each_daemon_reports_each_failover_once() {
     for round in 1..=2 + rounds() {
         group.fail_over();
         for sentinel in group.running() {
+            eventually("the switch is logged", || count(sentinel, "+switch-master") >= round);
             assert_eq!(count(sentinel, "+switch-master"), round, "{}", sentinel.log());
         }
     }

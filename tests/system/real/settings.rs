@@ -109,12 +109,11 @@ fn log_levels_change_what_is_logged() {
         sentinel.ok(&["SENTINEL", "CONFIG", "SET", "loglevel", level]);
         assert_eq!(sentinel.call(&["SENTINEL", "CONFIG", "GET", "loglevel"]).texts(), ["loglevel", level]);
     }
-    let quiet = sentinel.log();
-    sentinel.ok(&["SENTINEL", "SET", NAME, "quorum", "1"]);
-    assert_eq!(sentinel.log(), quiet, "nothing is logged at the level 'nothing'");
+    sentinel.ok(&["SENTINEL", "SET", NAME, "parallel-syncs", "7"]);
     sentinel.ok(&["SENTINEL", "CONFIG", "SET", "loglevel", "notice"]);
-    sentinel.ok(&["SENTINEL", "SET", NAME, "quorum", "1"]);
-    eventually("events are logged again", || sentinel.log().len() > quiet.len());
+    sentinel.ok(&["SENTINEL", "SET", NAME, "parallel-syncs", "8"]);
+    sentinel.wait_for_log("parallel-syncs 8");
+    assert!(!sentinel.log().contains("parallel-syncs 7"), "nothing is logged at the level 'nothing'");
 }
 
 #[test]
@@ -141,9 +140,7 @@ fn if_the_file_can_not_be_saved_commands_fail_and_the_daemon_keeps_running() {
     assert_eq!(sentinel.call(&["SENTINEL", "SET", NAME, "quorum", "2"]).text(), failed);
     assert_eq!(sentinel.call(&["SENTINEL", "FLUSHCONFIG"]).text(), failed);
     assert_eq!(sentinel.master_field(NAME, "quorum"), "2", "the change stays in memory");
-    assert!(
-        sentinel.log().contains("WARNING: Sentinel was not able to save the new configuration on disk!!!")
-    );
+    sentinel.wait_for_log("WARNING: Sentinel was not able to save the new configuration on disk!!!");
     fs::remove_dir(&conf).unwrap();
     sentinel.ok(&["SENTINEL", "FLUSHCONFIG"]);
     assert!(sentinel.conf_text().contains(" 2\n"), "a missing file is created again");

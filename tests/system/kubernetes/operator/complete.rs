@@ -24,7 +24,10 @@ pub(super) fn check(site: &Site) {
     }
     let refused = site.kubelet.connect(&primary).unwrap().call(&["GET", "key"]);
     assert!(refused.text().starts_with("NOAUTH"), "{refused:?}");
-    assert_eq!(site.endpoints("cache"), [site.kubelet.address(&primary).unwrap()]);
+    poll("a Service leads to the primary", || match site.endpoints("cache") {
+        found if found == [site.kubelet.address(&primary).unwrap()] => Ok(()),
+        found => Err(found),
+    });
     poll("a Service leads to the replicas", || match site.endpoints("cache-replicas") {
         found if found == replicas => Ok(()),
         found => Err(found),
