@@ -71,7 +71,7 @@ pub(crate) fn run(bench: &Bench, folder: &Path) -> ExitCode {
             }));
             let end = if outcome.is_ok() { "done" } else { "FAILED" };
             if outcome.is_err() {
-                chapter.rows.iter().for_each(|row| sheet.break_off(row.id, *kind));
+                chapter.rows.iter().for_each(|row| sheet.mark_failed(row.id, *kind));
             }
             eprintln!(
                 "{:<8} {:<16} {end} after {:.0} s",

@@ -15,7 +15,7 @@ pub(crate) enum Figure {
     /// Each sample must have exactly this value.
     Always(u32),
     /// At least this many of ten samples must be zero.
-    NothingInTen(u32),
+    ZerosOutOfTen(u32),
 }
 
 /// The highest value that vedette's figure may have.
@@ -75,7 +75,7 @@ impl Sheet {
 
     /// Records that the measurement of this daemon failed. The table then omits vedette's samples, but still
     /// shows the samples of any other daemon.
-    pub(crate) fn break_off(&mut self, row: &'static str, kind: Kind) {
+    pub(crate) fn mark_failed(&mut self, row: &'static str, kind: Kind) {
         self.broken.insert((row, kind));
     }
 
@@ -96,7 +96,7 @@ impl Sheet {
         Some(match row.figure {
             Figure::Median => median(&samples),
             Figure::Worst | Figure::Always(_) => worst,
-            Figure::NothingInTen(_) => 10.0 * nothing(&samples) as f64 / samples.len() as f64,
+            Figure::ZerosOutOfTen(_) => 10.0 * nothing(&samples) as f64 / samples.len() as f64,
         })
     }
 
@@ -114,7 +114,7 @@ impl Sheet {
         let holds = match row.figure {
             Figure::Median | Figure::Worst => figure <= allowed,
             Figure::Always(value) => samples.iter().all(|sample| *sample == f64::from(value)),
-            Figure::NothingInTen(count) => figure >= f64::from(count),
+            Figure::ZerosOutOfTen(count) => figure >= f64::from(count),
         };
         if holds { Verdict::Holds } else { Verdict::Missed }
     }
@@ -131,7 +131,7 @@ impl Sheet {
         let unit = if row.unit.is_empty() { String::new() } else { format!(" {}", row.unit) };
         let middle = show(median(&samples));
         let cell = match row.figure {
-            Figure::NothingInTen(_) => {
+            Figure::ZerosOutOfTen(_) => {
                 format!("none in {} of {} (median {middle})", nothing(&samples), samples.len())
             }
             _ if samples.len() == 1 => format!("{middle}{unit}"),
@@ -146,7 +146,7 @@ impl Sheet {
         let unit = if row.unit.is_empty() { String::new() } else { format!(" {}", row.unit) };
         match (row.figure, row.limit) {
             (Figure::Always(value), _) => format!("always {value}"),
-            (Figure::NothingInTen(count), _) => format!("none in {count} of 10"),
+            (Figure::ZerosOutOfTen(count), _) => format!("none in {count} of 10"),
             (Figure::Worst, Limit::Fixed(limit)) => format!("never over {limit}{unit}"),
             (_, Limit::Fixed(limit)) => format!("at most {limit}{unit}"),
             (_, Limit::OfRedis(share)) => format!("at most {share:.1} times redis-sentinel"),
@@ -157,7 +157,7 @@ impl Sheet {
     fn ratio(&self, row: &Row) -> String {
         let figures = (self.figure(row, Kind::Vedette), self.figure(row, Kind::Redis));
         match (row.figure, figures) {
-            (Figure::NothingInTen(_), _) => "-".to_owned(),
+            (Figure::ZerosOutOfTen(_), _) => "-".to_owned(),
             (_, (Some(vedette), Some(redis))) if redis > 0.0 => format!("{:.2}", vedette / redis),
             _ => "-".to_owned(),
         }

@@ -23,7 +23,7 @@ use common::probe::cpu;
 use common::{Kind, ms, spread};
 use serde_json::json;
 use support::sentinel::SentinelSpec;
-use support::{Client, FakeFleet, Port, Sentinel, eventually, external};
+use support::{Client, FakeNodes, Port, Sentinel, eventually, external};
 use vedette::config::HistoryPlace;
 use vedette::history::History;
 use vedette::types::history::Reason;
@@ -45,7 +45,7 @@ fn main() {
 }
 
 fn many_groups() {
-    let (nodes, admin) = (FakeFleet::start(GROUPS, 1), Port::reserve());
+    let (nodes, admin) = (FakeNodes::start(GROUPS, 1), Port::reserve());
     let mut lines = nodes.lines(1, &[]);
     let folder = tempfile::tempdir().unwrap();
     let history = folder.path().join("history");
@@ -127,7 +127,7 @@ fn fill_history(file: &Path) {
     for epoch in 1..=RECORDS {
         for group in 0..GROUPS {
             let record = json!({
-                "group": FakeFleet::name(group), "epoch": epoch, "reason": Reason::PrimaryDown, "result": "switched",
+                "group": FakeNodes::name(group), "epoch": epoch, "reason": Reason::PrimaryDown, "result": "switched",
                 "leader": "10.0.0.9:26379", "from": "10.0.0.1:6379", "to": "10.0.0.2:6379",
                 "started_at": 1_790_000_000_000 + epoch * 10_000_000, "steps": vec![&step; 6],
             });
@@ -152,7 +152,7 @@ fn engine_delay(port: u16, admin: &Port, path: &str) -> [f64; 2] {
 
 /// The slowest query while `work` runs, in milliseconds. The engine answers queries, so each of its delays shows here.
 fn slowest_query(client: &mut Client, work: impl FnOnce() + Send) -> f64 {
-    let name = FakeFleet::name(0);
+    let name = FakeNodes::name(0);
     thread::scope(|scope| {
         let (work, mut slowest) = (scope.spawn(work), 0.0);
         while !work.is_finished() {

@@ -16,7 +16,7 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
 use crate::k8s::{ControlPlane, Member, member};
-use crate::support::{FakeFleet, Host, Network, Value as Reply};
+use crate::support::{FakeNodes, Host, Network, Value as Reply};
 use crate::world::POD;
 
 /// Number of members.
@@ -33,7 +33,7 @@ const POLL_EVERY: Duration = Duration::from_millis(500);
 pub(crate) struct ManyGroups {
     // Dropped in this order.
     pub(crate) members: Vec<Member>,
-    pub(crate) nodes: FakeFleet,
+    pub(crate) nodes: FakeNodes,
     pub(crate) namespace: String,
     pub(crate) plane: Arc<ControlPlane>,
     network: Network,
@@ -44,7 +44,7 @@ impl ManyGroups {
     pub(crate) fn start(groups: usize, replicas: usize, down_after: Duration) -> Self {
         let network = Network::new(1);
         let host = network.host(0);
-        let nodes = FakeFleet::start_on(host, groups, replicas);
+        let nodes = FakeNodes::start_on(host, groups, replicas);
         let plane = Arc::new(ControlPlane::audited(Some(host)).with_controllers());
         let account = plane.account();
         let namespace = account.namespace().to_owned();
@@ -110,14 +110,14 @@ pub(crate) fn knows_all(reply: &Reply, groups: usize, replicas: usize) -> bool {
 fn create_objects(
     plane: &ControlPlane,
     namespace: &str,
-    nodes: &FakeFleet,
+    nodes: &FakeNodes,
     replicas: usize,
     down_after: Duration,
 ) {
     let (mut services, mut pods) = (Vec::new(), Vec::new());
     for group in 0..nodes.len() {
         let port = nodes.address(group, 0).port();
-        services.push(service(&FakeFleet::name(group), port, down_after));
+        services.push(service(&FakeNodes::name(group), port, down_after));
         pods.extend((0..=replicas).map(|node| pod(group, node, nodes.address(group, node))));
     }
     let namespace = namespace.to_owned();
@@ -170,7 +170,7 @@ fn service(group: &str, port: u16, down_after: Duration) -> Value {
 }
 
 fn pod(group: usize, node: usize, address: SocketAddrV4) -> (Value, Value) {
-    let group = FakeFleet::name(group);
+    let group = FakeNodes::name(group);
     let (name, ip) = (format!("{group}-{node}"), address.ip().to_string());
     let object = json!({
         "apiVersion": "v1", "kind": "Pod",

@@ -13,7 +13,7 @@ use crate::endpoints::Endpoints;
 use crate::many_groups::{ManyGroups, knows_all, member_hosts};
 use crate::support::fake::{FakeRole, State};
 use crate::support::sentinel::SentinelSpec;
-use crate::support::{FakeFleet, Network, Sentinel};
+use crate::support::{FakeNodes, Network, Sentinel};
 
 /// Number of groups, and the row.
 const IDLE_ROWS: [(usize, &str); 3] = [(1, "rest-1"), (100, "rest-100"), (1000, "rest-1000")];
@@ -96,7 +96,7 @@ fn mass_on_kubernetes(plan: &Plan, sheet: &mut Sheet) {
 fn mass_of(kind: Kind, plan: &Plan, sheet: &mut Sheet) {
     for _ in 0..plan.rounds {
         let network = Network::new(1);
-        let nodes = FakeFleet::start_on(network.host(0), LOST.0, LOST.1);
+        let nodes = FakeNodes::start_on(network.host(0), LOST.0, LOST.1);
         let spec = |host: &crate::support::Host| SentinelSpec {
             program: kind.program(),
             host: host.address().to_owned(),
@@ -128,12 +128,12 @@ fn mass_of(kind: Kind, plan: &Plan, sheet: &mut Sheet) {
     }
 }
 
-fn is_primary(nodes: &FakeFleet, group: usize, node: usize) -> bool {
+fn is_primary(nodes: &FakeNodes, group: usize, node: usize) -> bool {
     nodes.role(group, node) == FakeRole::Primary
 }
 
 /// Stops all primaries. Returns the time, and the index of each group's primary.
-fn stop_all_primaries(nodes: &FakeFleet) -> (Instant, Vec<usize>) {
+fn stop_all_primaries(nodes: &FakeNodes) -> (Instant, Vec<usize>) {
     let primaries: Vec<usize> = (0..LOST.0)
         .map(|group| (0..=LOST.1).find(|node| is_primary(nodes, group, *node)).expect("a primary"))
         .collect();
@@ -159,13 +159,13 @@ fn all_switched(events: &Events, daemons: usize, begin: Instant) -> Instant {
 }
 
 /// Waits until every Service selects a node other than its lost primary. Returns the time of the last change.
-fn all_routed(endpoints: &Endpoints, nodes: &FakeFleet, primaries: &[usize], begin: Instant) -> Instant {
+fn all_routed(endpoints: &Endpoints, nodes: &FakeNodes, primaries: &[usize], begin: Instant) -> Instant {
     let mut last = begin;
     wait("all Services select another node", || {
         last = begin;
         primaries.iter().enumerate().all(|(group, primary)| {
             let (lost, all) = (SocketAddr::V4(nodes.address(group, *primary)), 0..=LOST.1);
-            let Some(route) = endpoints.route(&FakeFleet::name(group)) else { return false };
+            let Some(route) = endpoints.route(&FakeNodes::name(group)) else { return false };
             last = last.max(route.since);
             let led = |node| route.to == [SocketAddr::V4(nodes.address(group, node))];
             route.to != [lost] && all.into_iter().any(led)

@@ -9,7 +9,7 @@ use crate::common::probe::{Pinger, cpu, segments, segments_between};
 use crate::common::{Events, Kind, Plan, Sheet};
 use crate::support::fake::State;
 use crate::support::sentinel::SentinelSpec;
-use crate::support::{FakeFleet, Sentinel};
+use crate::support::{FakeNodes, Sentinel};
 
 /// Time limit for discovery, and for the failover of all groups.
 const LIMIT: Duration = Duration::from_secs(300);
@@ -33,7 +33,7 @@ struct Daemons {
 impl Daemons {
     /// Starts the daemons with all groups, measures PINGs from the start on, and waits until all know each
     /// other and all replicas.
-    fn start(kind: Kind, nodes: &FakeFleet, replicas: usize, of_each: &[&str]) -> Self {
+    fn start(kind: Kind, nodes: &FakeNodes, replicas: usize, of_each: &[&str]) -> Self {
         let spec = SentinelSpec {
             program: kind.program(),
             lines: nodes.lines(2, of_each),
@@ -83,7 +83,7 @@ pub(crate) fn idle(kind: Kind, sheet: &mut Sheet) {
 
 /// Returns the descriptors, and the TCP segments per second, of each daemon.
 fn idle_with(kind: Kind, groups: usize, sheet: &mut Sheet, rows: [&'static str; 2]) -> Vec<(f64, f64)> {
-    let nodes = FakeFleet::start(groups, 1);
+    let nodes = FakeNodes::start(groups, 1);
     let mut daemons = Daemons::start(kind, &nodes, 1, &["down-after-milliseconds 30000"]);
     thread::sleep(SETTLE_TIME);
     if groups == 500 {
@@ -111,7 +111,7 @@ fn idle_with(kind: Kind, groups: usize, sheet: &mut Sheet, rows: [&'static str; 
 /// Stops all primaries at once, and measures the time until all groups have failed over.
 pub(crate) fn mass(kind: Kind, plan: &Plan, sheet: &mut Sheet) {
     for _ in 0..plan.rounds {
-        let nodes = FakeFleet::start(LOST, 2);
+        let nodes = FakeNodes::start(LOST, 2);
         let lines = ["down-after-milliseconds 1000", "failover-timeout 10000"];
         let mut daemons = Daemons::start(kind, &nodes, 2, &lines);
         daemons.pingers.clear();

@@ -115,7 +115,7 @@ pub(crate) const CHAPTERS: &[Chapter] = &[
             "reboot",
             "primary restarts empty after 0.3 s, master-reboot-down-after-period 200: keys lost out of 1000",
             "",
-            Figure::NothingInTen(9),
+            Figure::ZerosOutOfTen(9),
             0.0,
         )],
         measure: Measure::Rounds(short::reboot),

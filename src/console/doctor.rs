@@ -2,14 +2,14 @@
 
 use super::args::{DoctorArgs, Output};
 use super::source::Source;
-use super::table::Page;
+use super::table::Terminal;
 use super::{Exit, Failure, cluster, daemons, nodes};
 use crate::types::explanation::{Checkup, Finding, Severity, Tone};
 
 /// The kubectl plugin passes its options in this environment variable.
 pub(super) const KUBECTL: &str = "VEDETTE_KUBECTL";
 
-pub(super) async fn run(args: &DoctorArgs, page: &mut Page) -> Result<Exit, Failure> {
+pub(super) async fn run(args: &DoctorArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let mut explanations = Source::new(&args.connect)?.explain(args.group.as_deref()).await?;
     daemons::compare(&mut explanations, &args.connect).await?;
     for explanation in &mut explanations {
@@ -23,8 +23,8 @@ pub(super) async fn run(args: &DoctorArgs, page: &mut Page) -> Result<Exit, Fail
     findings.sort_by_key(|finding| (finding.severity, finding.check.clone(), finding.group.clone()));
     let fails = findings.iter().filter(|finding| finding.severity == Severity::Fails).count();
     match args.output {
-        Output::Json => page.json(&findings)?,
-        Output::Text => print(&checkups, &findings, fails, args.node_user.is_some(), page)?,
+        Output::Json => terminal.json(&findings)?,
+        Output::Text => print(&checkups, &findings, fails, args.node_user.is_some(), terminal)?,
     }
     Ok(if fails > 0 { Exit::Found } else { Exit::Done })
 }
@@ -34,7 +34,7 @@ fn print(
     findings: &[&Finding],
     fails: usize,
     with_nodes: bool,
-    page: &mut Page,
+    terminal: &mut Terminal,
 ) -> Result<(), Failure> {
     let mut rest = findings;
     while let Some((first, others)) = rest.split_first() {
@@ -47,10 +47,10 @@ fn print(
             Severity::Fails => ("FAILS", Tone::Warning),
             Severity::Advice => ("advice", Tone::Plain),
         };
-        page.toned(tone, &format!("{word:8}{}{more}: {}", first.group, first.title))?;
+        terminal.toned(tone, &format!("{word:8}{}{more}: {}", first.group, first.title))?;
         let row = |label: &str, text: &str| vec!["      ".to_owned(), label.to_owned(), text.to_owned()];
-        page.columns(&[row("why", &first.why), row("what to do", &first.remedy)], &[])?;
-        page.commands(8, &first.command)?;
+        terminal.columns(&[row("why", &first.why), row("what to do", &first.remedy)], &[])?;
+        terminal.commands(8, &first.command)?;
         rest = others.get(same..).unwrap_or_default();
     }
     let all: usize =
@@ -60,7 +60,7 @@ fn print(
         if checkups.len() == 1 { "1 group".to_owned() } else { format!("{} groups", checkups.len()) };
     let advice = findings.len() - fails;
     let how = if with_nodes || not_checked == 0 { "" } else { " (--node-user)" };
-    page.line(&format!(
+    terminal.line(&format!(
         "{groups}, {all} checks: {fails} fail, {advice} advice, {not_checked} not checked{how}"
     ))?;
     Ok(())

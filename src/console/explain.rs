@@ -2,33 +2,33 @@
 
 use super::args::{ExplainArgs, Output};
 use super::source::Source;
-use super::table::Page;
+use super::table::Terminal;
 use super::{Exit, Failure, status};
 use crate::types::explanation::{Explanation, Lost, Obstacle, Preference, Replica, Writes, size, span};
 
-pub(super) async fn run(args: &ExplainArgs, page: &mut Page) -> Result<Exit, Failure> {
+pub(super) async fn run(args: &ExplainArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let lost = args.without.as_deref().map(Lost::parse).transpose().map_err(Failure::Usage)?;
     let explanation = Source::new(&args.connect)?.explain_one(&args.group).await?;
     if let Some(lost) = lost {
         let aftermath = explanation.facts.without(&lost);
         match args.output {
-            Output::Json => page.json(&aftermath)?,
-            Output::Text => page.paragraph("", &aftermath.text)?,
+            Output::Json => terminal.json(&aftermath)?,
+            Output::Text => terminal.paragraph("", &aftermath.text)?,
         }
         return Ok(if aftermath.promoted.is_some() { Exit::Done } else { Exit::Found });
     }
     match args.output {
-        Output::Json => page.json(&explanation)?,
-        Output::Text => print(&explanation, page)?,
+        Output::Json => terminal.json(&explanation)?,
+        Output::Text => print(&explanation, terminal)?,
     }
     Ok(status::exit(explanation.status))
 }
 
-fn print(explanation: &Explanation, page: &mut Page) -> Result<(), Failure> {
-    page.explanation(explanation)?;
+fn print(explanation: &Explanation, terminal: &mut Terminal) -> Result<(), Failure> {
+    terminal.explanation(explanation)?;
     let replicas = &explanation.facts.replicas;
     if !replicas.is_empty() {
-        page.line("")?;
+        terminal.line("")?;
         let head = ["  REPLICA", "BEHIND", "IF THE PRIMARY FAILS"].map(str::to_owned).to_vec();
         let mut number = 0;
         let row = |replica: &Replica| {
@@ -37,16 +37,16 @@ fn print(explanation: &Explanation, page: &mut Page) -> Result<(), Failure> {
             vec![format!("  {}", replica.node.address), behind, reason(explanation, replica, number)]
         };
         let rows: Vec<_> = std::iter::once(head).chain(replicas.iter().map(row)).collect();
-        page.columns(&rows, &[])?;
+        terminal.columns(&rows, &[])?;
     }
     for (index, remedy) in explanation.remedies.iter().enumerate() {
         if index == 0 {
-            page.line("")?;
-            page.line("What you can do, best first:")?;
+            terminal.line("")?;
+            terminal.line("What you can do, best first:")?;
         }
-        page.paragraph(&format!("  {}. ", index + 1), &remedy.text)?;
-        page.commands(7, &remedy.command)?;
-        page.line(&format!("     {}.", remedy.loss))?;
+        terminal.paragraph(&format!("  {}. ", index + 1), &remedy.text)?;
+        terminal.commands(7, &remedy.command)?;
+        terminal.line(&format!("     {}.", remedy.loss))?;
     }
     Ok(())
 }

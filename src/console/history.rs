@@ -2,12 +2,12 @@
 
 use super::args::{HistoryArgs, Output};
 use super::source::Source;
-use super::table::{Page, date, day};
+use super::table::{Terminal, date, day};
 use super::{Exit, Failure};
 use crate::types::explanation::{grouped, millis, size, span};
 use crate::types::history::{FailoverRecord, Reason};
 
-pub(super) async fn run(args: &HistoryArgs, page: &mut Page) -> Result<Exit, Failure> {
+pub(super) async fn run(args: &HistoryArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let mut source = Source::new(&args.connect)?;
     let group = args.group.as_deref();
     let Some(mut records) = source.history(group).await? else {
@@ -28,13 +28,13 @@ pub(super) async fn run(args: &HistoryArgs, page: &mut Page) -> Result<Exit, Fai
         }
     }
     match args.output {
-        Output::Json => page.json(&records)?,
+        Output::Json => terminal.json(&records)?,
         Output::Text if args.epoch.is_some() => {
             for record in &records {
-                phases(record, page)?;
+                phases(record, terminal)?;
             }
         }
-        Output::Text => list(&records, group.is_none(), page)?,
+        Output::Text => list(&records, group.is_none(), terminal)?,
     }
     Ok(Exit::Done)
 }
@@ -76,9 +76,9 @@ fn asked(record: &FailoverRecord) -> Option<String> {
     Some(format!("by {}", requested.by))
 }
 
-fn list(records: &[FailoverRecord], with_group: bool, page: &mut Page) -> Result<(), Failure> {
+fn list(records: &[FailoverRecord], with_group: bool, terminal: &mut Terminal) -> Result<(), Failure> {
     if records.is_empty() {
-        page.line("This daemon has seen no failover.")?;
+        terminal.line("This daemon has seen no failover.")?;
         return Ok(());
     }
     let head = ["EPOCH", "WHEN", "FROM", "TO", "NO PRIMARY", if with_group { "GROUP" } else { "REASON" }];
@@ -99,31 +99,31 @@ fn list(records: &[FailoverRecord], with_group: bool, page: &mut Page) -> Result
     };
     let rows: Vec<_> =
         std::iter::once(head.map(str::to_owned).to_vec()).chain(records.iter().map(row)).collect();
-    page.columns(&rows, &[4])?;
+    terminal.columns(&rows, &[4])?;
     Ok(())
 }
 
 /// The phases of one failover. "Copy as text" on the web page gives the same text.
-fn phases(record: &FailoverRecord, page: &mut Page) -> Result<(), Failure> {
+fn phases(record: &FailoverRecord, terminal: &mut Terminal) -> Result<(), Failure> {
     let to = record.to.as_deref().unwrap_or("no replica");
-    page.line(&format!("{}, {}: {} -> {to}", record.group, date(record.started_at), record.from))?;
+    terminal.line(&format!("{}, {}: {} -> {to}", record.group, date(record.started_at), record.from))?;
     let result = record.result.as_deref().unwrap_or("still runs").replace('_', " ");
     let without = record
         .without_primary_us
         .map_or_else(String::new, |us| format!(", {} without a primary", millis(us)));
     let behind =
         record.behind.map_or_else(String::new, |behind| format!(", replica {} behind", size(behind)));
-    page.line(&format!("{result}{without}{behind}"))?;
+    terminal.line(&format!("{result}{without}{behind}"))?;
     let why = record.requested.as_ref().map_or("", |requested| requested.why.as_str());
     let who = asked(record).unwrap_or_else(|| cause(record).to_owned());
-    page.paragraph("", &[who.as_str(), why].join(if why.is_empty() { "" } else { ": " }))?;
-    page.line("")?;
+    terminal.paragraph("", &[who.as_str(), why].join(if why.is_empty() { "" } else { ": " }))?;
+    terminal.line("")?;
     let tenths = |us: u64| format!("{}.{}", grouped(us / 1000), us % 1000 / 100);
     let head = ["  PHASE", "AT MS", "TOOK MS", "DETAIL"].map(str::to_owned).to_vec();
     let rows = record.steps.iter().map(|step| {
         let took = step.took_us.map_or_else(|| "...".to_owned(), tenths);
         vec![format!("  {}", step.phase.name()), tenths(step.at_us), took, step.detail.clone()]
     });
-    page.columns(&std::iter::once(head).chain(rows).collect::<Vec<_>>(), &[1, 2])?;
+    terminal.columns(&std::iter::once(head).chain(rows).collect::<Vec<_>>(), &[1, 2])?;
     Ok(())
 }

@@ -25,7 +25,7 @@ pub use self::args::{
     WatchArgs,
 };
 pub use self::kubectl::run_as_plugin;
-use self::table::{Page, WIDTH, wrap};
+use self::table::{Terminal, WIDTH, wrap};
 
 /// The exit codes of all these commands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -117,15 +117,15 @@ pub fn run(command: &Command) -> (Exit, Option<String>) {
 }
 
 async fn execute(command: &Command) -> Result<Exit, Failure> {
-    let mut page = Page::standard();
+    let mut terminal = Terminal::standard();
     match command {
-        Command::Status(args) => status::run(args, &mut page).await,
-        Command::Watch(args) => watch::run(args, &mut page).await,
-        Command::Explain(args) => explain::run(args, &mut page).await,
-        Command::Doctor(args) => doctor::run(args, &mut page).await,
-        Command::History(args) => history::run(args, &mut page).await,
-        Command::Switchover(args) => switchover::run(args, &mut page).await,
-        Command::Reset(args) => reset::run(args, &mut page).await,
+        Command::Status(args) => status::run(args, &mut terminal).await,
+        Command::Watch(args) => watch::run(args, &mut terminal).await,
+        Command::Explain(args) => explain::run(args, &mut terminal).await,
+        Command::Doctor(args) => doctor::run(args, &mut terminal).await,
+        Command::History(args) => history::run(args, &mut terminal).await,
+        Command::Switchover(args) => switchover::run(args, &mut terminal).await,
+        Command::Reset(args) => reset::run(args, &mut terminal).await,
     }
 }
 

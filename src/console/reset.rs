@@ -2,27 +2,27 @@
 
 use super::args::{ConnectArgs, ResetArgs};
 use super::source::Source;
-use super::table::Page;
+use super::table::Terminal;
 use super::{Exit, Failure};
 use crate::agent::options::address;
 use crate::protocol::glob;
 use crate::protocol::resp::Reply;
 
-pub(super) async fn run(args: &ResetArgs, page: &mut Page) -> Result<Exit, Failure> {
+pub(super) async fn run(args: &ResetArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let mut source = Source::new(&args.connect)?;
     let facts = source.explain_one(&args.group).await?.facts;
     if source.is_genuine {
         return Err(Failure::Refused(by_hand(&args.group)));
     }
-    page.line(&forget(&mut source, args).await?)?;
+    terminal.line(&forget(&mut source, args).await?)?;
     let mut exit = Exit::Done;
     for daemon in facts.daemons.iter().skip(1).filter(|daemon| !daemon.down) {
         let at = address(&daemon.address).map_err(|error| Failure::Usage(error.to_owned()))?;
         let mut other = Source::new(&ConnectArgs { at: Some(at), ..args.connect.clone() })?;
         match forget(&mut other, args).await {
-            Ok(text) => page.line(&text)?,
+            Ok(text) => terminal.line(&text)?,
             Err(error) => {
-                page.paragraph("", &format!("{error}. Run this command there with --at.",))?;
+                terminal.paragraph("", &format!("{error}. Run this command there with --at.",))?;
                 exit = Exit::Found;
             }
         }

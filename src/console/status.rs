@@ -2,7 +2,7 @@
 
 use super::args::{Output, StatusArgs};
 use super::source::Source;
-use super::table::{Page, sentence};
+use super::table::{Terminal, sentence};
 use super::{Exit, Failure, history};
 use crate::types::explanation::{Explanation, Fleet, Obstacle, Row, Status, short_span, size};
 use crate::types::history::FailoverRecord;
@@ -10,22 +10,22 @@ use crate::types::history::FailoverRecord;
 /// Groups that are listed without `--all`, unless more need attention.
 const LISTED: usize = 10;
 
-pub(super) async fn run(args: &StatusArgs, page: &mut Page) -> Result<Exit, Failure> {
+pub(super) async fn run(args: &StatusArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let mut source = Source::new(&args.connect)?;
     if let Some(name) = &args.group {
         let explanation = source.explain_one(name).await?;
         match args.output {
-            Output::Json => page.json(&explanation)?,
-            Output::Text => one(&explanation, page)?,
+            Output::Json => terminal.json(&explanation)?,
+            Output::Text => one(&explanation, terminal)?,
         }
         return Ok(exit(explanation.status));
     }
     let explanations = source.explain(None).await?;
     if args.output == Output::Json {
-        page.json(&explanations)?;
+        terminal.json(&explanations)?;
     } else {
         let records = source.history(None).await?;
-        all(&explanations, records.as_deref(), args.all, page)?;
+        all(&explanations, records.as_deref(), args.all, terminal)?;
     }
     let worst =
         explanations.iter().map(|explanation| exit(explanation.status)).find(|exit| *exit != Exit::Done);
@@ -43,13 +43,13 @@ fn all(
     explanations: &[Explanation],
     records: Option<&[FailoverRecord]>,
     whole: bool,
-    page: &mut Page,
+    terminal: &mut Terminal,
 ) -> Result<(), Failure> {
     let now = explanations.first().map_or(0, |explanation| explanation.facts.now);
     let mut rows: Vec<Row> = explanations.iter().map(Explanation::row).collect();
     rows.sort_by(|a, b| (place(a.status), &a.group).cmp(&(place(b.status), &b.group)));
     let fleet = Fleet::new(&rows);
-    page.answers([&fleet.can_write, &fleet.doing, &fleet.advice], now)?;
+    terminal.answers([&fleet.can_write, &fleet.doing, &fleet.advice], now)?;
     if rows.is_empty() {
         return Ok(());
     }
@@ -75,10 +75,11 @@ fn all(
             last,
         ]
     };
-    page.line("")?;
-    page.columns(&std::iter::once(head).chain(rows.iter().take(shown).map(line)).collect::<Vec<_>>(), &[])?;
+    terminal.line("")?;
+    terminal
+        .columns(&std::iter::once(head).chain(rows.iter().take(shown).map(line)).collect::<Vec<_>>(), &[])?;
     if rows.len() > shown {
-        page.line(&format!("  ... {} more without a problem; --all shows them", rows.len() - shown))?;
+        terminal.line(&format!("  ... {} more without a problem; --all shows them", rows.len() - shown))?;
     }
     Ok(())
 }
@@ -91,10 +92,10 @@ const fn place(status: Status) -> u8 {
     }
 }
 
-fn one(explanation: &Explanation, page: &mut Page) -> Result<(), Failure> {
+fn one(explanation: &Explanation, terminal: &mut Terminal) -> Result<(), Failure> {
     let facts = &explanation.facts;
-    page.explanation(explanation)?;
-    page.line("")?;
+    terminal.explanation(explanation)?;
+    terminal.line("")?;
     let primary = &facts.primary;
     let rate = primary.server.input_rate.map_or_else(String::new, |rate| format!("{}/s", size(rate)));
     let state = if primary.down { "down".to_owned() } else { rate };
@@ -131,15 +132,15 @@ fn one(explanation: &Explanation, page: &mut Page) -> Result<(), Failure> {
         let own = if index == 0 { "answered this" } else { "" };
         rows.push(vec!["  daemon".to_owned(), daemon.address.clone(), state, own.to_owned(), String::new()]);
     }
-    page.columns(&rows, &[])?;
+    terminal.columns(&rows, &[])?;
     if !explanation.remedies.is_empty() {
-        page.line("")?;
-        page.line(&format!("vedette explain {} says why, and what helps.", facts.group))?;
+        terminal.line("")?;
+        terminal.line(&format!("vedette explain {} says why, and what helps.", facts.group))?;
     }
     let note = sentence(&explanation.note, facts.now);
     if explanation.status == Status::AtRisk && !note.is_empty() {
-        page.line("")?;
-        page.line(&note)?;
+        terminal.line("")?;
+        terminal.line(&note)?;
     }
     Ok(())
 }

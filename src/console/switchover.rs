@@ -7,14 +7,14 @@ use tokio::time::sleep;
 
 use super::args::SwitchoverArgs;
 use super::source::Source;
-use super::table::Page;
+use super::table::Terminal;
 use super::{Exit, Failure, within};
 use crate::types::explanation::{Activity, Explanation, Facts, Writes, millis, size};
 use crate::types::history::FailoverRecord;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-pub(super) async fn run(args: &SwitchoverArgs, page: &mut Page) -> Result<Exit, Failure> {
+pub(super) async fn run(args: &SwitchoverArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let mut source = Source::new(&args.connect)?;
     let explanation = source.explain_one(&args.group).await?;
     let facts = &explanation.facts;
@@ -23,9 +23,9 @@ pub(super) async fn run(args: &SwitchoverArgs, page: &mut Page) -> Result<Exit, 
         return Err(Failure::Refused(by_hand(facts, to, args.accept_loss)));
     }
     check(facts, args)?;
-    announce(facts, args, source.is_genuine, page)?;
+    announce(facts, args, source.is_genuine, terminal)?;
     if !args.yes && !confirmed()? {
-        page.line("Nothing was changed.")?;
+        terminal.line("Nothing was changed.")?;
         return Ok(Exit::Found);
     }
     let before = source.history(Some(&args.group)).await?.and_then(|all| all.into_iter().next());
@@ -40,7 +40,7 @@ pub(super) async fn run(args: &SwitchoverArgs, page: &mut Page) -> Result<Exit, 
         return Err(Failure::Refused(format!("the daemon refuses: {text}")));
     }
     let what = format!("the switchover of '{}'", args.group);
-    within(args.timeout, &what, follow(&mut source, &args.group, &from, before.as_ref(), page)).await
+    within(args.timeout, &what, follow(&mut source, &args.group, &from, before.as_ref(), terminal)).await
 }
 
 /// Rejects a switchover that can't succeed. The error suggests an alternative.
@@ -65,7 +65,12 @@ fn check(facts: &Facts, args: &SwitchoverArgs) -> Result<(), Failure> {
 }
 
 /// Says what will happen.
-fn announce(facts: &Facts, args: &SwitchoverArgs, is_genuine: bool, page: &mut Page) -> Result<(), Failure> {
+fn announce(
+    facts: &Facts,
+    args: &SwitchoverArgs,
+    is_genuine: bool,
+    terminal: &mut Terminal,
+) -> Result<(), Failure> {
     let from = &facts.primary.address;
     let chosen = facts.replicas.iter().find(|replica| Some(&replica.node.address) == args.to.as_ref());
     let next = chosen.or_else(|| facts.fit().next());
@@ -74,16 +79,16 @@ fn announce(facts: &Facts, args: &SwitchoverArgs, is_genuine: bool, page: &mut P
     let at = next.map_or("", |next| next.node.address.as_str());
     // The daemon asks the replicas again before it chooses. It may then choose another replica of equal rank.
     let best = if args.to.is_some() { "" } else { "the best replica, now " };
-    page.line(&format!("{from} -> {best}{at}{behind}."))?;
+    terminal.line(&format!("{from} -> {best}{at}{behind}."))?;
     if is_genuine {
-        page.line("This Sentinel doesn't hold back writes: the last ones can be lost.")?;
+        terminal.line("This Sentinel doesn't hold back writes: the last ones can be lost.")?;
         if !args.reason.is_empty() {
-            page.line("It keeps no history: the reason is not recorded.")?;
+            terminal.line("It keeps no history: the reason is not recorded.")?;
         }
     } else if matches!(facts.writes, Writes::Yes { .. }) {
-        page.line("Writes wait 1 s at most. If the switchover needs longer, it is undone.")?;
+        terminal.line("Writes wait 1 s at most. If the switchover needs longer, it is undone.")?;
     } else {
-        page.line("The primary is down. The writes that this replica lacks are lost.")?;
+        terminal.line("The primary is down. The writes that this replica lacks are lost.")?;
     }
     Ok(())
 }
@@ -125,7 +130,7 @@ async fn follow(
     group: &str,
     from: &str,
     before: Option<&FailoverRecord>,
-    page: &mut Page,
+    terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
     let mut began = false;
     loop {
@@ -135,7 +140,7 @@ async fn follow(
         let moved = explanation.facts.primary.address != from;
         let runs = explanation.facts.activity.is_acting();
         if moved && !runs {
-            return report(source, group, &explanation, page).await;
+            return report(source, group, &explanation, terminal).await;
         }
         let is_new = |record: &FailoverRecord| before.is_none_or(|before| before.epoch != record.epoch);
         let last = records.into_iter().flatten().find(|record| record.result.is_some() && is_new(record));
@@ -155,7 +160,7 @@ async fn report(
     source: &mut Source,
     group: &str,
     now: &Explanation,
-    page: &mut Page,
+    terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
     let last: Option<FailoverRecord> =
         source.history(Some(group)).await?.and_then(|all| all.into_iter().next());
@@ -170,6 +175,6 @@ async fn report(
         }
         None => format!("Done: {primary} is the primary."),
     };
-    page.line(&text)?;
+    terminal.line(&text)?;
     Ok(Exit::Done)
 }

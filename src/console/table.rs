@@ -13,12 +13,12 @@ const ANSWERS: usize = 20;
 const NO_BREAK: char = '\u{a0}';
 
 /// Standard output, or a text in tests.
-pub(super) struct Page {
+pub(super) struct Terminal {
     out: Box<dyn Write>,
     color: bool,
 }
 
-impl Page {
+impl Terminal {
     /// Standard output. Colours only on a terminal, and not if `NO_COLOR` is set.
     pub(super) fn standard() -> Self {
         let plain = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
@@ -202,8 +202,8 @@ pub(super) mod tests {
     }
 
     impl Paper {
-        pub(in crate::console) fn page(&self) -> Page {
-            Page { out: Box::new(self.clone()), color: false }
+        pub(in crate::console) fn terminal(&self) -> Terminal {
+            Terminal { out: Box::new(self.clone()), color: false }
         }
 
         pub(in crate::console) fn text(&self) -> String {
@@ -218,7 +218,7 @@ pub(super) mod tests {
             "the link to the primary was down for 3 h 12 min before the primary failed; allowed are 50 s";
         let rows = [["REPLICA", "BEHIND", "WHY NOT"], ["10.20.2.31:6379", "13.1 MB", long]];
         let rows = rows.map(|row| row.map(str::to_owned).to_vec());
-        paper.page().columns(&rows, &[1]).unwrap();
+        paper.terminal().columns(&rows, &[1]).unwrap();
         let text = paper.text();
         assert!(text.lines().all(|line| line.chars().count() <= WIDTH), "{text}");
         assert!(

@@ -6,7 +6,7 @@ use tokio::time::{Instant, timeout};
 
 use super::args::WatchArgs;
 use super::source::Source;
-use super::table::{Page, sentence};
+use super::table::{Terminal, sentence};
 use super::{Exit, Failure};
 use crate::protocol::resp::Reply;
 use crate::types::explanation::{Activity, grouped};
@@ -31,20 +31,20 @@ const LEFT_OUT: [&str; 11] = [
     "__sentinel__:hello",
 ];
 
-pub(super) async fn run(args: &WatchArgs, page: &mut Page) -> Result<Exit, Failure> {
+pub(super) async fn run(args: &WatchArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let mut source = Source::new(&args.connect)?;
     let explanations = source.explain(args.group.as_deref()).await?;
     let mut events = args.connect.client()?;
     events.ask(&["PSUBSCRIBE", "*"]).await.map_err(|error| Failure::NoAnswer(error.to_string()))?;
     if let Some(explanation) = explanations.first().filter(|_| args.group.is_some()) {
-        page.explanation(explanation)?;
+        terminal.explanation(explanation)?;
     } else {
-        page.line(&format!("Watching {} groups", explanations.len()))?;
+        terminal.line(&format!("Watching {} groups", explanations.len()))?;
     }
     let mut watch = Watch { group: args.group.clone(), source, start: None, waits_for: String::new() };
     loop {
         match timeout(QUIET, events.receive()).await {
-            Err(_) => watch.show_wait(page).await?,
+            Err(_) => watch.show_wait(terminal).await?,
             Ok(Err(error)) => {
                 return Err(Failure::NoAnswer(format!("the daemon closed the connection: {error}")));
             }
@@ -52,7 +52,7 @@ pub(super) async fn run(args: &WatchArgs, page: &mut Page) -> Result<Exit, Failu
                 let words: Vec<&str> =
                     message.elements().unwrap_or_default().iter().filter_map(Reply::text).collect();
                 if let ["pmessage", _, name, payload] = words[..]
-                    && let Some(exit) = watch.event(name, payload, page).await?
+                    && let Some(exit) = watch.event(name, payload, terminal).await?
                     && args.once
                 {
                     return Ok(exit);
@@ -72,7 +72,12 @@ struct Watch {
 
 impl Watch {
     /// Shows an event. Returns how the failover ended, if it did.
-    async fn event(&mut self, name: &str, payload: &str, page: &mut Page) -> Result<Option<Exit>, Failure> {
+    async fn event(
+        &mut self,
+        name: &str,
+        payload: &str,
+        terminal: &mut Terminal,
+    ) -> Result<Option<Exit>, Failure> {
         let at = Instant::now();
         let words: Vec<&str> = payload.split(' ').collect();
         let is_about = |group: &String| words.contains(&group.as_str());
@@ -81,12 +86,12 @@ impl Watch {
         }
         let primary_down = name == "+sdown" && words.first() == Some(&"master");
         if primary_down && self.start.is_none() {
-            self.begin(words.get(1).copied().unwrap_or_default(), at, page).await?;
+            self.begin(words.get(1).copied().unwrap_or_default(), at, terminal).await?;
         }
         if name == "+try-failover" {
             self.start.get_or_insert(at);
         }
-        self.line(at, &format!("{name:20}{}", about(name, &words, payload)), page)?;
+        self.line(at, &format!("{name:20}{}", about(name, &words, payload)), terminal)?;
         let ended = match name {
             "+switch-master" => Some(Exit::Done),
             name if name.starts_with("-failover-abort") => Some(Exit::Found),
@@ -99,28 +104,28 @@ impl Watch {
     }
 
     /// The primary is down: the times count from its last reply.
-    async fn begin(&mut self, group: &str, at: Instant, page: &mut Page) -> Result<(), Failure> {
+    async fn begin(&mut self, group: &str, at: Instant, terminal: &mut Terminal) -> Result<(), Failure> {
         let facts = self.source.explain_one(group).await?.facts;
         let silent = facts.primary.last_reply.map_or(0, |last| facts.now.saturating_sub(last));
         let start = at.checked_sub(Duration::from_millis(silent)).unwrap_or(at);
         self.start = Some(start);
-        self.line(start, &format!("last reply of {}", facts.primary.address), page)
+        self.line(start, &format!("last reply of {}", facts.primary.address), terminal)
     }
 
     /// What a failover that makes no progress waits for.
-    async fn show_wait(&mut self, page: &mut Page) -> Result<(), Failure> {
+    async fn show_wait(&mut self, terminal: &mut Terminal) -> Result<(), Failure> {
         let Some(group) = self.group.clone().filter(|_| self.start.is_some()) else { return Ok(()) };
         let explanation = self.source.explain_one(&group).await?;
         let text = sentence(&explanation.doing.line, explanation.facts.now);
         let key = format!("{:?}", std::mem::discriminant(&explanation.facts.activity));
         if explanation.facts.activity != Activity::Watching && key != self.waits_for {
             self.waits_for = key;
-            self.line(Instant::now(), &text, page)?;
+            self.line(Instant::now(), &text, terminal)?;
         }
         Ok(())
     }
 
-    fn line(&self, at: Instant, text: &str, page: &mut Page) -> Result<(), Failure> {
+    fn line(&self, at: Instant, text: &str, terminal: &mut Terminal) -> Result<(), Failure> {
         let ago = i64::try_from(at.elapsed().as_millis()).unwrap_or(0);
         let clock = jiff::Zoned::now().checked_sub(jiff::SignedDuration::from_millis(ago));
         let clock = clock.map(|clock| clock.strftime("%H:%M:%S%.3f").to_string()).unwrap_or_default();
@@ -128,7 +133,7 @@ impl Watch {
             let micros = u64::try_from(at.saturating_duration_since(start).as_micros()).unwrap_or(u64::MAX);
             format!("{}.{} ms", grouped(micros / 1000), micros % 1000 / 100)
         });
-        page.line(&format!("{clock}  {after:>11}  {text}"))?;
+        terminal.line(&format!("{clock}  {after:>11}  {text}"))?;
         Ok(())
     }
 }

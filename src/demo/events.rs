@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::fleet::Place;
+use super::processes::Place;
 use crate::link::client::{self, Client};
 use crate::protocol::resp::Reply;
 

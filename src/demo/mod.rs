@@ -9,10 +9,10 @@ mod args;
 mod error;
 mod events;
 mod find;
-mod fleet;
 mod folder;
 mod ports;
 mod process;
+mod processes;
 mod scene;
 mod screen;
 mod session;
@@ -34,7 +34,7 @@ use tokio::task::LocalSet;
 pub use args::DemoArgs;
 pub use error::Error;
 use find::Programs;
-use fleet::Fleet;
+use processes::Processes;
 use screen::{Look, Screen};
 use session::Session;
 use text::{Line, Tone};
@@ -79,14 +79,14 @@ fn show(args: &DemoArgs) -> Result<u8, Error> {
     LocalSet::new().block_on(&runtime, async {
         // From here on a signal ends the demo in order. No process runs yet.
         let mut signals = Signals::new().map_err(|source| Error::Runtime { source })?;
-        let mut fleet = Fleet::prepare(programs, args.keep)?;
+        let mut processes = Processes::prepare(programs, args.keep)?;
         let shown = Cell::new(false);
         let ended = tokio::select! {
-            result = run_all(&mut fleet, args, &shown) => result.map(|()| 0),
+            result = run_all(&mut processes, args, &shown) => result.map(|()| 0),
             code = signals.next() => Ok(if shown.get() { 0 } else { code }),
         };
-        fleet.stop().await;
-        if let Some(folder) = fleet.kept() {
+        processes.stop().await;
+        if let Some(folder) = processes.kept() {
             let line = Line::of(format!("configuration files and logs: {folder}"));
             Screen::new(io::stdout(), Look::detect(true)).line(&line);
         }
@@ -95,10 +95,10 @@ fn show(args: &DemoArgs) -> Result<u8, Error> {
 }
 
 /// Shows both failovers and sets `shown`. Then returns with `--once`, otherwise stays up.
-async fn run_all(fleet: &mut Fleet, args: &DemoArgs, shown: &Cell<bool>) -> Result<(), Error> {
+async fn run_all(processes: &mut Processes, args: &DemoArgs, shown: &Cell<bool>) -> Result<(), Error> {
     let screen = Screen::new(io::stdout(), Look::detect(args.plain));
-    let mut session = Session::new(fleet, screen);
-    let programs = session.fleet.programs();
+    let mut session = Session::new(processes, screen);
+    let programs = session.processes.programs();
     let head = Line::default().and(Tone::Strong, "vedette demo");
     session.print(
         &head.and(Tone::Dim, format!(": {} and {}", programs.server.display(), programs.sentinel.display())),

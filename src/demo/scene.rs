@@ -1,6 +1,6 @@
 //! The state of the data nodes, daemons and the writer, and the picture that shows it.
 
-use super::fleet::{COUNT, Map, Place};
+use super::processes::{COUNT, Map, Place};
 use super::text::{Glyphs, Line, Tone, grouped};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 
 use super::error::Error;
 use super::events::{self, Events};
-use super::fleet::{Fleet, Map, Place};
+use super::processes::{Map, Place, Processes};
 use super::scene::Scene;
 use super::screen::Screen;
 use super::text::{Line, Tone, millis};
@@ -35,7 +35,7 @@ struct Step {
 
 /// The running demo. All its tasks run on one thread, so they share state without locks.
 pub(super) struct Session<'a> {
-    pub(super) fleet: &'a mut Fleet,
+    pub(super) processes: &'a mut Processes,
     /// Names and ports.
     pub(super) map: Map,
     /// State of the processes.
@@ -53,11 +53,11 @@ pub(super) struct Session<'a> {
 }
 
 impl<'a> Session<'a> {
-    /// Starts to query and draw the processes of `fleet`. Must be called inside a `LocalSet`.
-    pub(super) fn new(fleet: &'a mut Fleet, screen: Screen<Stdout>) -> Self {
-        let map = fleet.map();
+    /// Starts to query and draw the processes. Must be called inside a `LocalSet`.
+    pub(super) fn new(processes: &'a mut Processes, screen: Screen<Stdout>) -> Self {
+        let map = processes.map();
         let mut session = Self {
-            fleet,
+            processes,
             map,
             scene: Rc::new(RefCell::new(Scene::new(map))),
             events: Rc::default(),
@@ -155,7 +155,7 @@ impl<'a> Session<'a> {
 
     /// Returns an error if a process has ended unexpectedly or the output is closed.
     pub(super) fn check(&mut self, what: &str) -> Result<(), Error> {
-        self.fleet.check(what, self.down)?;
+        self.processes.check(what, self.down)?;
         self.writable()
     }
 
@@ -169,7 +169,7 @@ impl<'a> Session<'a> {
     fn detail(&self) -> String {
         let picture = self.scene.borrow().draw(&super::text::Glyphs::ASCII);
         let picture: String = picture.iter().map(|line| format!("\n{}", line.render(false))).collect();
-        format!("{picture}{}", self.fleet.daemon_logs())
+        format!("{picture}{}", self.processes.daemon_logs())
     }
 
     fn sync_writer(&self) {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::error::Error;
-use super::fleet::{GROUP, Map, Place};
+use super::processes::{GROUP, Map, Place};
 use super::session::Session;
 use super::text::{Line, Tone, grouped, millis};
 use super::timeline::{Timeline, about};
@@ -36,7 +36,7 @@ pub(super) async fn run_steps(session: &mut Session<'_>) -> Result<(), Error> {
 async fn start_group(session: &mut Session<'_>) -> Result<(), Error> {
     session.begin(1, STEPS, "a primary and two replicas start");
     for node in session.map.nodes {
-        session.fleet.start(node)?;
+        session.processes.start(node)?;
     }
     let primary = session.map.nodes[0];
     session
@@ -46,7 +46,7 @@ async fn start_group(session: &mut Session<'_>) -> Result<(), Error> {
 
     session.begin(2, STEPS, "three daemons start and discover each other");
     for daemon in session.map.daemons {
-        session.fleet.start(daemon)?;
+        session.processes.start(daemon)?;
     }
     session
         .wait("the daemons to discover each other", START_LIMIT, |scene, _, events| {
@@ -76,7 +76,7 @@ async fn kill_primary(session: &mut Session<'_>, old: Place) -> Result<(), Error
     let mark = session.events.borrow().next();
     session.down = Some(old);
     let start = Instant::now();
-    session.fleet.kill(old);
+    session.processes.kill(old);
     show_failover(session, old, start, mark, &format!("kill -9 of {}, the primary", old.name)).await
 }
 
@@ -84,7 +84,7 @@ async fn restart_old_primary(session: &mut Session<'_>, old: Place) -> Result<()
     let primary = session.scene.borrow().primary();
     let text = format!("{} restarts as a primary and becomes a replica of {}", old.name, primary.name);
     session.begin(5, STEPS, &text);
-    session.fleet.start(old)?;
+    session.processes.start(old)?;
     session.down = None;
     session
         .wait("the old primary to become a replica", RETURN_LIMIT, |scene, _, _| {
@@ -177,7 +177,7 @@ pub(super) async fn stay_up(session: &mut Session<'_>) -> Result<(), Error> {
         let lines = event_lines(session, mark);
         mark = session.events.borrow().next();
         session.print_all(&lines);
-        for place in session.fleet.ended() {
+        for place in session.processes.ended() {
             if !ended.iter().any(|(known, _)| *known == place) {
                 ended.push((place, Instant::now()));
                 session.print(
@@ -189,8 +189,8 @@ pub(super) async fn stay_up(session: &mut Session<'_>) -> Result<(), Error> {
         }
         if let Some(index) = ended.iter().position(|(_, since)| since.elapsed() >= RESTART) {
             let (place, _) = ended.remove(index);
-            session.fleet.start(place)?;
-            let pid = session.fleet.pid(place).unwrap_or_default();
+            session.processes.start(place)?;
+            let pid = session.processes.pid(place).unwrap_or_default();
             session.print(
                 &Line::default().to(4).and(Tone::Good, format!("{} starts again, pid {pid}", place.name)),
             );
@@ -212,7 +212,7 @@ fn event_lines(session: &Session<'_>, mark: usize) -> Vec<Line> {
 fn hints(session: &Session<'_>) -> Vec<Line> {
     let Map { nodes, daemons } = session.map;
     let primary = session.scene.borrow().primary();
-    let client = &session.fleet.programs().client;
+    let client = &session.processes.programs().client;
     let name = client.as_deref().and_then(|path| path.file_name()).and_then(|name| name.to_str());
     let cli = name.unwrap_or("redis-cli");
     let command = |command: String, why: &str| {
@@ -235,7 +235,7 @@ fn hints(session: &Session<'_>) -> Vec<Line> {
         lines.push(command(format!("curl http://127.0.0.1:{admin}/metrics"), "metrics for Prometheus"));
     }
     for place in nodes.into_iter().chain(daemons) {
-        let pid = session.fleet.pid(place).unwrap_or_default();
+        let pid = session.processes.pid(place).unwrap_or_default();
         let why =
             if place == primary { format!("{}, the primary", place.name) } else { place.name.to_owned() };
         lines.push(command(format!("kill -9 {pid}"), &why));

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::events::Message;
-use super::fleet::{Map, Place};
+use super::processes::{Map, Place};
 use super::text::{Glyphs, Line, Tone, grouped};
 use super::writer::Ack;
 

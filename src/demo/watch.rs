@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::fleet::{GROUP, Place};
+use super::processes::{GROUP, Place};
 use super::scene::{DaemonState, NodeState, Scene};
 use crate::link::client::Client;
 use crate::protocol::info::Info;

@@ -9,7 +9,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
 use super::error::Error;
 use super::events::Events;
-use super::fleet::{GROUP, Map, Place};
+use super::processes::{GROUP, Map, Place};
 use crate::link::client::{self, Client};
 use crate::protocol::resp::Reply;
 

@@ -21,7 +21,7 @@ pub(crate) struct Candidate {
     pub(crate) priority: u32,
     pub(crate) offset: u64,
     /// Down, disconnected, silent, without INFO, or disconnected from the primary for too long.
-    pub(crate) unfit: bool,
+    pub(crate) is_excluded: bool,
 }
 
 /// The best candidate. The criteria, in order: the primary replicates from it; it reports itself as a
@@ -36,7 +36,7 @@ type Rank = (bool, bool, bool, u32, Reverse<u64>, (bool, String, String));
 
 impl Candidate {
     pub(crate) const fn is_eligible(&self) -> bool {
-        !self.unfit && self.priority != 0
+        !self.is_excluded && self.priority != 0
     }
 
     pub(crate) fn rank(&self) -> Rank {
@@ -73,7 +73,7 @@ mod tests {
             emptied: false,
             priority,
             offset,
-            unfit: false,
+            is_excluded: false,
         }
     }
 
@@ -104,7 +104,7 @@ mod tests {
     fn replica_that_the_primary_follows_comes_first() {
         let heir = Candidate { stray: true, followed: true, ..candidate("a", 100, 1, "z") };
         assert_eq!(choice(&[heir.clone(), candidate("b", 1, 5, "b")]), Some("a"));
-        assert_eq!(choice(&[Candidate { unfit: true, ..heir }, candidate("b", 1, 5, "b")]), Some("b"));
+        assert_eq!(choice(&[Candidate { is_excluded: true, ..heir }, candidate("b", 1, 5, "b")]), Some("b"));
     }
 
     #[test]
@@ -115,9 +115,9 @@ mod tests {
     }
 
     #[test]
-    fn unfit_and_priority_zero_are_never_chosen() {
-        let unfit = Candidate { unfit: true, ..candidate("a", 1, 9, "a") };
-        assert_eq!(choice(&[unfit, candidate("b", 0, 9, "a")]), None);
+    fn excluded_and_priority_zero_are_never_chosen() {
+        let excluded = Candidate { is_excluded: true, ..candidate("a", 1, 9, "a") };
+        assert_eq!(choice(&[excluded, candidate("b", 0, 9, "a")]), None);
         assert_eq!(choice(&[]), None);
     }
 }

@@ -36,7 +36,7 @@ const ENGINE: &[&[&str]] = &[
 /// Only these folders may import the engine. All others use `types`.
 const DRIVERS: &[&str] = &["daemon", "app", "sim", "fuzz"];
 /// These folders must have no import cycles between their files.
-const WITHOUT_CIRCLES: &[&str] = &["protocol", "types", "engine"];
+const ACYCLIC: &[&str] = &["protocol", "types", "engine"];
 
 /// The names of a module's path: `["engine", "state", "group"]` is `src/engine/state/group.rs`.
 type Module = Vec<String>;
@@ -153,7 +153,7 @@ fn violations(imports: &Imports) -> Vec<String> {
             found.push(format!("{} imports {}", from.join("/"), to.join("/")));
         }
     }
-    for file in imports.keys().filter(|file| WITHOUT_CIRCLES.contains(&file[0].as_str())) {
+    for file in imports.keys().filter(|file| ACYCLIC.contains(&file[0].as_str())) {
         let (mut reached, mut next) = (BTreeSet::new(), vec![file]);
         while let Some(other) = next.pop() {
             next.extend(imports.get(other).into_iter().flatten().filter(|to| reached.insert(*to)));

@@ -33,7 +33,7 @@ pub(crate) use debian::Debian;
 pub(crate) use documents::printed;
 pub(crate) use events::Events;
 pub(crate) use external::{external, newest};
-pub(crate) use fake::FakeFleet;
+pub(crate) use fake::FakeNodes;
 pub(crate) use group::{Group, Spec};
 pub(crate) use hosts::{Host, Network};
 pub(crate) use names::{NameServer, Names};

@@ -51,7 +51,7 @@ fn ranking(fleet: &Leases, group: &Group) -> Vec<(Candidate, Option<Obstacle>)> 
     for (candidate, obstacle) in &mut all {
         if let Some(down_since) = group.replicas.get(&candidate.name).and_then(|replica| replica.down_since) {
             *obstacle = Some(Obstacle::Down { since: Some(down_since.as_millis()) });
-            candidate.unfit = true;
+            candidate.is_excluded = true;
         }
     }
     all.sort_by_cached_key(|(candidate, _)| (!candidate.is_eligible(), candidate.rank()));

@@ -57,7 +57,7 @@ fn report_start(
             ("SwitchoverStarted", format!("planned switchover away from primary '{from}' started"))
         }
         Purpose::Failover if asked => {
-            ("FailoverStarted", format!("failover of primary '{from}' started at an operator's request"))
+            ("FailoverStarted", format!("failover of primary '{from}' started at an administrator's request"))
         }
         Purpose::Failover => {
             let members = failover.opinions.len();

@@ -222,7 +222,7 @@ pub(crate) struct Peer {
     /// The configuration that it reports.
     pub(crate) config: PeerConfig,
     /// The primary in its last hello, if that was not this daemon's, and since when its hellos have differed.
-    pub(crate) other_primary: Option<(Address, Time)>,
+    pub(crate) other_primary: Option<(Box<Address>, Time)>,
 }
 
 impl Peer {

@@ -146,7 +146,7 @@ fn candidates(group: &Group, resort: Option<u64>, cx: &Context<'_>) -> Vec<(Cand
             followed: followed(replica),
             priority: replica.data().map_or(0, |data| data.priority),
             offset: replica.data().map_or(0, |data| data.offset),
-            unfit: obstacle.is_some(),
+            is_excluded: obstacle.is_some(),
         };
         (candidate, obstacle)
     };
@@ -173,7 +173,7 @@ pub(crate) fn choose(group: &Group, planned: bool, cx: &Context<'_>) -> Option<S
         let mut candidates: Vec<Candidate> = all.map(|(candidate, _)| candidate).collect();
         if planned {
             for candidate in &mut candidates {
-                candidate.unfit |= candidate.stray || !is_linked(group, candidate);
+                candidate.is_excluded |= candidate.stray || !is_linked(group, candidate);
             }
         }
         best(&candidates).map(|candidate| candidate.name.clone())

@@ -68,7 +68,7 @@ pub(crate) fn hello(state: &mut State, text: &str, now: Time, out: &mut Actions)
     if let Some(peer) = group.peers.get_mut(hello.run_id).and_then(Instance::peer_mut) {
         peer.hello_at = now;
         let since = peer.other_primary.take().map_or(now, |(_, since)| since);
-        peer.other_primary = differs.then(|| (primary.clone(), since));
+        peer.other_primary = differs.then(|| (Box::new(primary.clone()), since));
         let epochs = (hello.epoch, hello.config_epoch);
         // Most hellos repeat the last one and need no evaluation.
         if (peer.epoch, peer.config_epoch) != epochs {

@@ -47,7 +47,7 @@ struct Table {
     now: Moment,
     /// The number of the last event.
     revision: u64,
-    pages: broadcast::Sender<Bytes>,
+    subscribers: broadcast::Sender<Bytes>,
     /// The groups that this round has yet to compare.
     pending: Vec<String>,
     is_running: bool,
@@ -75,7 +75,7 @@ impl Hub {
             rows: BTreeMap::new(),
             now: 0,
             revision: 0,
-            pages: broadcast::Sender::new(MOST_WAITING),
+            subscribers: broadcast::Sender::new(MOST_WAITING),
             pending: Vec::new(),
             is_running: false,
         };
@@ -100,7 +100,7 @@ impl Hub {
         let rows: Vec<Row> = table.rows.values().cloned().collect();
         let (now, fleet) = (table.now, Fleet::new(&rows));
         let everything = Everything { now, version: env!("CARGO_PKG_VERSION"), fleet, rows: &rows };
-        Ok((event("snapshot", table.revision, &everything), table.pages.subscribe()))
+        Ok((event("snapshot", table.revision, &everything), table.subscribers.subscribe()))
     }
 
     /// Sends changes until no web page is open.
@@ -112,7 +112,7 @@ impl Hub {
                 self.events.mark_unchanged();
             }
             let mut table = self.table.lock().await;
-            if table.pages.receiver_count() == 0 {
+            if table.subscribers.receiver_count() == 0 {
                 table.is_running = false;
                 return;
             }
@@ -148,7 +148,7 @@ impl Table {
             self.revision += 1;
             let change = Change { now: self.now, fleet: &Fleet::new(&rows), rows: &changed, gone: &gone };
             // Sending fails if the last web page was closed meanwhile.
-            let _ = self.pages.send(event("change", self.revision, &change));
+            let _ = self.subscribers.send(event("change", self.revision, &change));
         }
         Ok(())
     }

@@ -203,7 +203,7 @@ impl World {
             11 => {
                 if let Some(mut service) = self.api.services.get("redis").cloned() {
                     let name = self.pods[pod].name.clone();
-                    self.note(|| format!("an operator changes the Service's selector to {name}"));
+                    self.note(|| format!("an administrator changes the Service's selector to {name}"));
                     service.selector.insert("statefulset.kubernetes.io/pod-name".to_owned(), name);
                     let seen = self.api.put_service(service);
                     self.notify_watches(&seen);

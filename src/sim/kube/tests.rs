@@ -224,7 +224,7 @@ fn a_deleted_lease_is_created_again_with_a_higher_epoch() {
 }
 
 #[test]
-fn an_operators_change_of_the_selector_is_reverted() {
+fn an_administrators_change_of_the_selector_is_reverted() {
     let mut world = world(10, QUICK);
     world.wait_until_started();
     let mut service = world.api.services["redis"].clone();

@@ -121,7 +121,7 @@ pub(super) struct Incoming {
 #[derive(Debug)]
 pub(super) enum Requester {
     Peer { net: NetId, args: Vec<Bytes> },
-    Operator { args: Vec<Bytes> },
+    Administrator { args: Vec<Bytes> },
 }
 
 impl World {
@@ -285,8 +285,8 @@ impl World {
         machine.next_client += 1;
         let client = ClientId(machine.next_client);
         let args: Vec<Bytes> = words.iter().map(|word| Bytes::from((*word).to_owned())).collect();
-        machine.clients.insert(client, Requester::Operator { args: args.clone() });
-        self.trace.line(|| format!("operator to d{daemon}: {}", words.join(" ")));
+        machine.clients.insert(client, Requester::Administrator { args: args.clone() });
+        self.trace.line(|| format!("administrator to d{daemon}: {}", words.join(" ")));
         self.drive(daemon, VecDeque::from([Input::Command { client, args }]));
     }
 

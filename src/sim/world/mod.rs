@@ -3,6 +3,7 @@
 //! Each event reaches one process, and the actions of that process are executed before the next event. Every
 //! fact is checked against every invariant.
 
+mod administrator;
 mod boot;
 mod daemon;
 mod deliver;
@@ -10,7 +11,6 @@ mod faults;
 mod forger;
 mod node;
 mod observe;
-mod operator;
 mod settle;
 mod wire;
 mod writer;

@@ -17,7 +17,7 @@ const DISCOVERY: Duration = Duration::from_secs(60);
 /// may follow each other.
 const SETTLING: Duration = Duration::from_secs(300);
 /// When the administrator intervenes.
-const OPERATOR_DELAY: Duration = Duration::from_secs(60);
+const ADMINISTRATOR_DELAY: Duration = Duration::from_secs(60);
 /// How long the agreement must last.
 const STEADY: Duration = Duration::from_secs(3);
 /// Time between two checks of the agreement.
@@ -30,7 +30,9 @@ impl World {
         while self.violation.is_none() {
             match self.disagreement() {
                 None => return,
-                Some(what) if self.now >= end => self.break_rule("the daemons discover the fleet", what),
+                Some(what) if self.now >= end => {
+                    self.break_rule("the daemons discover each other and the replicas", what);
+                }
                 Some(_) => self.run_for(CHECK_EVERY),
             }
         }
@@ -76,8 +78,8 @@ impl World {
                     if self.figures().contested {
                         return;
                     }
-                    if self.now.since(begin) >= OPERATOR_DELAY {
-                        self.repair_by_operator();
+                    if self.now.since(begin) >= ADMINISTRATOR_DELAY {
+                        self.repair_by_administrator();
                     }
                     if self.now.since(begin) >= SETTLING {
                         self.trace_all_views();

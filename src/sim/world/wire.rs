@@ -63,7 +63,7 @@ impl World {
             None => {
                 self.break_rule("one answer for each command", format!("d{daemon} answers {client:?} twice"));
             }
-            Some(Requester::Operator { args }) => self.observe_answer(daemon, &args, &reply),
+            Some(Requester::Administrator { args }) => self.observe_answer(daemon, &args, &reply),
             Some(Requester::Peer { net, args }) => {
                 self.observe_vote(daemon, &args, &reply);
                 let due = self.net.send(self.now, net, Side::Listener, Packet::Reply(reply));
@@ -81,7 +81,7 @@ impl World {
         let clients = self.daemons[daemon].clients.values();
         clients
             .map(|requester| match requester {
-                Requester::Peer { args, .. } | Requester::Operator { args } => format!("{args:?}"),
+                Requester::Peer { args, .. } | Requester::Administrator { args } => format!("{args:?}"),
             })
             .collect()
     }

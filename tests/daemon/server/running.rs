@@ -22,7 +22,7 @@ use vedette::types::ids::ClientId;
 use crate::support::Port;
 
 /// Timeout of every step. It is generous, because no test measures time.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// What a test asks the server's thread to do.
 enum Ask {
@@ -185,7 +185,7 @@ impl Running {
     fn ask<T>(&self, make: impl FnOnce(mpsc::Sender<T>) -> Ask) -> T {
         let (answer, answered) = mpsc::channel();
         self.asks.send(make(answer)).unwrap_or_else(|_| panic!("the server has ended"));
-        answered.recv_timeout(PATIENCE).unwrap()
+        answered.recv_timeout(TIMEOUT).unwrap()
     }
 
     pub(crate) fn publish(&self, channel: &str, payload: &str) -> usize {
@@ -221,7 +221,7 @@ impl Running {
     pub(crate) fn until(&self, what: &str, holds: impl Fn(&ServerStats) -> bool) {
         let start = Instant::now();
         while !holds(&self.stats()) {
-            assert!(start.elapsed() < PATIENCE, "{what}: {:?}", self.stats());
+            assert!(start.elapsed() < TIMEOUT, "{what}: {:?}", self.stats());
             std::thread::sleep(Duration::from_millis(5));
         }
     }
@@ -279,7 +279,7 @@ pub(crate) struct Client {
 impl Client {
     pub(crate) fn connect(port: u16) -> Self {
         let stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         stream.set_nodelay(true).unwrap();
         Self { stream, unread: Vec::new() }
     }

@@ -12,7 +12,7 @@ use vedette::config::general::{AuthClients, Tls};
 use vedette::link::tls::{TlsFiles, client_config};
 use vedette::server::{Server, ServerConfig};
 
-use super::running::{PATIENCE, Running, config, free_port, general};
+use super::running::{Running, TIMEOUT, config, free_port, general};
 
 /// A certificate authority, with its files in a folder.
 struct Authority {
@@ -66,7 +66,7 @@ impl Authority {
         let name = ServerName::try_from("vedette.test").unwrap();
         let session = ClientConnection::new(client_config(&files).unwrap(), name).unwrap();
         let stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         StreamOwned::new(session, stream)
     }
 

@@ -78,16 +78,16 @@ pub(crate) struct State {
 /// The next event.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Action {
-    Jump,
+    AdvanceClock,
     /// A member's deadline expires.
     Tick(usize),
     /// The watch shows the current Lease.
     Watch(usize),
     /// The watch shows the current Service.
     WatchService(usize),
-    Alarm(usize),
-    Lapse(usize),
-    Wrong(usize),
+    ReportDown(usize),
+    ClearDown(usize),
+    DetectWrongRoles(usize),
     /// A request is carried out and answered.
     Do(usize, usize),
     /// A write is carried out, and its answer is delayed.
@@ -252,13 +252,13 @@ impl State {
         // The members are interchangeable, so the first alarm is always that of the first member.
         let first_alarm = left.alarms == model.budget.alarms;
         if knows && left.alarms > 0 && (at == 0 || !first_alarm) {
-            actions.push(Action::Alarm(at));
+            actions.push(Action::ReportDown(at));
         }
         if left.lapses > 0 {
-            actions.push(Action::Lapse(at));
+            actions.push(Action::ClearDown(at));
         }
         if knows && left.repairs > 0 {
-            actions.push(Action::Wrong(at));
+            actions.push(Action::DetectWrongRoles(at));
         }
         if left.crashes > 0 {
             actions.push(Action::Crash(at));
@@ -311,7 +311,7 @@ impl Model for Fleet {
         }
         let left = &state.left;
         if left.jumps > 0 {
-            actions.push(Action::Jump);
+            actions.push(Action::AdvanceClock);
         }
         actions.extend((0..state.late.len()).map(Action::Late));
         if left.restarts > 0 {
@@ -328,14 +328,14 @@ impl Model for Fleet {
     fn next_state(&self, last: &State, action: Action) -> Option<State> {
         let mut state = last.clone();
         match action {
-            Action::Jump => {
+            Action::AdvanceClock => {
                 state.clock += 1;
                 state.left.jumps -= 1;
             }
             Action::Tick(at) => state.send(at, Input::Tick),
             Action::Watch(at) => state.send(at, Input::Seen(state.world.shown())),
             Action::WatchService(at) => state.send(at, Input::ServiceSeen(state.world.service.clone())),
-            Action::Alarm(at) => {
+            Action::ReportDown(at) => {
                 state.left.alarms -= 1;
                 let about = state.members[at].claimant.committed()?.clone();
                 let opinions = ["m", "n"].map(RunId::from).into();
@@ -343,11 +343,11 @@ impl Model for Fleet {
                     Gathered { about, opinions, fence: Fence::Refused, start_after: Duration::ZERO };
                 state.send(at, Input::Gathered(Some(gathered)));
             }
-            Action::Lapse(at) => {
+            Action::ClearDown(at) => {
                 state.left.lapses -= 1;
                 state.send(at, Input::Gathered(None));
             }
-            Action::Wrong(at) => {
+            Action::DetectWrongRoles(at) => {
                 state.left.repairs -= 1;
                 state.send(at, Input::RolesDiffer(true));
             }

@@ -34,7 +34,7 @@ fn check(model: Fleet, states: usize) {
 }
 
 /// Checks that the invariant is violated without the rule, and that all invariants hold with it.
-fn is_needed(rule: Rule, invariant: Invariant, model: Fleet) {
+fn assert_rule_is_needed(rule: Rule, invariant: Invariant, model: Fleet) {
     let without = Fleet { rules: Rules::without(rule), ..model };
     let wanted = HasDiscoveries::AllOf([name(invariant)].into());
     let checker = without.checker().threads(2).finish_when(wanted).spawn_bfs().join();
@@ -57,33 +57,38 @@ fn invariants_hold_with_a_down_report_and_a_lost_answer() {
 }
 
 #[test]
+fn invariants_hold_when_a_down_report_is_withdrawn() {
+    check(fleet(Budget { alarms: 1, lapses: 1, ..Budget::default() }), 100);
+}
+
+#[test]
 fn repairs_are_made_under_a_claim() {
     let budget = Budget { alarms: 1, repairs: 1, ..Budget::default() };
-    is_needed(Rule::Repair, Invariant::NotDemoted, fleet(budget));
+    assert_rule_is_needed(Rule::Repair, Invariant::NotDemoted, fleet(budget));
 }
 
 #[test]
 fn only_fenced_nodes_are_relied_on() {
     let budget = Budget { alarms: 1, losses: 1, jumps: 1, ..Budget::default() };
-    is_needed(Rule::Fence, Invariant::UndoneStays, fleet(budget));
+    assert_rule_is_needed(Rule::Fence, Invariant::UndoneStays, fleet(budget));
 }
 
 #[test]
 fn only_a_node_with_the_recorded_run_id_is_promoted() {
     let budget = Budget { alarms: 1, restarts: 1, jumps: 1, ..Budget::default() };
-    is_needed(Rule::RunId, Invariant::CommittedHasData, fleet(budget));
+    assert_rule_is_needed(Rule::RunId, Invariant::CommittedHasData, fleet(budget));
 }
 
 #[test]
 fn a_failover_is_undone_only_if_no_candidate_can_be_promoted_later() {
     let budget = Budget { alarms: 1, losses: 2, jumps: 1, ..Budget::default() };
-    is_needed(Rule::Tried, Invariant::UndoneStays, fleet(budget));
+    assert_rule_is_needed(Rule::Tried, Invariant::UndoneStays, fleet(budget));
 }
 
 #[test]
 fn the_service_is_patched_after_a_direct_read() {
     let budget = Budget { alarms: 1, edits: 1, ..Budget::default() };
-    is_needed(Rule::Route, Invariant::ServiceForward, Fleet { service: true, ..fleet(budget) });
+    assert_rule_is_needed(Rule::Route, Invariant::ServiceForward, Fleet { service: true, ..fleet(budget) });
 }
 
 #[test]
@@ -94,19 +99,19 @@ fn the_service_follows_two_commits_in_their_order() {
 #[test]
 fn a_recreated_lease_has_later_epochs() {
     let budget = Budget { alarms: 1, deletions: 1, jumps: 1, ..Budget::default() };
-    is_needed(Rule::Missing, Invariant::OneCommit, fleet(budget));
+    assert_rule_is_needed(Rule::Missing, Invariant::OneCommit, fleet(budget));
 }
 
 #[test]
 fn a_claim_expires_for_its_holder_first() {
     let budget = Budget { alarms: 1, repairs: 1, jumps: 1, ..Budget::default() };
-    is_needed(Rule::TwoThirds, Invariant::NotDemoted, fleet(budget));
+    assert_rule_is_needed(Rule::TwoThirds, Invariant::NotDemoted, fleet(budget));
 }
 
 #[test]
 fn the_duration_of_a_claim_counts_from_the_start_of_the_lease_write() {
     let budget = Budget { alarms: 1, repairs: 1, jumps: 1, delays: 1, ..Budget::default() };
-    is_needed(Rule::FromTheStart, Invariant::NotDemoted, fleet(budget));
+    assert_rule_is_needed(Rule::FromTheStart, Invariant::NotDemoted, fleet(budget));
 }
 
 #[test]

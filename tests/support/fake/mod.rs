@@ -32,20 +32,20 @@ const HOSTS: usize = 250;
 
 /// Groups of fake data nodes, which run until this value is dropped.
 #[derive(Debug)]
-pub(crate) struct FakeFleet {
+pub(crate) struct FakeNodes {
     port: Port,
     groups: Vec<Arc<FakeGroup>>,
     stop: Option<oneshot::Sender<()>>,
     thread: Option<JoinHandle<()>>,
 }
 
-impl FakeFleet {
+impl FakeNodes {
     /// Starts groups of one primary and `replicas` replicas each. Returns when all nodes listen.
     pub(crate) fn start(groups: usize, replicas: usize) -> Self {
         Self::at(LOOPBACK, groups, replicas)
     }
 
-    /// As [`FakeFleet::start`], on `host` and outside loopback, because a Pod can't have a loopback address.
+    /// As [`FakeNodes::start`], on `host` and outside loopback, because a Pod can't have a loopback address.
     pub(crate) fn start_on(host: &Host, groups: usize, replicas: usize) -> Self {
         host.take_range(RANGE.1);
         host.run(|| Self::at(RANGE.0, groups, replicas))
@@ -126,7 +126,7 @@ impl FakeFleet {
     }
 }
 
-impl Drop for FakeFleet {
+impl Drop for FakeNodes {
     fn drop(&mut self) {
         drop(self.stop.take());
         if let Some(thread) = self.thread.take() {

@@ -54,7 +54,7 @@ impl fmt::Debug for Rule {
 
 /// A running proxy on the API server's host. When it is dropped, it accepts no more connections.
 #[derive(Debug)]
-pub(crate) struct Gate {
+pub(crate) struct FaultProxy {
     port: Port,
     place: Option<Host>,
     inside: Arc<Inside>,
@@ -72,7 +72,7 @@ struct Inside {
     closed: AtomicBool,
 }
 
-impl Gate {
+impl FaultProxy {
     /// Starts a proxy in front of `plane`, on its host.
     pub(crate) fn new(plane: &ControlPlane) -> Self {
         let port = Port::reserve();
@@ -119,7 +119,7 @@ impl Gate {
         self.rule_where(line, fault, times);
     }
 
-    /// As [`Gate::rule`], but `fits` decides by a request's head and body.
+    /// As [`FaultProxy::rule`], but `fits` decides by a request's head and body.
     pub(crate) fn rule_where(
         &self,
         fits: impl Fn(&str) -> bool + Send + 'static,
@@ -147,7 +147,7 @@ impl Gate {
     }
 }
 
-impl Drop for Gate {
+impl Drop for FaultProxy {
     fn drop(&mut self) {
         self.inside.closed.store(true, Ordering::SeqCst);
         let knock = || TcpStream::connect((self.inside.host.as_str(), self.port.number())).is_ok();

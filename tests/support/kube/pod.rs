@@ -34,7 +34,7 @@ pub(super) struct Pod {
     /// Whether the Pod is ready, and when that last changed.
     ready_since: (bool, Timestamp),
     /// The end of the grace period, once the Pod is being deleted.
-    killed_at: Option<Instant>,
+    kill_deadline: Option<Instant>,
     /// The running preStop hook. The container gets SIGTERM when the hook has ended.
     hook: Option<Process>,
     /// If set, a container that ends isn't restarted.
@@ -79,7 +79,7 @@ impl Pod {
             restarts: 0,
             began: now,
             ready_since: (false, now),
-            killed_at: None,
+            kill_deadline: None,
             hook: None,
             held: false,
             reported: Value::Null,
@@ -99,7 +99,7 @@ impl Pod {
     pub(super) fn keep_running(&mut self) {
         if let Some(status) = self.container.ended()
             && !self.held
-            && self.killed_at.is_none()
+            && self.kill_deadline.is_none()
         {
             self.last = self.terminated(status);
             self.container = Container::start(&self.name, &self.host, &self.dir, &self.launch);
@@ -113,9 +113,9 @@ impl Pod {
         if self.container.ended().is_some() {
             return true;
         }
-        match self.killed_at {
+        match self.kill_deadline {
             None => {
-                self.killed_at = Some(Instant::now() + grace);
+                self.kill_deadline = Some(Instant::now() + grace);
                 let process = self.container.pid();
                 self.hook = (!self.pre_stop.is_empty())
                     .then(|| self.launch.inside(process, "preStop", &self.pre_stop, &self.host, &self.dir));
@@ -149,7 +149,7 @@ impl Pod {
     /// The current status, as a kubelet reports it.
     pub(super) fn status(&mut self, node_address: &str) -> Value {
         let ended = self.container.ended();
-        let ready = ended.is_none() && self.killed_at.is_none() && self.container.ready();
+        let ready = ended.is_none() && self.kill_deadline.is_none() && self.container.ready();
         if self.ready_since.0 != ready {
             self.ready_since = (ready, Timestamp::now());
         }

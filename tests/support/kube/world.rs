@@ -17,7 +17,7 @@ use serde_json::json;
 use super::layout::{CLAIMS, REPLICA_SERVICE};
 pub(crate) use super::layout::{GUARD, Layout, REDIS, REPLICAS};
 use super::writer::Writer;
-use crate::k8s::gate::Gate;
+use crate::k8s::gate::FaultProxy;
 use crate::k8s::member::FLEET;
 use crate::k8s::{Admin, ControlPlane, Kubelet, Member, manifests};
 use crate::support::hosts::Family;
@@ -45,7 +45,7 @@ pub(crate) struct World {
     pub(crate) kubelet: Kubelet,
     pub(crate) namespace: String,
     /// The proxy between the members and the API server, if there is one.
-    pub(crate) gate: Option<Gate>,
+    pub(crate) gate: Option<FaultProxy>,
     pub(crate) plane: Arc<ControlPlane>,
     pub(crate) network: Arc<Network>,
 }
@@ -63,7 +63,7 @@ impl World {
     /// As [`World::new`], with a proxy in front of the API server that injects faults.
     pub(crate) fn behind_a_gate() -> Self {
         let mut world = Self::build(0, 0, |text| text, &[]);
-        let gate = Gate::new(&world.plane);
+        let gate = FaultProxy::new(&world.plane);
         world
             .members
             .iter()
@@ -89,7 +89,7 @@ impl World {
     }
 
     /// As [`World::new`], with data that outlives the Pods.
-    pub(crate) fn with_claims(spare: usize) -> Self {
+    pub(crate) fn with_persistent_volumes(spare: usize) -> Self {
         Self::prepare(spare, |text| format!("{}{CLAIMS}", text.trim_end()), &[])
     }
 

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
-use crate::real::disk::{Mount, Small, run};
+use crate::real::disk::{Mount, SmallDisk, run};
 use crate::support::group::{NAME, Spec};
 use crate::support::sentinel::SentinelSpec;
 use crate::support::{Node, Process, Program, Sentinel, eventually, poll};
@@ -42,7 +42,7 @@ fn a_fleet_with_single_mounted_files_fails_over_and_saves_its_state() {
 
 #[test]
 fn a_file_in_a_read_only_folder_is_written_in_place() {
-    let mut small = Small::start(Program::subject());
+    let mut small = SmallDisk::start(Program::subject());
     let mount = Mount::of_file(&small.path());
     run("mount", &["-o", "remount,ro,bind", small.disk.0.to_str().unwrap()]);
     assert!(fs::write(small.disk.0.join("other"), "").is_err());

@@ -1,5 +1,6 @@
 //! Configurations, mistakes and attacks that happen in practice, with real servers.
 
+mod administrators;
 mod certificates;
 mod clients;
 mod credentials;
@@ -7,5 +8,4 @@ mod files;
 mod forged;
 mod lineage;
 mod names;
-mod operators;
 mod start;

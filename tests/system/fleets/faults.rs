@@ -21,7 +21,7 @@ pub(crate) enum Fault {
     /// DEBUG SLEEP of the primary for longer than down-after.
     SleepPrimary,
     /// SENTINEL FAILOVER.
-    Order,
+    Switchover,
     /// SENTINEL RESET of a daemon.
     Reset,
     /// kill -9 of the third daemon, and a restart when it is considered down.
@@ -49,7 +49,7 @@ pub(crate) const ALL: [Fault; 16] = [
     Fault::FreezePrimary,
     Fault::FreezeReplica,
     Fault::SleepPrimary,
-    Fault::Order,
+    Fault::Switchover,
     Fault::Reset,
     Fault::KillDaemon,
     Fault::RestartDaemon,
@@ -101,7 +101,7 @@ pub(crate) fn inject(fleet: &mut Fleet, fault: Fault, turn: usize) {
             client.send(&["DEBUG", "SLEEP", "4"]).unwrap();
             fleet.wait_for_new_primary(&DAEMONS, old);
         }
-        Fault::Order => {
+        Fault::Switchover => {
             fleet.group.sentinels[turn % 3].ok(&["SENTINEL", "FAILOVER", NAME]);
             fleet.wait_for_new_primary(&DAEMONS, old);
         }

@@ -12,14 +12,14 @@ use crate::support::group::NAME;
 use crate::support::{Client, Host, Node, Value, eventually};
 
 /// Timeout of a client's connection attempts and requests.
-const PATIENCE: Duration = Duration::from_millis(500);
+const TIMEOUT: Duration = Duration::from_millis(500);
 /// A client that follows the daemons asks them at this interval.
 const ASKED_AGAIN: Duration = Duration::from_millis(100);
 const PAUSE: Duration = Duration::from_millis(5);
 
 /// How a client notices a new primary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Habit {
+pub(crate) enum ClientKind {
     /// It keeps its connection until that fails, as simple client libraries do.
     Stays,
     /// It also asks the daemons regularly.
@@ -61,7 +61,12 @@ pub(crate) struct Ledger {
 
 impl Ledger {
     /// Starts a client on `host`. It asks `daemons` in turn for the primary. Each client needs its own `key`.
-    pub(crate) fn start(host: &Host, key: &str, habit: Habit, daemons: Vec<(String, u16)>) -> Self {
+    pub(crate) fn start(
+        host: &Host,
+        key: &str,
+        client_kind: ClientKind,
+        daemons: Vec<(String, u16)>,
+    ) -> Self {
         let (writes, stop) = (Arc::new(Mutex::new(Vec::new())), Arc::new(AtomicBool::new(false)));
         let (record, ended, host) = (Arc::clone(&writes), Arc::clone(&stop), host.clone());
         let name = key.to_owned();
@@ -80,7 +85,7 @@ impl Ledger {
                         break;
                     };
                     record.lock().unwrap().push(Write { number, at: Instant::now(), node });
-                    if habit == Habit::Follows && asked.elapsed() > ASKED_AGAIN {
+                    if client_kind == ClientKind::Follows && asked.elapsed() > ASKED_AGAIN {
                         if named(&daemons).is_some_and(|(_, port)| port != node) {
                             break;
                         }
@@ -146,9 +151,9 @@ impl Drop for Ledger {
 
 fn connect(address: &(String, u16)) -> io::Result<Client> {
     let address = SocketAddr::new(address.0.parse().map_err(io::Error::other)?, address.1);
-    let stream = TcpStream::connect_timeout(&address, PATIENCE)?;
-    stream.set_read_timeout(Some(PATIENCE))?;
-    stream.set_write_timeout(Some(PATIENCE))?;
+    let stream = TcpStream::connect_timeout(&address, TIMEOUT)?;
+    stream.set_read_timeout(Some(TIMEOUT))?;
+    stream.set_write_timeout(Some(TIMEOUT))?;
     Client::over(stream)
 }
 

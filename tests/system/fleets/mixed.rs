@@ -17,10 +17,10 @@ enum Fault {
     /// SIGSTOP of the primary; SIGCONT after the failover.
     Freeze,
     /// SENTINEL FAILOVER.
-    Order,
+    Switchover,
 }
 
-const FAULTS: [Fault; 3] = [Fault::Kill, Fault::Freeze, Fault::Order];
+const FAULTS: [Fault; 3] = [Fault::Kill, Fault::Freeze, Fault::Switchover];
 
 #[test]
 fn a_fleet_with_redis_sentinel_in_the_minority_fails_over() {
@@ -67,13 +67,13 @@ fn check_failovers(server: &'static str, programs: &[Program]) {
         match fault {
             Fault::Kill => group.node(old).kill(),
             Fault::Freeze => group.node(old).pause(),
-            Fault::Order => group.sentinels[asked].ok(&["SENTINEL", "FAILOVER", NAME]),
+            Fault::Switchover => group.sentinels[asked].ok(&["SENTINEL", "FAILOVER", NAME]),
         }
         let new = group.wait_for_switch_from(old);
         match fault {
             Fault::Kill => group.node(old).restart(),
             Fault::Freeze => group.node(old).resume(),
-            Fault::Order => {}
+            Fault::Switchover => {}
         }
         group.wait_for_replicas(new);
         group.wait_until_settled();

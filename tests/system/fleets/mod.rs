@@ -4,6 +4,7 @@
 //! `VEDETTE_TEST_ROUNDS` to repeat them. The tables with the results are printed and added to the file that
 //! `VEDETTE_SOAK_REPORT` names.
 
+mod administrators;
 mod endurance;
 mod faults;
 mod fleet;
@@ -11,7 +12,6 @@ mod health;
 mod ledger;
 mod mixed;
 mod one_way;
-mod operators;
 mod partitions;
 mod report;
 mod upgrade;

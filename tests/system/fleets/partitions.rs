@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use super::fleet::{Fleet, kind, spec};
-use super::ledger::{Habit, Ledger, Loss};
+use super::ledger::{ClientKind, Ledger, Loss};
 use super::report;
 use crate::support::{Program, Spec, eventually, rounds};
 
@@ -71,10 +71,14 @@ fn split_five_hosts(program: &Program) -> Vec<Run> {
     let fleet = Fleet::start(spec(program, 5, 3), 5, &NODES, &[0, 1, 2, 3, 4]);
     let old = fleet.wait_until_healthy();
     let marks = fleet.marks();
-    let inside =
-        Ledger::start(fleet.network.host(1), "inside", Habit::Follows, fleet.addresses(&[1, 0, 2, 3, 4]));
+    let inside = Ledger::start(
+        fleet.network.host(1),
+        "inside",
+        ClientKind::Follows,
+        fleet.addresses(&[1, 0, 2, 3, 4]),
+    );
     let outside =
-        Ledger::start(fleet.network.host(4), "outside", Habit::Stays, fleet.addresses(&[4, 3, 2, 1, 0]));
+        Ledger::start(fleet.network.host(4), "outside", ClientKind::Stays, fleet.addresses(&[4, 3, 2, 1, 0]));
     inside.wait_for_writes(Some(old));
     outside.wait_for_writes(Some(old));
     let cut = Instant::now();
@@ -125,12 +129,12 @@ fn primary_cut(program: &Program, from: &[usize], spec: Spec) -> Vec<Run> {
     let fleet = Fleet::start(spec, HOSTS, &NODES, &DAEMONS);
     let old = fleet.wait_until_healthy();
     let marks = fleet.marks();
-    let start = |host: usize, key: &str, habit| {
-        Ledger::start(fleet.network.host(host), key, habit, fleet.addresses(&[0, 1, 2]))
+    let start = |host: usize, key: &str, client_kind| {
+        Ledger::start(fleet.network.host(host), key, client_kind, fleet.addresses(&[0, 1, 2]))
     };
-    let beside = start(0, "beside", Habit::Stays);
-    let stays = start(CLIENT, "stays", Habit::Stays);
-    let follows = start(CLIENT, "follows", Habit::Follows);
+    let beside = start(0, "beside", ClientKind::Stays);
+    let stays = start(CLIENT, "stays", ClientKind::Stays);
+    let follows = start(CLIENT, "follows", ClientKind::Follows);
     for client in [&beside, &stays, &follows] {
         client.wait_for_writes(Some(old));
     }
@@ -194,7 +198,7 @@ fn a_primary_cut_off_from_its_replicas_stays_and_loses_nothing() {
     let old = fleet.wait_until_healthy();
     let marks = fleet.marks();
     let client =
-        Ledger::start(fleet.network.host(CLIENT), "client", Habit::Follows, fleet.addresses(&[0, 1, 2]));
+        Ledger::start(fleet.network.host(CLIENT), "client", ClientKind::Follows, fleet.addresses(&[0, 1, 2]));
     client.wait_for_writes(Some(old));
     let cut = Instant::now();
     fleet.network.cut(&[0], &[1, 2]);
@@ -216,7 +220,7 @@ fn a_primary_cut_off_from_its_replicas_stays_and_loses_nothing() {
 fn a_flapping_primary_leaves_one_primary_and_a_healthy_fleet() {
     let fleet = Fleet::start(spec(&Program::subject(), 3, 2), HOSTS, &NODES, &DAEMONS);
     let client =
-        Ledger::start(fleet.network.host(CLIENT), "client", Habit::Follows, fleet.addresses(&[0, 1, 2]));
+        Ledger::start(fleet.network.host(CLIENT), "client", ClientKind::Follows, fleet.addresses(&[0, 1, 2]));
     let mut rows = Vec::new();
     for (away, back) in [(300, 300), (900, 100), (1100, 50), (1500, 400)] {
         for round in 0..rounds() {

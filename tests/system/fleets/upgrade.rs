@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use super::fleet::{Fleet, spec};
-use super::ledger::{Habit, Ledger};
+use super::ledger::{ClientKind, Ledger};
 use crate::support::group::NAME;
 use crate::support::{Program, poll};
 
@@ -23,7 +23,7 @@ fn replace(fleet: &mut Fleet, daemon: usize, program: &Program) {
     let host = fleet.network.host(CLIENT).clone();
     let (id, epoch) = id_and_epoch(fleet, daemon);
     let key = format!("writes-{epoch}");
-    let writer = Ledger::start(&host, &key, Habit::Stays, fleet.addresses(&[0, 1, 2]));
+    let writer = Ledger::start(&host, &key, ClientKind::Stays, fleet.addresses(&[0, 1, 2]));
     writer.wait_for_writes(None);
     fleet.group.sentinels[daemon].replace_by(program.clone());
     let old = fleet.wait_until_healthy();

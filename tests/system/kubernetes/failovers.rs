@@ -9,7 +9,7 @@ use vedette::types::history::FailoverRecord;
 use crate::k8s::Member;
 use crate::k8s::world::{GROUP, World, by_force};
 use crate::support::hosts::Family;
-use crate::support::poll;
+use crate::support::{eventually, poll};
 
 #[test]
 fn a_primary_whose_container_is_killed_is_replaced() {

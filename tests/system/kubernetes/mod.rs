@@ -1,15 +1,16 @@
 //! Tests with a real Kubernetes API server. vedette has the ServiceAccount and
 //! the permissions from `deploy/`.
 
+mod api_client_outage;
+mod api_faults;
 mod chart;
-mod crews;
 mod failovers;
 mod labels;
 mod leases;
 mod manifests;
+mod member_faults;
 mod migration;
 mod operator;
-mod outage;
 mod outages;
 mod outside;
 mod pods;
@@ -18,6 +19,5 @@ mod rights;
 mod rollouts;
 mod services;
 mod shell;
-mod sick;
 mod steps;
 mod upgrade;

@@ -30,7 +30,7 @@ fn replace_all_pods(world: &World, primary: &str) -> String {
 
 #[test]
 fn pods_that_are_all_replaced_keep_the_data_of_their_volumes() {
-    let world = World::with_claims(3);
+    let world = World::with_persistent_volumes(3);
     let first = world.wait_for_primary();
     world.put_a_key_everywhere(&first);
     let primary = replace_all_pods(&world, &first);
@@ -109,7 +109,7 @@ fn pods_that_never_return_do_not_block_the_start() {
 /// The controller replaces one Pod after the other, also the primary's. It waits until each new Pod is ready.
 #[test]
 fn a_rolling_restart_of_redis_loses_no_write() {
-    let world = World::with_claims(3);
+    let world = World::with_persistent_volumes(3);
     world.wait_for_primary();
     let (by_service, by_sentinel) = (world.service_writer(), world.sentinel_writer());
     by_service.wait_for_writes();

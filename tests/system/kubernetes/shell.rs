@@ -27,7 +27,7 @@ use vedette::types::objects::{
 use vedette::types::settings::Fleet;
 
 use super::leases::LIMIT;
-use crate::k8s::gate::{Fault, Gate};
+use crate::k8s::gate::{Fault, FaultProxy};
 use crate::k8s::{Account, ControlPlane, Shared};
 
 /// Records the lines of the log.
@@ -340,7 +340,7 @@ fn a_service_is_patched_only_in_the_version_that_was_read() {
 fn answers_show_whether_a_write_may_have_taken_effect() {
     const PUT: &str = "PUT /apis/coordination.k8s.io/v1/namespaces/";
     let plane = ControlPlane::start(None);
-    let (gate, account) = (Gate::new(&plane), plane.account());
+    let (gate, account) = (FaultProxy::new(&plane), plane.account());
     block_on(async {
         let shell = Shell::new(&account, &gate.address()).await;
         shell.watching(Kind::Lease).await;

@@ -64,7 +64,7 @@ impl Drop for Mount {
 
 /// A primary, a replica, and a Sentinel whose configuration file is on a small disk. Its log and
 /// all other files are elsewhere.
-pub(crate) struct Small {
+pub(crate) struct SmallDisk {
     process: Process,
     pub(crate) disk: Mount,
     pub(crate) sentinel: Sentinel,
@@ -74,7 +74,7 @@ pub(crate) struct Small {
     _dir: TempDir,
 }
 
-impl Small {
+impl SmallDisk {
     pub(crate) fn start(program: Program) -> Self {
         let primary = Node::start(&NodeSpec::default());
         let follow = format!("replicaof 127.0.0.1 {}", primary.port());
@@ -209,7 +209,7 @@ fn both_programs() -> [Program; 2] {
 #[test]
 fn a_full_disk_is_an_error_until_there_is_room() {
     for program in both_programs() {
-        let mut small = Small::start(program);
+        let mut small = SmallDisk::start(program);
         small.disk.fill();
         small.cannot_save("No space left on device");
         small.disk.empty();
@@ -220,7 +220,7 @@ fn a_full_disk_is_an_error_until_there_is_room() {
 #[test]
 fn a_read_only_file_system_is_an_error_until_it_can_be_written() {
     for program in both_programs() {
-        let mut small = Small::start(program);
+        let mut small = SmallDisk::start(program);
         small.disk.writable(false);
         small.cannot_save("Read-only file system");
         small.disk.writable(true);
@@ -230,7 +230,7 @@ fn a_read_only_file_system_is_an_error_until_it_can_be_written() {
 
 #[test]
 fn an_unsaved_change_is_saved_as_soon_as_possible() {
-    let small = Small::start(Program::subject());
+    let small = SmallDisk::start(Program::subject());
     small.disk.fill();
     assert_eq!(small.set("7").text(), FAILED);
     assert_eq!(small.quorum_in_file(), "1");
@@ -241,7 +241,7 @@ fn an_unsaved_change_is_saved_as_soon_as_possible() {
 
 #[test]
 fn a_start_on_a_full_disk_serves_and_saves_its_id_later() {
-    let mut small = Small::start(Program::subject());
+    let mut small = SmallDisk::start(Program::subject());
     small.process.kill();
     let kept: Vec<String> =
         small.file().lines().filter(|line| !line.contains("myid")).map(str::to_owned).collect();
@@ -259,7 +259,7 @@ fn a_start_on_a_full_disk_serves_and_saves_its_id_later() {
 
 #[test]
 fn a_daemon_with_a_full_disk_votes_except_right_after_its_start() {
-    let mut small = Small::start(Program::subject());
+    let mut small = SmallDisk::start(Program::subject());
     let [first, second] = ["a", "b"].map(|letter| letter.repeat(40));
     assert_eq!(small.ask_vote(1, &first), (first.clone(), 1));
     assert!(small.file().contains(&format!("sentinel leader-epoch {NAME} 1")));
@@ -285,7 +285,7 @@ fn a_daemon_with_a_full_disk_votes_except_right_after_its_start() {
 
 #[test]
 fn a_primary_is_replaced_although_the_disk_is_full() {
-    let mut small = Small::start(Program::subject());
+    let mut small = SmallDisk::start(Program::subject());
     small.disk.fill();
     let new = small.replica.port();
     small.primary.kill();

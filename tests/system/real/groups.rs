@@ -3,10 +3,10 @@
 
 use crate::support::fake::{FakeRole, State};
 use crate::support::sentinel::SentinelSpec;
-use crate::support::{FakeFleet, Program, Sentinel, poll};
+use crate::support::{FakeNodes, Program, Sentinel, poll};
 
 /// Starts three Sentinels that monitor all groups, and waits until they know all replicas and each other.
-fn watch(fleet: &FakeFleet, program: &Program) -> Vec<Sentinel> {
+fn watch(fleet: &FakeNodes, program: &Program) -> Vec<Sentinel> {
     let spec = SentinelSpec {
         program: program.clone(),
         lines: fleet.lines(2, &["down-after-milliseconds 5000", "failover-timeout 20000"]),
@@ -16,7 +16,7 @@ fn watch(fleet: &FakeFleet, program: &Program) -> Vec<Sentinel> {
     for sentinel in &sentinels {
         for group in 0..fleet.len() {
             poll("the Sentinel knows the group", || {
-                let master = sentinel.master(&FakeFleet::name(group));
+                let master = sentinel.master(&FakeNodes::name(group));
                 let good = master["flags"] == "master"
                     && master["num-slaves"] == "2"
                     && master["num-other-sentinels"] == "2";
@@ -29,8 +29,8 @@ fn watch(fleet: &FakeFleet, program: &Program) -> Vec<Sentinel> {
 
 /// Waits until everything agrees about a group: all Sentinels name the same node, this node is a primary, and
 /// the others of `nodes` are its replicas. Returns the primary's number.
-fn wait_until_settled(fleet: &FakeFleet, sentinels: &[Sentinel], group: usize, nodes: &[usize]) -> usize {
-    let name = FakeFleet::name(group);
+fn wait_until_settled(fleet: &FakeNodes, sentinels: &[Sentinel], group: usize, nodes: &[usize]) -> usize {
+    let name = FakeNodes::name(group);
     poll("the Sentinels and the nodes agree", || {
         let named: Vec<_> = sentinels.iter().map(|sentinel| sentinel.address(&name)).collect();
         let roles: Vec<FakeRole> = nodes.iter().map(|node| fleet.role(group, *node)).collect();
@@ -48,7 +48,7 @@ fn wait_until_settled(fleet: &FakeFleet, sentinels: &[Sentinel], group: usize, n
 }
 
 fn all_primaries_are_lost_at_once(program: &Program, groups: usize) {
-    let fleet = FakeFleet::start(groups, 2);
+    let fleet = FakeNodes::start(groups, 2);
     let sentinels = watch(&fleet, program);
     // The current primary of each group. All of them are stopped at once.
     let lost: Vec<usize> =
@@ -83,7 +83,7 @@ fn fifty_groups_are_failed_over() {
 #[test]
 fn one_daemon_watches_a_thousand_groups() {
     const GROUPS: usize = 1000;
-    let fleet = FakeFleet::start(GROUPS, 1);
+    let fleet = FakeNodes::start(GROUPS, 1);
     // If the machine stalls for seconds, no replica may qualify at first. A short failover-timeout
     // makes the next attempt come soon.
     let lines = fleet.lines(1, &["down-after-milliseconds 10000", "failover-timeout 5000"]);
@@ -104,7 +104,7 @@ fn one_daemon_watches_a_thousand_groups() {
     }
     for group in [0, 499, 999] {
         let new = fleet.address(group, 1);
-        poll("the replica is the primary", || match sentinel.address(&FakeFleet::name(group)) {
+        poll("the replica is the primary", || match sentinel.address(&FakeNodes::name(group)) {
             Some((ip, port)) if ip == new.ip().to_string() && port == new.port() => Ok(()),
             other => Err(other),
         });

@@ -149,12 +149,12 @@ fn a_subscriber_that_reads_nothing_is_disconnected() {
     unread.call(&["CLIENT", "SETNAME", "unread"]);
     unread.call(&["SUBSCRIBE", "+set"]);
     let name = "x".repeat(8000);
-    let mut operator = sentinel.connect().unwrap();
+    let mut administrator = sentinel.connect().unwrap();
     eventually("the subscriber is disconnected", || {
         for _ in 0..50 {
-            operator.call(&["SENTINEL", "SET", NAME, "auth-user", &name]);
+            administrator.call(&["SENTINEL", "SET", NAME, "auth-user", &name]);
         }
-        !operator.call(&["CLIENT", "LIST"]).text().contains("name=unread")
+        !administrator.call(&["CLIENT", "LIST"]).text().contains("name=unread")
     });
     serves(sentinel);
 }

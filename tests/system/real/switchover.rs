@@ -14,7 +14,7 @@ use crate::support::{Client, Group, Login, Port, Program, Sentinel, Spec, Value,
 
 /// How a client finds the new primary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Habit {
+enum ClientKind {
     /// It asks a Sentinel when its connection fails.
     Asks,
     /// It subscribes to `+switch-master`.
@@ -36,21 +36,21 @@ struct Account {
 
 /// A client that writes many times a second. Each value has its own key.
 struct Load {
-    habit: Habit,
+    client_kind: ClientKind,
     account: Arc<Mutex<Account>>,
     stop: Arc<AtomicBool>,
     threads: Vec<JoinHandle<()>>,
 }
 
 impl Load {
-    fn start(group: &Group, habit: Habit) -> Self {
+    fn start(group: &Group, client_kind: ClientKind) -> Self {
         let sentinels: Vec<u16> = group.sentinels.iter().map(Sentinel::port).collect();
         let login = group.spec.node_login.clone();
         let place = Arc::new(Mutex::new(group.primary_port()));
         let account = Arc::new(Mutex::new(Account::default()));
         let stop = Arc::new(AtomicBool::new(false));
         let mut threads = Vec::new();
-        if habit == Habit::Subscribes {
+        if client_kind == ClientKind::Subscribes {
             let (place, stop, port) = (Arc::clone(&place), Arc::clone(&stop), sentinels[0]);
             threads.push(thread::spawn(move || follow_events(port, &place, &stop)));
         }
@@ -61,8 +61,8 @@ impl Load {
                 let port = *place.lock().unwrap();
                 let stale = || *place.lock().unwrap() != port || ended.load(Ordering::SeqCst);
                 // After any error the next round looks for the primary again.
-                let _ = write(port, &login, habit, &mut number, &mine, stale);
-                if habit == Habit::Asks
+                let _ = write(port, &login, client_kind, &mut number, &mine, stale);
+                if client_kind == ClientKind::Asks
                     && let Some(port) = ask(&sentinels)
                 {
                     *place.lock().unwrap() = port;
@@ -70,7 +70,7 @@ impl Load {
                 thread::sleep(Duration::from_millis(1));
             }
         }));
-        Self { habit, account, stop, threads }
+        Self { client_kind, account, stop, threads }
     }
 
     fn count(&self) -> usize {
@@ -101,7 +101,7 @@ impl Load {
         assert!(!acknowledged.is_empty());
         let mut lost = 0;
         for some in acknowledged.chunks(500) {
-            let keys: Vec<String> = some.iter().map(|number| key(self.habit, *number)).collect();
+            let keys: Vec<String> = some.iter().map(|number| key(self.client_kind, *number)).collect();
             let mut words = vec!["MGET"];
             words.extend(keys.iter().map(String::as_str));
             let reply = client.call(&words);
@@ -111,14 +111,14 @@ impl Load {
     }
 }
 
-fn key(habit: Habit, number: u64) -> String {
-    format!("{habit:?}:{number}")
+fn key(client_kind: ClientKind, number: u64) -> String {
+    format!("{client_kind:?}:{number}")
 }
 
 fn write(
     port: u16,
     login: &Login,
-    habit: Habit,
+    client_kind: ClientKind,
     number: &mut u64,
     account: &Mutex<Account>,
     stale: impl Fn() -> bool,
@@ -126,7 +126,7 @@ fn write(
     let mut client = Client::connect("127.0.0.1", port)?.login(login)?;
     while !stale() {
         *number += 1;
-        let reply = client.command(&["SET", &key(habit, *number), "x"])?;
+        let reply = client.command(&["SET", &key(client_kind, *number), "x"])?;
         if reply.is_error() {
             return Err(io::Error::other(reply.text()));
         }
@@ -175,14 +175,15 @@ fn full_syncs(group: &Group) -> u64 {
 fn moves_without_loss(mut spec: Spec, times: usize) -> Vec<Duration> {
     spec.node_lines.push("repl-backlog-size 64mb".to_owned());
     let group = spec.start();
-    let loads = [Habit::Asks, Habit::Subscribes].map(|habit| Load::start(&group, habit));
+    let loads =
+        [ClientKind::Asks, ClientKind::Subscribes].map(|client_kind| Load::start(&group, client_kind));
     loads.iter().for_each(Load::wait_for_writes);
     wait_for_streams(&group);
     let copies = full_syncs(&group);
     let mut pauses = Vec::new();
     for _ in 0..times {
         let old = group.primary_port();
-        let stays = Load::start(&group, Habit::Stays);
+        let stays = Load::start(&group, ClientKind::Stays);
         stays.wait_for_writes();
         loads.iter().for_each(|load| {
             load.longest();
@@ -197,8 +198,8 @@ fn moves_without_loss(mut spec: Spec, times: usize) -> Vec<Duration> {
     }
     let primary = group.primary_port();
     for load in loads {
-        let habit = load.habit;
-        assert_eq!(load.lost(&group, primary), 0, "lost by the client '{habit:?}'");
+        let client_kind = load.client_kind;
+        assert_eq!(load.lost(&group, primary), 0, "lost by the client '{client_kind:?}'");
     }
     assert_eq!(full_syncs(&group), copies, "a replica needed a full synchronization");
     eprintln!("longest pauses of writers: {pauses:?}");
@@ -299,7 +300,7 @@ fn a_switchover_is_undone_if_the_replica_does_not_catch_up() {
     let proxy = SlowProxy::open(primary);
     group.nodes[1].call(&["REPLICAOF", "127.0.0.1", &proxy.port.to_string()]);
     eventually("the replica uses the proxy", || group.nodes[1].follows(proxy.port));
-    let load = Load::start(&group, Habit::Asks);
+    let load = Load::start(&group, ClientKind::Asks);
     load.wait_for_writes();
     failover_with_slow_stream(&group, &proxy);
     eventually("the switchover is aborted", || {
@@ -336,7 +337,7 @@ fn failover_with_slow_stream(group: &Group, proxy: &SlowProxy) {
 fn writes_are_not_paused_for_a_frozen_replica() {
     let mut group = pair().start();
     let primary = group.primary_port();
-    let load = Load::start(&group, Habit::Asks);
+    let load = Load::start(&group, ClientKind::Asks);
     load.wait_for_writes();
     group.nodes[1].pause();
     failover(&group);
@@ -406,7 +407,7 @@ fn the_group_recovers_if_the_daemon_ends_during_a_switchover() {
             // A primary that reports the role of a replica counts as down after two INFO periods.
             sentinel.ok(&["SENTINEL", "DEBUG", "info-period", "1000"]);
         }
-        let load = Load::start(&group, Habit::Asks);
+        let load = Load::start(&group, ClientKind::Asks);
         load.wait_for_writes();
         let old = group.primary_port();
         wait_for_streams(&group);
@@ -434,7 +435,7 @@ fn the_group_recovers_if_the_daemon_ends_after_demoting_the_primary() {
     for sentinel in group.running() {
         sentinel.ok(&["SENTINEL", "DEBUG", "info-period", "1000"]);
     }
-    let load = Load::start(&group, Habit::Asks);
+    let load = Load::start(&group, ClientKind::Asks);
     load.wait_for_writes();
     let old = group.primary_port();
     let (candidate, client) = (group.nodes[1].port().to_string(), group.node(old).connect());

@@ -41,7 +41,7 @@ fn any_has_data(fences: &Fences) -> bool {
     fences.statuses().any(|(_, status)| !status.empty)
 }
 
-fn as_candidate(name: String, status: &NodeStatus, unfit: bool) -> Candidate {
+fn as_candidate(name: String, status: &NodeStatus, is_excluded: bool) -> Candidate {
     Candidate {
         name,
         run_id: status.run_id.to_string(),
@@ -50,20 +50,22 @@ fn as_candidate(name: String, status: &NodeStatus, unfit: bool) -> Candidate {
         emptied: false,
         priority: status.priority,
         offset: status.offset,
-        unfit,
+        is_excluded,
     }
 }
 
-/// The best node by Sentinel's rules, among the eligible ones. Only `unfit` decides whether an empty
+/// The best node by Sentinel's rules, among the eligible ones. Only `is_excluded` decides whether an empty
 /// node can be chosen.
 fn best<'g>(
     all: impl Iterator<Item = (&'g PodUid, &'g NodeStatus)>,
     nodes: &BTreeMap<PodUid, Listed>,
-    unfit: impl Fn(&PodUid, &NodeStatus) -> bool,
+    is_excluded: impl Fn(&PodUid, &NodeStatus) -> bool,
 ) -> Option<Instance> {
     let all: Vec<(&PodUid, &NodeStatus)> = all.collect();
-    let candidates: Vec<Candidate> =
-        all.iter().map(|(uid, status)| as_candidate(uid.to_string(), status, unfit(uid, status))).collect();
+    let candidates: Vec<Candidate> = all
+        .iter()
+        .map(|(uid, status)| as_candidate(uid.to_string(), status, is_excluded(uid, status)))
+        .collect();
     let best = select::best(&candidates)?;
     let (uid, status) = all.into_iter().find(|(uid, _)| uid.as_str() == best.name)?;
     instance(uid, status, nodes)
@@ -153,10 +155,10 @@ pub(crate) fn choose_restarted(
     let known = |uid: &PodUid, status: &NodeStatus| {
         nodes.get(uid).is_some_and(|node| belongs_to_group(lease, (uid, &node.pod), status))
     };
-    let fit = fences.statuses().filter(|(uid, status)| {
+    let eligible = fences.statuses().filter(|(uid, status)| {
         !status.busy && (if status.empty { all && !data } else { known(uid, status) })
     });
-    let (uid, status) = fit.min_by_key(|(uid, status)| {
+    let (uid, status) = eligible.min_by_key(|(uid, status)| {
         let number = pod_order(uid, nodes);
         let same = *uid == &recorded.uid || number.is_some_and(|(_, pod)| pod == recorded.pod);
         let followed = status.role == Role::Primary;
@@ -174,7 +176,7 @@ pub(crate) fn switchover_target(
     leader: &NodeStatus,
 ) -> Option<Instance> {
     let stays = |uid: &PodUid| nodes.get(uid).is_some_and(|node| !node.leaving);
-    let unfit = |uid: &PodUid, status: &NodeStatus| {
+    let is_excluded = |uid: &PodUid, status: &NodeStatus| {
         status.role == Role::Primary
             || status.busy
             || !status.linked
@@ -184,19 +186,19 @@ pub(crate) fn switchover_target(
             || from.is_some_and(|from| from.is(uid, &status.run_id))
     };
     match &hold.target {
-        Some(target) => named(hold, target, nodes, |status| unfit(&target.uid, status)),
-        None => best(hold.fences.statuses(), nodes, unfit),
+        Some(target) => named(hold, target, nodes, |status| is_excluded(&target.uid, status)),
+        None => best(hold.fences.statuses(), nodes, is_excluded),
     }
 }
 
-/// The node that an administrator requested, unless it isn't eligible (`unfit`) or must never be promoted.
+/// The node that an administrator requested, unless it is excluded or must never be promoted.
 fn named(
     hold: &HeldLease,
     target: &Target,
     nodes: &BTreeMap<PodUid, Listed>,
-    unfit: impl Fn(&NodeStatus) -> bool,
+    is_excluded: impl Fn(&NodeStatus) -> bool,
 ) -> Option<Instance> {
-    let status = hold.fences.status(&target.uid).filter(|status| !unfit(status))?;
+    let status = hold.fences.status(&target.uid).filter(|status| !is_excluded(status))?;
     (status.priority != 0 || target.accepts_loss).then(|| instance(&target.uid, status, nodes)).flatten()
 }
 

@@ -28,9 +28,9 @@ fn most_data<'g>(
     nodes: &BTreeMap<PodUid, Listed>,
     remembered: Option<&Primary>,
 ) -> Option<(&'g PodUid, &'g NodeStatus)> {
-    let fit =
+    let eligible =
         all.iter().filter(|(_, status)| !status.busy && status.priority != 0 && (!data || !status.empty));
-    let best = fit.min_by_key(|(uid, status)| {
+    let best = eligible.min_by_key(|(uid, status)| {
         let known = has_recorded_history(status, remembered);
         (status.empty, !known, Reverse(status.offset), pod_order(uid, nodes))
     });

@@ -166,7 +166,7 @@ fn a_false_alarm_of_a_dead_claimant_is_undone() {
 }
 
 #[test]
-fn an_operators_request_needs_no_opinions_and_expires() {
+fn an_administrators_request_needs_no_opinions_and_expires() {
     for (wait, begins) in [(0, true), (9_999, true), (10_000, false)] {
         let mut world = World::new();
         left_with_b(&mut world);

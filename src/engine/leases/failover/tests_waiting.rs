@@ -271,7 +271,7 @@ fn if_all_candidates_refuse_they_are_tried_again() {
 }
 
 #[test]
-fn under_load_repairs_wait_longest_and_operators_never_wait() {
+fn under_load_repairs_wait_longest_and_administrators_never_wait() {
     let mut world = World::new();
     world.nodes.insert(PodUid::from("c"), status("c1", Some("127.0.0.1:1"), 0));
     let mut member = world.member("m");

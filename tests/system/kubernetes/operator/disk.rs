@@ -122,7 +122,7 @@ fn tls_is_added_while_clients_write(site: &mut Site, certs: &Certs) {
     write_secret(site, certs);
     site.finish_with_crashes("cache");
     for (pod, _) in site.pods("cache") {
-        poll(&format!("{pod} accepts TLS"), || greet(site, &pod, certs));
+        poll(&format!("{pod} accepts TLS"), || tls_handshake(site, &pod, certs));
     }
 }
 
@@ -130,7 +130,7 @@ fn the_port_without_tls_is_closed_last(site: &Site, certs: &Certs) {
     site.apply("cache", spec(2, "2Gi", &json!({"issuer": {"name": "own"}}))).unwrap();
     site.wait_until_ready("cache");
     for (pod, _) in site.pods("cache") {
-        poll(&format!("{pod} accepts TLS"), || greet(site, &pod, certs));
+        poll(&format!("{pod} accepts TLS"), || tls_handshake(site, &pod, certs));
         assert!(site.kubelet.connect(&pod).is_err(), "the port without TLS is closed");
     }
     assert!(site.secret("cache-auth", "uri").starts_with("rediss://"));
@@ -142,14 +142,14 @@ fn a_renewed_certificate_takes_effect_without_a_restart(site: &Site, certs: &Cer
     write_secret(site, certs);
     for (pod, _) in &before {
         site.kubelet.refresh_volumes(pod);
-        poll(&format!("{pod} has the new certificate"), || greet(site, pod, certs));
+        poll(&format!("{pod} has the new certificate"), || tls_handshake(site, pod, certs));
     }
     site.wait_until_ready("cache");
     assert_eq!(site.pods("cache"), before);
 }
 
 /// Connects with TLS.
-fn greet(site: &Site, pod: &str, certs: &Certs) -> Result<(), String> {
+fn tls_handshake(site: &Site, pod: &str, certs: &Certs) -> Result<(), String> {
     let mut client = site.kubelet.connect_tls(pod, certs).map_err(|error| error.to_string())?;
     let reply = client.command(&["PING"]).map_err(|error| error.to_string())?.text();
     if reply.starts_with("NOAUTH") { Ok(()) } else { Err(reply) }

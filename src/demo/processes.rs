@@ -68,7 +68,7 @@ struct Member {
 }
 
 /// The processes and their temporary folder. Both are removed on drop.
-pub(super) struct Fleet {
+pub(super) struct Processes {
     programs: Programs,
     map: Map,
     nodes: Vec<Member>,
@@ -78,7 +78,7 @@ pub(super) struct Fleet {
     _ports: Vec<Port>,
 }
 
-impl Fleet {
+impl Processes {
     /// Creates folders and configuration files, but starts nothing.
     pub(super) fn prepare(programs: Programs, keep: bool) -> Result<Self, Error> {
         let ports = Port::reserve(3 * COUNT).map_err(|source| Error::Ports { source })?;

@@ -91,7 +91,7 @@ impl World {
 
     /// After daemons lost state, the protocol alone can't repair some groups. The administrator keeps the primary
     /// that most daemons agree on.
-    pub(super) fn repair_by_operator(&mut self) {
+    pub(super) fn repair_by_administrator(&mut self) {
         if self.figures.forgotten == 0 {
             return;
         }
@@ -117,8 +117,9 @@ impl World {
     fn remove_wrong_groups(&mut self, held: &[(usize, GroupSettings)], primary: &str) {
         for (daemon, group) in held {
             if self.forgot_state.contains(daemon) && address(group) != primary {
-                self.trace
-                    .line(|| format!("--- the operator removes the group from d{daemon}, to add it again"));
+                self.trace.line(|| {
+                    format!("--- the administrator removes the group from d{daemon}, to add it again")
+                });
                 self.figures.repaired_by_hand += 1;
                 self.command(*daemon, &["SENTINEL", "REMOVE", group.name.as_str()]);
             }
@@ -134,7 +135,7 @@ impl World {
             let mut replicas = held.iter().flat_map(|(_, group)| &group.known_replicas);
             let unknown = own != primary && !replicas.any(|at| known(&at.host, at.port));
             if unknown && let Some((ip, port)) = primary.rsplit_once(':') {
-                self.trace.line(|| format!("--- the operator makes n{node} follow {primary}"));
+                self.trace.line(|| format!("--- the administrator makes n{node} follow {primary}"));
                 self.figures.repaired_by_hand += 1;
                 self.allow_losses(node);
                 self.command_node(node, &["SLAVEOF", ip, port]);

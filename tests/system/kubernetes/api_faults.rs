@@ -5,13 +5,13 @@ use std::time::{Duration, Instant};
 use vedette::kubernetes::{Access, Failure, Leases, Seen, Source, Trim};
 
 use super::leases::{LIMIT, block_on, lease};
-use crate::k8s::gate::{Fault, Gate};
+use crate::k8s::gate::{Fault, FaultProxy};
 use crate::k8s::{Account, ControlPlane};
 
 const PUT: &str = "PUT /apis/coordination.k8s.io/v1/namespaces/";
 const GET: &str = "GET /apis/coordination.k8s.io/v1/namespaces/";
 
-async fn through(gate: &Gate, account: &Account<'_>) -> Leases {
+async fn through(gate: &FaultProxy, account: &Account<'_>) -> Leases {
     let source = Source::Cluster { address: gate.address(), folder: account.folder().to_owned() };
     Leases::new(Access::new(source).await.unwrap(), account.namespace())
 }
@@ -19,7 +19,7 @@ async fn through(gate: &Gate, account: &Account<'_>) -> Leases {
 #[test]
 fn a_write_without_an_answer_is_not_repeated_and_may_have_taken_effect() {
     let plane = ControlPlane::start(None);
-    let (gate, account) = (Gate::new(&plane), plane.account());
+    let (gate, account) = (FaultProxy::new(&plane), plane.account());
     block_on(async {
         let leases = through(&gate, &account).await;
         let mut seen = leases.create(&lease("a", ""), LIMIT).await.unwrap();
@@ -42,7 +42,7 @@ fn a_write_without_an_answer_is_not_repeated_and_may_have_taken_effect() {
 #[test]
 fn an_error_of_the_api_server_is_returned_and_the_request_not_repeated() {
     let plane = ControlPlane::start(None);
-    let (gate, account) = (Gate::new(&plane), plane.account());
+    let (gate, account) = (FaultProxy::new(&plane), plane.account());
     block_on(async {
         let leases = through(&gate, &account).await;
         let seen = leases.create(&lease("a", ""), LIMIT).await.unwrap();
@@ -68,7 +68,7 @@ fn an_error_of_the_api_server_is_returned_and_the_request_not_repeated() {
 fn a_watch_can_be_delayed_while_reads_are_not() {
     const LAG: Duration = Duration::from_secs(2);
     let plane = ControlPlane::start(None);
-    let (gate, account) = (Gate::new(&plane), plane.account());
+    let (gate, account) = (FaultProxy::new(&plane), plane.account());
     gate.rule(GET, "watch=true", Fault::Lag(LAG), None);
     block_on(async {
         let leases = through(&gate, &account).await;
@@ -87,7 +87,7 @@ fn a_watch_can_be_delayed_while_reads_are_not() {
 #[test]
 fn an_interrupted_watch_continues_without_losing_changes() {
     let plane = ControlPlane::start(None);
-    let (gate, account) = (Gate::new(&plane), plane.account());
+    let (gate, account) = (FaultProxy::new(&plane), plane.account());
     block_on(async {
         let leases = through(&gate, &account).await;
         let mut watch = leases.watch("");
