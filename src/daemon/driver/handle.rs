@@ -14,7 +14,6 @@ use crate::daemon::recorder::{Circumstances, Recorder};
 use crate::history::{History, News};
 use crate::metrics::{ClientStats, Snapshot};
 use crate::notify::{CheckReport, FailedChecks, Notice, Notifier};
-use crate::protocol::commands;
 use crate::protocol::resp::Reply;
 use crate::server::Backend;
 use crate::types::action::{Event, Level, Observation, Phase};
@@ -229,31 +228,19 @@ impl Driver {
         self.admin.events.send_modify(|count| *count += 1);
     }
 
-    /// Answers the diagnostic commands SENTINEL EXPLAIN and HISTORY. Returns false for others.
-    fn answer(&self, client: ClientId, args: &[Bytes]) -> bool {
-        let group = || args.get(2).map(|name| String::from_utf8_lossy(name).into_owned());
-        match commands::requested(args).map_or("", |spec| spec.full_name) {
-            "sentinel|history" => self.send_history(client, group()),
-            "sentinel|explain" => match group() {
-                Some(name) => {
-                    let found = self.explain(&[name]).pop();
-                    self.reply(client, found.map_or(Reply::NO_SUCH_GROUP, |explanation| json(&explanation)));
-                }
-                None => self.explain_all(client),
-            },
-            _ => return false,
+    /// Answers SENTINEL EXPLAIN.
+    fn send_explanation(&self, client: ClientId, group: Option<String>) {
+        if let Some(name) = group {
+            let found = self.explain(&[name]).pop();
+            return self.reply(client, found.map_or(Reply::NO_SUCH_GROUP, |explanation| json(&explanation)));
         }
-        true
-    }
-
-    /// Explains all groups to a client.
-    fn explain_all(&self, client: ClientId) {
         let Some(driver) = self.me.upgrade() else { return };
         tokio::task::spawn_local(async move {
             driver.reply(client, Reply::Array(driver.explain_each(json).await));
         });
     }
 
+    /// Answers SENTINEL HISTORY.
     fn send_history(&self, client: ClientId, group: Option<String>) {
         let Some(driver) = self.me.upgrade() else { return };
         tokio::task::spawn_local(async move {
@@ -279,7 +266,14 @@ fn json(value: &impl serde::Serialize) -> Reply {
 
 impl Backend for Driver {
     fn command(&self, client: ClientId, args: Vec<Bytes>) {
-        if !self.answer(client, &args) {
+        let is_word = |at: usize, word: &[u8]| args.get(at).is_some_and(|arg| arg.eq_ignore_ascii_case(word));
+        let is_sentinel = |subcommand| is_word(1, subcommand) && is_word(0, b"sentinel");
+        let group = || args.get(2).map(|name| String::from_utf8_lossy(name).into_owned());
+        if is_sentinel(b"explain") {
+            self.send_explanation(client, group());
+        } else if is_sentinel(b"history") {
+            self.send_history(client, group());
+        } else {
             self.handle(Input::Command { client, args });
         }
     }

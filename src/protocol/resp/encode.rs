@@ -33,8 +33,8 @@ pub fn encode_reply(reply: &Reply, protocol: Protocol, out: &mut BytesMut) {
         Reply::Error(text) => line(b'-', text.as_bytes(), out),
         Reply::Int(value) => number(b':', *value, out),
         Reply::Bulk(bytes) => bulk(bytes, out),
-        Reply::Nil => out.put_slice(if resp3 { b"_\r\n" } else { b"$-1\r\n" }),
-        Reply::NilArray => out.put_slice(if resp3 { b"_\r\n" } else { b"*-1\r\n" }),
+        Reply::Nil => out.extend_from_slice(if resp3 { b"_\r\n" } else { b"$-1\r\n" }),
+        Reply::NilArray => out.extend_from_slice(if resp3 { b"_\r\n" } else { b"*-1\r\n" }),
         Reply::Array(items) => aggregate(b'*', items, protocol, out),
         Reply::Set(items) => aggregate(if resp3 { b'~' } else { b'*' }, items, protocol, out),
         Reply::Push(items) => aggregate(if resp3 { b'>' } else { b'*' }, items, protocol, out),
@@ -60,9 +60,9 @@ pub fn encode_reply(reply: &Reply, protocol: Protocol, out: &mut BytesMut) {
         Reply::Verbatim(bytes) => {
             if resp3 {
                 header(b'=', bytes.len() + 4, out);
-                out.put_slice(b"txt:");
-                out.put_slice(bytes);
-                out.put_slice(b"\r\n");
+                out.extend_from_slice(b"txt:");
+                out.extend_from_slice(bytes);
+                out.extend_from_slice(b"\r\n");
             } else {
                 bulk(bytes, out);
             }
@@ -87,21 +87,21 @@ pub(crate) fn header(kind: u8, len: usize, out: &mut BytesMut) {
 /// Appends a bulk string.
 pub(crate) fn bulk(bytes: &[u8], out: &mut BytesMut) {
     header(b'$', bytes.len(), out);
-    out.put_slice(bytes);
-    out.put_slice(b"\r\n");
+    out.extend_from_slice(bytes);
+    out.extend_from_slice(b"\r\n");
 }
 
 /// Appends a one-line value. CR and LF are replaced by blanks, because they would end the line.
 pub(crate) fn line(kind: u8, text: &[u8], out: &mut BytesMut) {
     out.put_u8(kind);
     let start = out.len();
-    out.put_slice(text);
+    out.extend_from_slice(text);
     for byte in &mut out[start..] {
         if matches!(byte, b'\r' | b'\n') {
             *byte = b' ';
         }
     }
-    out.put_slice(b"\r\n");
+    out.extend_from_slice(b"\r\n");
 }
 
 fn aggregate(kind: u8, items: &[Reply], protocol: Protocol, out: &mut BytesMut) {
@@ -129,8 +129,8 @@ fn number(kind: u8, value: i64, out: &mut BytesMut) {
         text[start] = b'-';
     }
     out.put_u8(kind);
-    out.put_slice(&text[start..]);
-    out.put_slice(b"\r\n");
+    out.extend_from_slice(&text[start..]);
+    out.extend_from_slice(b"\r\n");
 }
 
 /// Formats a number like C's `%.17g`, which Redis uses.
