@@ -34,7 +34,7 @@ const PAGES: usize = 50;
 const PERIOD: Duration = Duration::from_secs(20);
 /// Requests to each path of the API.
 const REQUESTS: usize = 101;
-/// Records of each group in the history. With them the daemon holds as many as it can.
+/// Records of each group in the history. This fills the daemon's history.
 const RECORDS: u64 = 10;
 /// Failovers with the console, and as many without it.
 const FAILOVERS: usize = 15;

@@ -73,8 +73,7 @@ fn finding(own: &Facts, check: &str, severity: Severity, title: &str, why: Strin
 fn primary(own: &Facts, other: &Facts, at: &str) -> Option<Finding> {
     let (mine, theirs) = (&own.primary.address, &other.primary.address);
     let is_quiet = own.activity == Activity::Watching && other.activity == Activity::Watching;
-    let is_found_already = own.daemons.iter().any(|daemon| daemon.other_primary.as_ref() == Some(theirs));
-    if mine == theirs || !is_quiet || is_found_already {
+    if mine == theirs || !is_quiet {
         return None;
     }
     let why = format!(
@@ -120,7 +119,7 @@ fn version(own: &Facts, other: &Facts, at: &str) -> Option<Finding> {
 /// A failover would fail for the other daemon, and not for this one.
 fn view(own: &Facts, other: &Explanation, at: &str) -> Option<Finding> {
     let theirs = other.checkup.findings.first().filter(|finding| finding.severity == Severity::Fails)?;
-    if !own.could_fail_over() {
+    if !own.could_fail_over() || theirs.check == "agreement" {
         return None;
     }
     let why = format!("{at} reports: {}", theirs.why);

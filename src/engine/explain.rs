@@ -31,9 +31,6 @@ const OWN_ID_VALIDITY: Duration = Duration::from_secs(10);
 /// A new daemon is asked for its id, and replies within this time.
 const UNANSWERED_FOR: Duration = Duration::from_secs(5);
 
-/// After a failover, the daemons name different primaries for less than this time: three hello periods.
-const AGREE_WITHIN: Duration = Duration::from_secs(6);
-
 /// Explains the groups with these names at time `now`.
 pub(crate) fn explain(
     state: &mut State,
@@ -280,17 +277,12 @@ fn daemons(group: &Group, cx: &Context<'_>) -> Vec<Daemon> {
         ping_us: ping_us(peer, cx),
         reports_down: peer.peer().is_some_and(|peer| peer.reports_down),
         vote: peer.peer().and_then(|peer| vote(&peer.ballot)),
-        other_primary: other_primary(group, peer).map(|address| shown(address, cx)),
+        other_primary: peer
+            .peer()
+            .and_then(|peer| peer.other_primary(&group.current().address, cx.now))
+            .map(|address| shown(address, cx)),
     };
     let mut others: Vec<Daemon> = group.peers.values().map(peer).collect();
     others.sort_by(|a, b| a.address.cmp(&b.address));
     std::iter::once(own).chain(others).collect()
-}
-
-/// The primary that a peer keeps naming instead of this daemon's.
-fn other_primary<'a>(group: &Group, peer: &'a Instance) -> Option<&'a Address> {
-    let peer = peer.peer().filter(|_| !peer.is_down())?;
-    let (address, since) = peer.other_primary.as_ref()?;
-    (peer.hello_at.since(*since) >= AGREE_WITHIN && !address.same(&group.current().address))
-        .then_some(address)
 }

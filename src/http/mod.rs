@@ -120,10 +120,13 @@ impl Bound {
                     Query::Names(answer) => drop(answer.send(driver.group_names())),
                     Query::Explain(groups, answer) => drop(answer.send(driver.explain(&groups))),
                     Query::Changed(answer) => drop(answer.send(driver.take_changed())),
-                    Query::History(group, answer) => {
-                        tokio::task::spawn_local(
-                            async move { drop(answer.send(driver.history(group).await)) },
-                        );
+                    Query::History(group, mut answer) => {
+                        tokio::task::spawn_local(async move {
+                            tokio::select! {
+                                records = driver.history(group) => drop(answer.send(records)),
+                                () = answer.closed() => {}
+                            }
+                        });
                     }
                     Query::Command { args, actor, answer } => {
                         let words: Vec<_> = args.iter().map(|word| String::from_utf8_lossy(word)).collect();

@@ -1,6 +1,6 @@
 //! Finds the problems that prevent failovers: a lost quorum, and daemons that disagree about the primary.
 //!
-//! Each daemon reports its own view. With these problems, the daemons can't agree on a single sender.
+//! Each daemon reports its own view. With these problems, the daemons can't elect one to send the message.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -36,7 +36,7 @@ static CHECKS: [Check; 2] = [
     Check {
         name: "agreement",
         alert: "VedetteDisagreement",
-        texts: ("disagrees with another about the primary", "no longer sees a disagreement"),
+        texts: ("disagrees with another daemon about the primary", "no longer sees a disagreement"),
     },
 ];
 

@@ -221,11 +221,16 @@ pub(crate) struct Peer {
     pub(crate) ballot: Ballot,
     /// The configuration that it reports.
     pub(crate) config: PeerConfig,
-    /// The primary in its last hello, if that was not this daemon's, and since when its hellos have differed.
-    pub(crate) other_primary: Option<(Box<Address>, Time)>,
+    /// The different primary that it reports, and the time of its first such hello.
+    other_primary: Option<(Box<Address>, Time)>,
 }
 
 impl Peer {
+    /// After a failover, the daemons agree within this time: three hello periods.
+    const AGREE_WITHIN: Duration = Duration::from_secs(6);
+    /// An older hello says nothing about the peer's present primary.
+    const HELLO_VALIDITY: Duration = Duration::from_secs(10);
+
     pub(crate) fn new(now: Time) -> Self {
         Self {
             hello_at: now,
@@ -239,6 +244,22 @@ impl Peer {
             config: PeerConfig::default(),
             other_primary: None,
         }
+    }
+
+    /// Records a hello. `other_primary` is the hello's primary if it differs from this daemon's.
+    pub(crate) fn note_hello(&mut self, other_primary: Option<&Address>, now: Time) {
+        let before = self.other_primary.take().filter(|_| now.since(self.hello_at) < Self::HELLO_VALIDITY);
+        let since = before.map_or(now, |(_, since)| since);
+        self.other_primary = other_primary.map(|address| (Box::new(address.clone()), since));
+        self.hello_at = now;
+    }
+
+    /// The primary that the peer keeps reporting instead of `own`.
+    pub(crate) fn other_primary(&self, own: &Address, now: Time) -> Option<&Address> {
+        let (address, since) = self.other_primary.as_ref()?;
+        let is_recent = now.since(self.hello_at) < Self::HELLO_VALIDITY;
+        (is_recent && self.hello_at.since(*since) >= Self::AGREE_WITHIN && !address.same(own))
+            .then_some(address)
     }
 }
 

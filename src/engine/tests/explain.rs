@@ -95,3 +95,17 @@ fn only_a_lasting_disagreement_is_a_finding() {
     assert_eq!([7000, 7000, 7000].map(&mut is_found_after_hello), [false, false, true]);
     assert_eq!([PRIMARY, 7000].map(is_found_after_hello), [false, false]);
 }
+
+#[test]
+fn daemons_that_disagree_are_no_voters_until_their_hellos_expire() {
+    let mut world = World::new(settings());
+    for _ in 0..5 {
+        world.run(3_000);
+        for (port, letter) in [(PEER_A, 'b'), (PEER_B, 'c')] {
+            world.receive_hello(&format!("127.0.0.1,{port},{},0,mymaster,127.0.0.1,7000,0", id(letter)));
+        }
+    }
+    assert!(!world.explain().facts.could_fail_over());
+    world.run(10_000);
+    assert!(world.explain().facts.could_fail_over());
+}

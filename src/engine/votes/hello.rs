@@ -64,11 +64,10 @@ pub(crate) fn hello(state: &mut State, text: &str, now: Time, out: &mut Actions)
     }
     let (mut cx, groups) = state.split(now, out);
     let Some(group) = groups.get_mut(&id) else { return };
-    let differs = primary.ip.is_some() && !primary.same(&group.current().address);
+    let own = &group.current().address;
+    let differs = own.ip.is_some() && primary.ip.is_some() && !primary.same(own);
     if let Some(peer) = group.peers.get_mut(hello.run_id).and_then(Instance::peer_mut) {
-        peer.hello_at = now;
-        let since = peer.other_primary.take().map_or(now, |(_, since)| since);
-        peer.other_primary = differs.then(|| (Box::new(primary.clone()), since));
+        peer.note_hello(differs.then_some(&primary), now);
         let epochs = (hello.epoch, hello.config_epoch);
         // Most hellos repeat the last one and need no evaluation.
         if (peer.epoch, peer.config_epoch) != epochs {

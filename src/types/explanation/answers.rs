@@ -208,7 +208,13 @@ fn watching(facts: &Facts) -> Answer {
             Text::new("watching; checking the replicas"),
         );
     }
-    let why = if fit == 0 { "no replica is fit" } else { "too few daemons are up" };
+    let why = if fit == 0 {
+        "no replica is fit"
+    } else if up < facts.votes_needed() {
+        "too few daemons are up"
+    } else {
+        "the daemons disagree"
+    };
     let why = facts.problems.first().map_or(why, String::as_str);
     answer(
         Tone::Plain,
@@ -237,10 +243,15 @@ pub(super) fn advice(facts: &Facts, remedies: &[Remedy], findings: &[Finding]) -
         );
     }
     if let Some(fatal) = findings.iter().find(|finding| finding.severity == Severity::Fails) {
+        let effect = if fatal.check == "agreement" {
+            "clients may write to different nodes"
+        } else {
+            "a failover would fail"
+        };
         return answer(
             Tone::Warning,
             Text::new(fatal.short.clone()),
-            Text::new(format!("{}: a failover would fail.", fatal.title)),
+            Text::new(format!("{}: {effect}.", fatal.title)),
             Text::new(fatal.short.clone()).continued(),
         );
     }

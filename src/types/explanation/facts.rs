@@ -361,7 +361,7 @@ pub struct Daemon {
     /// The id of the daemon that it voted for in the group's latest election. Absent if it didn't vote.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub vote: Option<String>,
-    /// The primary that its hellos keep naming, as `host:port`. Absent if it agrees with the daemon that reports.
+    /// The primary that its hellos keep naming, as `host:port`. Absent if both daemons report the same primary.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub other_primary: Option<String>,
 }
@@ -404,6 +404,7 @@ impl Facts {
     /// Whether a failover would work now.
     #[must_use]
     pub fn could_fail_over(&self) -> bool {
-        self.problems.is_empty() && self.daemons_up() >= self.votes_needed() && self.fit().next().is_some()
+        let voters = self.daemons.iter().filter(|daemon| !daemon.down && daemon.other_primary.is_none());
+        self.problems.is_empty() && voters.count() >= self.votes_needed() && self.fit().next().is_some()
     }
 }

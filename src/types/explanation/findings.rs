@@ -186,7 +186,7 @@ fn agreement(facts: &Facts) -> Verdict {
         remedy: "Compare their 'sentinel monitor' lines, and check that both reach the data nodes."
             .to_owned(),
         command: String::new(),
-        short: format!("Check the daemon {at}"),
+        short: format!("Compare this daemon with {at}"),
     };
     Verdict::Found(Severity::Fails, found)
 }

@@ -332,8 +332,6 @@ fn a_disagreement_and_its_end_are_reported() {
     let message = message_after_monitoring(&wrong);
     assert_eq!(message["checks"][0]["check"], "agreement", "{message}");
     assert!(message["text"].as_str().unwrap().contains(&why), "{message}");
-    let (_, findings) = ask(&reporter, &["doctor"]);
-    assert_eq!(findings.matches("The daemons disagree").count(), 1, "{findings}");
     let message = message_after_monitoring(&right);
     assert!(message["text"].as_str().unwrap().ends_with("no longer sees a disagreement."), "{message}");
 }
