@@ -29,6 +29,7 @@ mod rows;
 mod scale;
 #[path = "../../tests/support/mod.rs"]
 mod support;
+mod update;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;

@@ -1,7 +1,7 @@
 //! The rows of the table, and the functions that measure them.
 
 use crate::common::{Chapter, Figure, Limit, Measure, Row};
-use crate::{faults, scale};
+use crate::{faults, scale, update};
 
 /// A row that only vedette has.
 const fn own(id: &'static str, title: &'static str, unit: &'static str, figure: Figure, limit: f64) -> Row {
@@ -88,6 +88,27 @@ pub(crate) const CHAPTERS: &[Chapter] = &[
             ),
         ],
         measure: Measure::Rounds(faults::delete_pod),
+    },
+    Chapter {
+        id: "update",
+        rows: &[
+            own(
+                "update-lost",
+                "update by the operator: acknowledged writes lost",
+                "",
+                Figure::Always(0),
+                0.0,
+            ),
+            own("update-switches", "update by the operator: switchovers", "", Figure::Always(1), 1.0),
+            own(
+                "update-pause",
+                "update by the operator: longest pause of a Sentinel client",
+                "ms",
+                Figure::Median,
+                50.0,
+            ),
+        ],
+        measure: Measure::Rounds(update::update),
     },
     Chapter {
         id: "rest",
