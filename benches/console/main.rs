@@ -40,8 +40,9 @@ const RECORDS: u64 = 10;
 const FAILOVERS: usize = 15;
 
 fn main() {
-    many_groups();
     failovers();
+    // It comes last, because it changes how this process is scheduled.
+    many_groups();
 }
 
 fn many_groups() {
@@ -64,17 +65,38 @@ fn many_groups() {
     println!("{PAGES} open pages: {:.1} % of one core, {:.1} MiB", open.0 - idle.0, open.1 - idle.1);
     drop(pages);
 
-    for path in ["groups", "findings", "failovers"] {
-        let [without, with] = engine_delay(daemon.port(), &admin, path);
-        println!(
-            "slowest query during a request for {path}: {with:.2} ms; without a request: {without:.2} ms"
-        );
-    }
-
     let mut browser = Command::new("node");
     browser.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/benches/console/page.mjs"));
     browser.args([admin.number().to_string(), daemon.port().to_string(), GROUPS.to_string()]);
     assert!(browser.env("NODE_PATH", external("browser").join("node_modules")).status().unwrap().success());
+
+    print_engine_delays(daemon.port(), &admin, "shared cores");
+    reserve_core(&daemon.process().pid().to_string());
+    print_engine_delays(daemon.port(), &admin, "reserved core");
+}
+
+/// Reserves core 0 for the daemon's engine and this thread, and lets this thread run first. Then a query waits only
+/// for the engine, and not for a free core. Needs root.
+fn reserve_core(daemon: &str) {
+    let run = |program: &str, args: &[&str]| {
+        let output = Command::new(program).args(args).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+    };
+    let bench = std::process::id().to_string();
+    for pid in [daemon, &bench] {
+        run("taskset", &["--all-tasks", "--pid", "--cpu-list", "1", pid]);
+        run("taskset", &["--pid", "--cpu-list", "0", pid]);
+    }
+    run("chrt", &["--fifo", "--pid", "1", &bench]);
+}
+
+fn print_engine_delays(port: u16, admin: &Port, setup: &str) {
+    for path in ["groups", "findings", "failovers"] {
+        let [without, with] = engine_delay(port, admin, path);
+        println!(
+            "{setup}: slowest query during a request for {path}: {with:.2} ms; without it: {without:.2} ms"
+        );
+    }
 }
 
 /// Kills the primaries of two fleets in turn. One has a history, and an open page at each daemon.
