@@ -10,8 +10,6 @@ mod reconcile;
 mod settings;
 mod watches;
 
-use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +21,7 @@ pub(super) use self::leader::Candidate;
 use self::queue::Queue;
 use super::plan::Settings;
 use super::render::MANAGER;
-use crate::kubernetes::{Access, Documents, Leases, ObjectId};
+use crate::kubernetes::{Access, Documents, Leases};
 use crate::telemetry::Telemetry;
 use crate::types::action::Level;
 
@@ -46,9 +44,6 @@ struct Operator {
     /// The name that Events report.
     identity: String,
     queue: Queue,
-    /// A digest of the operator's fields in each object, as they were after its last apply. If it differs,
-    /// another program has changed one of them.
-    fields: RefCell<BTreeMap<ObjectId, String>>,
 }
 
 /// Runs the operator until it receives SIGTERM or SIGINT (true), or has lost its Lease (false). An empty
@@ -74,7 +69,6 @@ pub(super) async fn run(
             log: log.clone(),
             identity: candidate.identity.clone(),
             queue: Queue::default(),
-            fields: RefCell::default(),
         });
         watches::begin(&operator, namespace);
         tokio::select! {

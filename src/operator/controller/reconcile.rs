@@ -1,9 +1,9 @@
 //! Reads what exists of a group, and carries out its plan.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::task::JoinSet;
 
 use super::{Key, LIMIT, Operator};
@@ -12,7 +12,7 @@ use crate::kubernetes::{Error, FIELD_MANAGER, Failure, ObjectId};
 use crate::operator::plan::{
     NewPasswords, Observed, Plan, Step, adopted, ids, is_certificate, keep_plain_port, live, plan, refused,
 };
-use crate::operator::render::{MANAGER, digest, selector};
+use crate::operator::render::selector;
 use crate::operator::types::{API_GROUP, GroupStatus, KIND, RedisGroup, VERSION};
 use crate::types::action::Level;
 use crate::types::objects::LEAVING;
@@ -45,7 +45,7 @@ impl Operator {
         }
     }
 
-    fn log_for_group(&self, (namespace, name): &Key, level: Level, text: &str) {
+    pub(super) fn log_for_group(&self, (namespace, name): &Key, level: Level, text: &str) {
         self.log.line(level, None, &format!("RedisGroup '{namespace}/{name}': {text}"));
     }
 
@@ -88,13 +88,15 @@ impl Operator {
         }
         let status = serde_json::to_value(new).unwrap_or_default();
         self.documents.patch_status(&group_id(key), &status, LIMIT).await?;
+        let reason = new.condition("Ready").map_or("", |ready| &ready.reason);
+        self.log_for_group(key, Level::Notice, &format!("wrote the status: {reason}, {} ready", new.ready));
         self.notify(group, new).await;
         Ok(())
     }
 
     /// Reads everything that the plan depends on. `None` if the group doesn't exist or is being deleted.
     async fn read(&self, key: &Key) -> Result<Option<(RedisGroup, Observed)>, Error> {
-        let (namespace, name) = key;
+        let (_, name) = key;
         let id = group_id(key);
         let listed = self.documents.list(&id, "", LIMIT).await?;
         // Parsing should not fail: the API server validates each object against the CRD.
@@ -103,9 +105,6 @@ impl Operator {
             groups.filter(|group| group.metadata.deletion_timestamp.is_none()).collect();
         groups.sort_by(|one, other| one.uid().cmp(other.uid()));
         let Some(mut group) = groups.iter().find(|group| group.name() == name).cloned() else {
-            self.fields
-                .borrow_mut()
-                .retain(|known, _| known.namespace != *namespace || !known.name.starts_with(name));
             return Ok(None);
         };
         let mut reads = JoinSet::new();
@@ -121,7 +120,6 @@ impl Operator {
                 objects.insert(id, object);
             }
         }
-        let changed = self.changed(&objects);
         let now = jiff::Timestamp::now();
         let new_passwords = NewPasswords {
             default_user: random::hex40(),
@@ -129,7 +127,7 @@ impl Operator {
             operator: random::hex40(),
             seed: random::hex40(),
         };
-        let mut seen = Observed { groups, objects, changed, now, new_passwords, ..Observed::default() };
+        let mut seen = Observed { groups, objects, now, new_passwords, ..Observed::default() };
         group.adopted = adopted(&group, &seen);
         let kind =
             |kind: &str| ObjectId { api_version: "v1".to_owned(), kind: kind.to_owned(), ..id.clone() };
@@ -146,19 +144,9 @@ impl Operator {
         seen.pods.sort_by_key(|pod| pod["metadata"]["name"].to_string());
         keep_plain_port(&mut group, &seen.pods);
         if let Some(live) = live(&group, &seen) {
-            seen.applied = self.configure(&live, &seen.pods).await;
+            seen.applied = self.configure(key, &live, &seen.pods).await;
         }
         Ok(Some((group, seen)))
-    }
-
-    /// The objects in which another program changed a field of the operator.
-    fn changed(&self, objects: &BTreeMap<ObjectId, Value>) -> BTreeSet<ObjectId> {
-        let mut fields = self.fields.borrow_mut();
-        let differs = |(id, object): &(&ObjectId, &Value)| {
-            let now = own_fields(object);
-            *fields.entry((*id).clone()).or_insert_with(|| now.clone()) != now
-        };
-        objects.iter().filter(differs).map(|(id, _)| id.clone()).collect()
     }
 
     async fn carry_out(&self, key: &Key, step: &Step) -> Result<(), Error> {
@@ -168,11 +156,8 @@ impl Operator {
                 format!("created the {}", described(&ObjectId::of(object)))
             }
             Step::Apply(object) => {
-                let applied = self.documents.apply(object, LIMIT).await?;
-                let id = ObjectId::of(object);
-                let text = format!("applied the {}", described(&id));
-                self.fields.borrow_mut().insert(id, own_fields(&applied));
-                text
+                self.documents.apply(object, LIMIT).await?;
+                format!("applied the {}", described(&ObjectId::of(object)))
             }
             Step::Leave(pod) => {
                 let patch = json!({"metadata": {"annotations": {LEAVING: "yes"}}});
@@ -209,12 +194,4 @@ fn group_id((namespace, name): &Key) -> ObjectId {
         namespace: namespace.clone(),
         name: name.clone(),
     }
-}
-
-/// A digest of the names of the fields that the operator applied. The API server removes a field from them
-/// when another program changes it.
-fn own_fields(object: &Value) -> String {
-    let managers = object["metadata"]["managedFields"].as_array().into_iter().flatten();
-    let own = managers.filter(|entry| entry["manager"] == MANAGER && entry["operation"] == "Apply");
-    own.map(|entry| digest(&entry["fieldsV1"])).collect()
 }

@@ -6,7 +6,7 @@ use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use serde_json::Value;
 
-use super::Operator;
+use super::{Key, Operator};
 use crate::link::client::{Client, Error};
 use crate::link::tls;
 use crate::operator::plan::{Applied, Certificates, Foreign, Live, has_certificates, is_foreign, is_ready};
@@ -32,7 +32,7 @@ const RELOAD: [&str; 8] = [
 
 impl Operator {
     /// Sends the passwords and settings to each instance that is ready. This is idempotent.
-    pub(super) async fn configure(&self, live: &Live, pods: &[Value]) -> Applied {
+    pub(super) async fn configure(&self, key: &Key, live: &Live, pods: &[Value]) -> Applied {
         let mut applied = Applied { has_new_certificates: live.certificates.is_some(), ..Applied::default() };
         for pod in pods.iter().filter(|pod| is_ready(pod)) {
             let (name, address) = (&pod["metadata"]["name"], &pod["status"]["podIP"]);
@@ -40,14 +40,18 @@ impl Operator {
             let certificates = live.certificates.as_ref().filter(|_| has_certificates(pod));
             let port = if certificates.is_some() { TLS_PORT } else { PLAIN_PORT };
             let mut client = Client::new(address, port, LIMIT);
+            // Values are never logged, because they may be secret.
+            let log_change = |what: &str| {
+                self.log_for_group(key, Level::Notice, &format!("changed {what} of the Pod '{name}'"))
+            };
             let configured = if is_foreign(pod) {
-                add_users(&mut client, &live.foreign).await
+                add_users(&mut client, &live.foreign, log_change).await
             } else if !live.may_change {
                 Ok(())
             } else {
                 client.user = Some("vedette-operator".to_owned());
                 client.passwords = vec![live.password.clone().into()];
-                configure(&mut client, live, pod, certificates, &mut applied).await
+                configure(&mut client, live, pod, certificates, &mut applied, log_change).await
             };
             if let Err(error) = configured {
                 applied.has_new_certificates = false;
@@ -60,11 +64,10 @@ impl Operator {
 }
 
 /// Adds the users of the vedettes, the operator and new replicas to an instance that another program created.
-async fn add_users(client: &mut Client, foreign: &Foreign) -> Result<(), Error> {
+async fn add_users(client: &mut Client, foreign: &Foreign, log_change: impl Fn(&str)) -> Result<(), Error> {
     client.passwords = foreign.passwords.iter().map(|password| password.clone().into()).collect();
-    let known = client.ask(&["ACL", "LIST"]).await?;
-    let mut known = known.elements().unwrap_or_default().iter().filter_map(Reply::text);
-    let is_open = known.any(|user| user.starts_with("user default ") && user.contains(" nopass "));
+    let before = list_users(client).await?;
+    let is_open = before.iter().any(|user| user.starts_with("user default ") && user.contains(" nopass "));
     if foreign.needs_password && is_open {
         let why = "it needs no password, but the group has one. Set spec.auth.enabled to false, or set a password first";
         return Err(Error::Refused(why.to_owned()));
@@ -75,7 +78,16 @@ async fn add_users(client: &mut Client, foreign: &Foreign) -> Result<(), Error> 
         let words: Vec<&str> = ["ACL", "SETUSER", name, "reset"].into_iter().chain(words).collect();
         client.ask(&words).await?;
     }
+    if list_users(client).await? != before {
+        log_change("the users");
+    }
     Ok(())
+}
+
+/// The users of an instance, each as a line of an ACL file.
+async fn list_users(client: &mut Client) -> Result<Vec<String>, Error> {
+    let reply = client.ask(&["ACL", "LIST"]).await?;
+    Ok(reply.elements().unwrap_or_default().iter().filter_map(Reply::text).map(str::to_owned).collect())
 }
 
 async fn configure(
@@ -84,6 +96,7 @@ async fn configure(
     pod: &Value,
     certificates: Option<&Certificates>,
     applied: &mut Applied,
+    log_change: impl Fn(&str),
 ) -> Result<(), Error> {
     if let Some(certificates) = certificates {
         let config = tls::trusting(certificates.authority.as_bytes());
@@ -104,6 +117,7 @@ async fn configure(
             }
         }
     }
+    let before = list_users(client).await?;
     for (name, rules) in &live.users {
         let words: Vec<&str> = ["ACL", "SETUSER", name].into_iter().chain(rules.split_whitespace()).collect();
         match client.ask(&words).await {
@@ -112,10 +126,12 @@ async fn configure(
             Err(error) => return Err(error),
         }
     }
-    let known = client.ask(&["ACL", "USERS"]).await?;
-    let known = known.elements().unwrap_or_default().iter().filter_map(Reply::text);
+    let known = before.iter().filter_map(|line| line.split(' ').nth(1));
     for name in known.filter(|name| !live.users.contains_key(*name) && !name.starts_with("vedette")) {
         client.ask(&["ACL", "DELUSER", name]).await?;
+    }
+    if list_users(client).await? != before {
+        log_change("the users");
     }
     for (name, value) in &live.settings_for(pod) {
         let reply = client.ask(&["CONFIG", "GET", name]).await?;
@@ -124,7 +140,9 @@ async fn configure(
             continue;
         }
         match client.ask(&["CONFIG", "SET", name, value]).await {
-            Ok(_) => {}
+            // The server may already have this value in another notation, such as bytes for `1gb`.
+            Ok(_) if client.ask(&["CONFIG", "GET", name]).await? == reply => {}
+            Ok(_) => log_change(&format!("the setting '{name}'")),
             Err(Error::Refused(text)) if needs_restart(name, known.is_some(), &text) => {
                 applied.needs_restart.insert(name.clone(), value.clone());
             }

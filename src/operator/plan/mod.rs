@@ -6,12 +6,13 @@
 mod adoption;
 mod certificates;
 mod instances;
+mod ownership;
 mod passwords;
 mod pods;
 mod status;
 mod volumes;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -24,7 +25,7 @@ pub(super) use self::certificates::{has_certificates, keep_plain_port};
 use self::instances::Next;
 pub(super) use self::pods::{is_foreign, is_ready};
 use super::render::{self, APPLIED, Inputs, MANAGED_BY, Passwords, Wanted, fleet};
-use super::types::{GroupStatus, Quantity, RedisGroup, User};
+use super::types::{GroupStatus, Quantity, RedisGroup};
 use crate::kubernetes::ObjectId;
 use crate::types::objects::POD_KEY;
 
@@ -49,8 +50,6 @@ pub(super) struct Observed {
     pub(super) groups: Vec<RedisGroup>,
     /// The objects that [`ids`] names, if they exist.
     pub(super) objects: BTreeMap<ObjectId, Value>,
-    /// Objects in which another program changed a field of the operator.
-    pub(super) changed: BTreeSet<ObjectId>,
     /// The Pods with the group's label.
     pub(super) pods: Vec<Value>,
     /// The claims of their volumes.
@@ -203,7 +202,7 @@ pub(super) fn ids(group: &RedisGroup) -> Vec<ObjectId> {
 
 /// The configuration to send to the running instances before the plan is made. `None` if there are none yet.
 pub(super) fn live(group: &RedisGroup, seen: &Observed) -> Option<Live> {
-    let secret = |suffix| seen.objects.get(&id(group, "v1", "Secret", &format!("{}{suffix}", group.name())));
+    let secret = |suffix| passwords::secret(group, seen, suffix);
     let users = secret("-users").filter(|users| render::text(users, render::OPERATOR).is_some())?;
     if group.spec.paused {
         return None;
@@ -218,17 +217,13 @@ pub(super) fn live(group: &RedisGroup, seen: &Observed) -> Option<Live> {
         users: lines.lines().skip(1).map(str::to_owned).collect(),
         needs_password: group.spec.auth.enabled,
     };
-    let mut users = BTreeMap::from([("default".to_owned(), format!("resetpass{}", passwords.hashes()))]);
-    for (user, password) in group.spec.users.iter().zip(user_passwords(group, seen)) {
-        users.insert(user.name.clone(), format!("reset {}", render::user_rules(&user.rules, &password)));
-    }
     // The plan reports missing or incomplete certificates.
     let mut certificates = certificates::certificates(group, seen).ok()?;
     if let Some(certificates) = &mut certificates {
         certificates.authority = certificates::trusted(group, seen, &certificates.authority);
     }
     Some(Live {
-        users,
+        users: passwords::live_users(group, seen, &passwords),
         password: passwords.operator,
         settings: render::settings(&group.spec),
         derives_maxmemory: !group.spec.config.contains_key(render::MAXMEMORY),
@@ -236,16 +231,6 @@ pub(super) fn live(group: &RedisGroup, seen: &Observed) -> Option<Live> {
         may_change: group.may_change(),
         foreign,
     })
-}
-
-/// The passwords of the additional users, in their order.
-fn user_passwords(group: &RedisGroup, seen: &Observed) -> Vec<String> {
-    let password = |user: &User| {
-        let name = format!("{}{}", group.name(), render::user_secret(&user.name));
-        let known = seen.objects.get(&id(group, "v1", "Secret", &name)).and_then(render::password);
-        known.unwrap_or_else(|| render::password_hash(&format!("{}{}", seen.new_passwords.seed, user.name)))
-    };
-    group.spec.users.iter().map(password).collect()
 }
 
 /// Decides the next writes for a group.
@@ -326,7 +311,7 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
         needs_restart: &seen.applied.needs_restart,
         record: existing("v1", "ConfigMap", group.name()),
         volume_size: set.and_then(volumes::size).or(adopted_size),
-        user_passwords: &user_passwords(group, seen),
+        user_passwords: &passwords::user_passwords(group, seen),
         authority: authority.as_deref(),
         replicas,
     };
@@ -341,6 +326,9 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
     let own_taken = || own.iter().find(|wanted| known(wanted).is_some_and(|known| !is_owned(group, known)));
     if let Some(taken) = taken.or_else(own_taken) {
         return Plan::blocked(report(next, Some(name_taken(&ObjectId::of(&taken.object)))));
+    }
+    if let Some(problem) = passwords::missing(group, seen) {
+        return Plan::blocked(report(next, Some(problem)));
     }
     wanted.extend(own);
 
@@ -399,8 +387,11 @@ fn certificate_first(
 fn writes(wanted: Wanted, seen: &Observed) -> Vec<Step> {
     let id = ObjectId::of(&wanted.object);
     let applied = |object: &Value| object["metadata"]["annotations"].get(APPLIED).cloned();
+    let is_up_to_date = |known| {
+        applied(known) == applied(&wanted.object) && ownership::owns_all_fields(known, &wanted.object)
+    };
     match seen.objects.get(&id) {
-        Some(known) if applied(known) == applied(&wanted.object) && !seen.changed.contains(&id) => Vec::new(),
+        Some(known) if is_up_to_date(known) => Vec::new(),
         // The object is being deleted. A later plan creates it again.
         Some(known) if known["metadata"].get("deletionTimestamp").is_some() => Vec::new(),
         Some(_) => vec![Step::Apply(wanted.object)],

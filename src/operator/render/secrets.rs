@@ -15,7 +15,7 @@ pub(in crate::operator) const PREVIOUS: &str = "previous";
 /// The key with the password of the user `vedette-operator`.
 pub(in crate::operator) const OPERATOR: &str = "operator";
 /// The rights of the operator on the instances.
-const OPERATOR_RIGHTS: &str = "resetchannels -@all +acl|setuser +acl|users +acl|deluser \
+const OPERATOR_RIGHTS: &str = "resetchannels -@all +acl|setuser +acl|list +acl|deluser \
     +config|get +config|set +ping";
 
 /// The passwords of a group.
