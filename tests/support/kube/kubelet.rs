@@ -27,7 +27,7 @@ use crate::support::tls::Certs;
 use crate::support::{Client as RedisClient, Host, Network};
 
 /// The TLS port of the Pods that the operator creates.
-const TLS_PORT: u16 = 6380;
+pub(super) const TLS_PORT: u16 = 6380;
 /// Interval between two passes over all Pods. Each one costs a request.
 const STEP: Duration = Duration::from_millis(150);
 

@@ -15,6 +15,7 @@ pub(crate) mod kubelet;
 pub(crate) mod layout;
 pub(crate) mod manifests;
 pub(crate) mod member;
+mod operator;
 mod pod;
 mod root;
 pub(crate) mod site;

@@ -1,14 +1,13 @@
 //! A cluster with the operator. The operator creates the objects, and the simulated kubelet runs their Pods.
 
-use std::cell::RefCell;
 use std::fs;
-use std::io::{Read, Write};
+use std::io::{self, Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use k8s_openapi::api::authentication::v1::{TokenRequest, TokenRequestSpec};
 use k8s_openapi::api::core::v1::{Pod, Secret, ServiceAccount};
@@ -20,10 +19,13 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::admin::kubeconfig;
+use super::container::PORT;
+use super::kubelet::TLS_PORT;
+use super::operator::Operator;
 use super::world::POD;
 use super::writer::Writer;
 use super::{Admin, ControlPlane, Kubelet, manifests};
-use crate::support::{Client, Host, Login, Network, Process, poll};
+use crate::support::{Certs, Client, Host, Login, Network, poll};
 
 /// The namespace of the groups.
 pub(crate) const NAMESPACE: &str = "shop";
@@ -37,10 +39,6 @@ const SENTINEL_PORT: u16 = 26379;
 const ADMIN_PORT: u16 = 9355;
 const OPERATOR: &str = "vedette-operator";
 
-/// Timeout for the operator's next write. If the operator crashes during an eviction, Kubernetes allows the
-/// next eviction only after two minutes.
-const CRASH_LIMIT: Duration = Duration::from_secs(240);
-
 /// Interval between two checks of a group's state.
 const STEP: Duration = Duration::from_millis(120);
 
@@ -52,11 +50,13 @@ const PODS: usize = 2;
 /// The running cluster.
 pub(crate) struct Site {
     // The fields are dropped in this order.
-    operator: RefCell<Option<Process>>,
+    pub(crate) operator: Operator,
     pub(crate) kubelet: Kubelet,
     pub(crate) plane: Arc<ControlPlane>,
     network: Arc<Network>,
-    dir: TempDir,
+    /// The certificates for groups with TLS.
+    pub(crate) certs: Arc<Certs>,
+    _dir: TempDir,
 }
 
 impl Site {
@@ -84,99 +84,9 @@ impl Site {
         }
         let kubelet = Kubelet::start(&plane, &network, PODS, NAMESPACE, &["one", "two", "three"]);
         let dir = TempDir::with_prefix("vedette-operator").unwrap();
-        let site = Self { operator: RefCell::default(), kubelet, plane, network, dir };
-        site.write_kubeconfig();
-        site.start_operator();
-        site
-    }
-
-    fn write_kubeconfig(&self) {
-        let answer = self.admin().run(|client| async move {
-            let api: Api<ServiceAccount> = Api::namespaced(client, OPERATOR);
-            let spec = TokenRequestSpec { expiration_seconds: Some(7200), ..TokenRequestSpec::default() };
-            let request = TokenRequest { spec, ..TokenRequest::default() };
-            api.create_token_request(OPERATOR, &PostParams::default(), &request).await.unwrap()
-        });
-        let user = format!("token: {}", answer.status.expect("a token").token);
-        let text = kubeconfig(self.plane.address(), self.plane.authority(), &user, OPERATOR);
-        fs::write(self.dir.path().join("kubeconfig"), text).unwrap();
-    }
-
-    /// Starts the operator.
-    fn start_operator(&self) {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_vedette"));
-        command.args(["operator", "--image", "vedette", "--server-image", "redis:7"]);
-        // Each process has the same Pod name, like a restarted container, so it can take over at once.
-        command.env("KUBECONFIG", self.dir.path().join("kubeconfig")).env("POD_NAME", "operator-0");
-        let place = Some(self.network.host(API));
-        let process = Process::spawn_at(place, "operator", command, self.dir.path());
-        *self.operator.borrow_mut() = Some(process);
-    }
-
-    /// kill -9 of the operator.
-    pub(crate) fn kill_operator(&mut self) {
-        self.operator.take().expect("a running operator").kill();
-    }
-
-    /// Starts the operator again if it has ended, as its Deployment does. It ends if it can't renew its Lease, for
-    /// example because the machine is busy.
-    fn keep_operator_running(&self) {
-        let has_ended = self.operator.borrow_mut().as_mut().is_some_and(|process| process.ended().is_some());
-        if has_ended {
-            self.start_operator();
-        }
-    }
-
-    /// As [`Site::crash_until`], until a RedisGroup is ready.
-    #[track_caller]
-    pub(crate) fn finish_with_crashes(&mut self, name: &str) {
-        self.crash_until(|site| site.ready(name).is_ok_and(|(status, _)| status == "True"));
-    }
-
-    /// Kills and restarts the operator each time it logs a write, until `is_done` returns true.
-    #[track_caller]
-    pub(crate) fn crash_until(&mut self, is_done: impl Fn(&Self) -> bool) {
-        let out = self.dir.path().join("out.txt");
-        let length = || fs::metadata(&out).map_or(0, |file| file.len());
-        let writes = || read_log(&out).lines().filter(|line| line.contains("RedisGroup '")).count();
-        let mut is_over = false;
-        while !is_over {
-            self.kill_operator();
-            let before = writes();
-            self.start_operator();
-            let started_at = Instant::now();
-            is_over = loop {
-                let (looked_at, mut known) = (Instant::now(), 0);
-                let has_written = loop {
-                    if length() != std::mem::replace(&mut known, length()) && writes() > before {
-                        break true;
-                    }
-                    if looked_at.elapsed() > STEP {
-                        break false;
-                    }
-                    // A write takes longer than this interval.
-                    thread::sleep(Duration::from_millis(1));
-                };
-                if has_written {
-                    break false;
-                }
-                if is_done(self) {
-                    break true;
-                }
-                self.keep_operator_running();
-                assert!(started_at.elapsed() < CRASH_LIMIT, "{}", self.log());
-            };
-        }
-    }
-
-    /// The operator's resident memory in kB.
-    pub(crate) fn operator_memory(&self) -> u64 {
-        self.operator.borrow().as_ref().expect("a running operator").resident_kb()
-    }
-
-    /// What the operator logged so far.
-    pub(crate) fn log(&self) -> String {
-        read_log(&self.dir.path().join("out.txt"))
+        let command = operator_command(&plane, &dir.path().join("kubeconfig"));
+        let operator = Operator::start(network.host(API).clone(), command);
+        Self { operator, kubelet, plane, network, certs: Arc::new(Certs::new()), _dir: dir }
     }
 
     pub(crate) fn admin(&self) -> &Admin {
@@ -202,7 +112,6 @@ impl Site {
     /// The condition `Ready` of a RedisGroup, if it describes the current spec: its status and its reason.
     pub(crate) fn ready(&self, name: &str) -> Result<(String, String), String> {
         thread::sleep(STEP);
-        self.keep_operator_running();
         let group = self.get("vedette.dev/v1alpha1", "RedisGroup", name);
         let status = &group["status"];
         let conditions = status["conditions"].as_array().ok_or("no conditions")?;
@@ -249,8 +158,10 @@ impl Site {
     }
 
     /// As [`Site::connect`], for a Pod that may not run yet.
-    pub(crate) fn try_connect(&self, group: &str, pod: &str) -> std::io::Result<Client> {
-        self.kubelet.connect(pod)?.login(&Login::password(&self.password(group)))
+    pub(crate) fn try_connect(&self, group: &str, pod: &str) -> io::Result<Client> {
+        let address = self.kubelet.address(pod).ok_or(io::ErrorKind::NotFound)?;
+        let (certs, password) = (&self.certs, self.password(group));
+        self.client().run(|| log_in(&address, certs, &password))
     }
 
     /// The Pod that the Service of a group selects.
@@ -268,20 +179,13 @@ impl Site {
     /// Starts clients of a group, and waits until they write.
     #[track_caller]
     pub(crate) fn writers(&self, group: &str) -> Writers {
-        let (plane, name) = (Arc::clone(&self.plane), group.to_owned());
-        let password = Some(self.password(group));
-        let service = Writer::with_password(self.client(), "through-service", password.clone(), move || {
-            endpoints(plane.admin(), &name).into_iter().next()
-        });
-        let (plane, name) = (Arc::clone(&self.plane), group.to_owned());
-        let sentinel = Writer::with_password(self.client(), "through-sentinel", password, move || {
-            let asked = endpoints(plane.admin(), "vedette").into_iter().find_map(|member| {
-                let mut member = Client::connect(&member, SENTINEL_PORT).ok()?;
-                member.command(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", &name]).ok()
-            });
-            asked?.texts().into_iter().next()
-        });
-        let writers = Writers([service, sentinel]);
+        let start = |key, ask: fn(&Admin, &str) -> Option<String>| {
+            let (plane, certs) = (Arc::clone(&self.plane), Arc::clone(&self.certs));
+            let (group, password) = (group.to_owned(), self.password(group));
+            let connect = move || log_in(&ask(plane.admin(), &group)?, &certs, &password).ok();
+            Writer::with_connections(self.client(), key, connect)
+        };
+        let writers = Writers([start("through-service", ask_service), start("through-sentinel", ask_fleet)]);
         writers.wait_for_writes();
         writers
     }
@@ -322,9 +226,14 @@ impl Site {
 
     /// Deletes a RedisGroup.
     pub(crate) fn delete(&self, name: &str) {
+        self.delete_object("vedette.dev/v1alpha1", "RedisGroup", name);
+    }
+
+    /// Deletes an object.
+    pub(crate) fn delete_object(&self, api_version: &'static str, kind: &'static str, name: &str) {
         let name = name.to_owned();
         self.admin().run(|client| async move {
-            let api = objects(client, "vedette.dev/v1alpha1", "RedisGroup");
+            let api = objects(client, api_version, kind);
             api.delete(&name, &DeleteParams::default()).await.unwrap();
         });
     }
@@ -349,7 +258,13 @@ impl Site {
         serde_json::to_value(object).unwrap()
     }
 
-    fn list(&self, api_version: &'static str, kind: &'static str, selector: &str) -> Vec<DynamicObject> {
+    /// The objects of a kind that have these labels.
+    pub(crate) fn list(
+        &self,
+        api_version: &'static str,
+        kind: &'static str,
+        selector: &str,
+    ) -> Vec<DynamicObject> {
         let listed = poll(&format!("the API server lists the kind {kind}"), || {
             let all = ListParams::default().labels(selector);
             self.admin().run(|client| async move { objects(client, api_version, kind).list(&all).await })
@@ -359,7 +274,7 @@ impl Site {
 
     /// The Pods that the operator has evicted, in this order.
     pub(crate) fn evictions(&self) -> Vec<String> {
-        let log = self.log();
+        let log = self.operator.log();
         let names = log.lines().filter_map(|line| line.split_once("evicted the Pod '")?.1.strip_suffix('\''));
         names.map(str::to_owned).collect()
     }
@@ -398,22 +313,46 @@ impl Writers {
         self.wait_for_writes();
         let primary = site.primary(group).expect("a primary");
         for writer in self.0 {
-            println!("longest pause of a client: {:?}", writer.longest_pause());
             assert_eq!(writer.lost_on(site.connect(group, &primary)), 0, "lost writes");
         }
     }
 }
 
-impl Drop for Site {
-    fn drop(&mut self) {
-        if thread::panicking() {
-            eprintln!("--- operator ---\n{}", self.log());
-        }
-    }
+/// The command that starts the operator with its ServiceAccount. Writes the credentials to the file `path`.
+fn operator_command(plane: &ControlPlane, path: &Path) -> Command {
+    let answer = plane.admin().run(|client| async move {
+        let api: Api<ServiceAccount> = Api::namespaced(client, OPERATOR);
+        let spec = TokenRequestSpec { expiration_seconds: Some(7200), ..TokenRequestSpec::default() };
+        let request = TokenRequest { spec, ..TokenRequest::default() };
+        api.create_token_request(OPERATOR, &PostParams::default(), &request).await.unwrap()
+    });
+    let user = format!("token: {}", answer.status.expect("a token").token);
+    fs::write(path, kubeconfig(plane.address(), plane.authority(), &user, OPERATOR)).unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_vedette"));
+    command.args(["operator", "--image", "vedette", "--server-image", "redis:7"]);
+    // Each process has the same Pod name, like a restarted container, so it can take over at once.
+    command.env("KUBECONFIG", path).env("POD_NAME", "operator-0");
+    command
 }
 
-fn read_log(path: &Path) -> String {
-    fs::read_to_string(path).unwrap_or_default()
+/// Connects to an instance as the default user. Uses TLS if the other port is closed.
+fn log_in(address: &str, certs: &Certs, password: &str) -> io::Result<Client> {
+    let client = Client::connect(address, PORT).or_else(|_| Client::connect_tls(address, TLS_PORT, certs))?;
+    client.login(&Login::password(password))
+}
+
+/// The address of a group's primary, from its Service.
+fn ask_service(admin: &Admin, group: &str) -> Option<String> {
+    endpoints(admin, group).into_iter().next()
+}
+
+/// The address of a group's primary, from the first member of the fleet that answers.
+fn ask_fleet(admin: &Admin, group: &str) -> Option<String> {
+    let reply = endpoints(admin, "vedette").into_iter().find_map(|member| {
+        let mut member = Client::connect(&member, SENTINEL_PORT).ok()?;
+        member.command(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", group]).ok()
+    });
+    reply?.texts().into_iter().next()
 }
 
 /// All objects of a kind in the namespace.

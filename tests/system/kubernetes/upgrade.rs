@@ -27,7 +27,7 @@ fn replace(world: &mut World, member: usize, program: &Path) {
     for writer in writers {
         writer.wait_for_writes();
         let lost = writer.lost(world, &second);
-        assert!(lost <= 0, "{lost} acknowledged writes are lost");
+        assert_eq!(lost, 0, "{lost} acknowledged writes are lost");
     }
 
     let epoch = world.epoch();

@@ -1,5 +1,5 @@
-//! The operator takes over a StatefulSet that Sentinels monitor. Then the takeover is undone. During the takeover,
-//! the test kills the operator after each of its writes.
+//! The operator takes over a StatefulSet that Sentinels monitor. Then the takeover is undone. The test
+//! kills the operator after each of its writes.
 
 use serde_json::{Value, json};
 
@@ -96,7 +96,8 @@ fn kept(site: &Site) -> Vec<Value> {
 
 #[test]
 fn a_group_with_sentinels_is_taken_over_without_a_lost_write_and_given_back() {
-    let mut site = Site::new(9);
+    let site = Site::new(9);
+    site.operator.kill_after_each_write();
     theirs().into_iter().for_each(|object| drop(site.admin().apply(object)));
     poll("the user's Pods answer", || {
         let ready = site.endpoints("redis").len();
@@ -113,7 +114,7 @@ fn a_group_with_sentinels_is_taken_over_without_a_lost_write_and_given_back() {
     let password = json!({"secretName": "redis", "key": "redis-password"});
     let source = json!({"statefulSet": {"name": "redis", "password": password}});
     site.apply("cache", json!({"replicas": 2, "source": source, "storage": {"size": "1Gi"}})).unwrap();
-    site.crash_until(|site| site.ready("cache").is_ok_and(|(_, reason)| reason == "WaitingForCutover"));
+    site.wait_for_reason("cache", "WaitingForCutover");
     eventually("the Service follows the Sentinels", || site.primary("cache").as_deref() == Some("redis-0"));
     let writers = site.writers("cache");
     assert_eq!(kept(&site), before, "the user's objects must not change before the cutover");
@@ -127,7 +128,7 @@ fn a_group_with_sentinels_is_taken_over_without_a_lost_write_and_given_back() {
     site.wait_for_reason("cache", "WaitingForPrimary");
     assert_eq!(kept(&site), before);
     sentinels.iter_mut().for_each(Sentinel::terminate);
-    site.finish_with_crashes("cache");
+    site.wait_until_ready("cache");
     writers.wait_for_writes();
     let evicted = site.evictions();
     assert_eq!(evicted.len(), PODS.len(), "{evicted:?}");
@@ -135,7 +136,6 @@ fn a_group_with_sentinels_is_taken_over_without_a_lost_write_and_given_back() {
     eventually("the user's Service still leads to all Pods", || site.endpoints("redis").len() == PODS.len());
     let primary = site.primary("cache").unwrap();
     assert_eq!(call(&site, &primary, &["GET", "key"]).text(), "kept");
-    writers.end(&site, "cache");
 
     // Undo the takeover.
     cutover(&site, "false");
@@ -146,6 +146,7 @@ fn a_group_with_sentinels_is_taken_over_without_a_lost_write_and_given_back() {
     site.delete_alone("coordination.k8s.io/v1", "Lease", "vedette-group-cache");
     let sentinels = start_sentinels(&site, &primary);
     eventually("the Sentinels know the replicas", || sentinels[0].master_field("cache", "num-slaves") == "1");
+    writers.end(&site, "cache");
     site.delete("cache");
     eventually("the group's Service is gone", || !site.names("v1", "Service").contains(&"cache".to_owned()));
     assert_eq!(PODS.map(|pod| site.get("v1", "Pod", pod)["metadata"]["uid"].clone()), taken);

@@ -16,13 +16,15 @@ pub(super) fn spec(mut more: Value) -> Value {
 }
 
 /// Clients with the old password and with the new one can log in.
-pub(super) fn two_passwords_are_valid_for_a_while(site: &mut Site) {
+pub(super) fn two_passwords_are_valid_for_a_while(site: &Site) {
     let old = site.password("cache");
     set_password(site, "new one");
-    let pods = site.pods("cache");
-    site.crash_until(|site| pods.iter().all(|(pod, _)| log_in(site, pod, "default", "new one").is_ok()));
-    for (pod, _) in &pods {
-        log_in(site, pod, "default", &old).unwrap();
+    for (pod, _) in site.pods("cache") {
+        poll(&format!("{pod} accepts the new password"), || {
+            log_in(site, &pod, "default", &old).unwrap();
+            log_in(site, &pod, "default", "new one")
+        });
+        log_in(site, &pod, "default", &old).unwrap();
     }
 }
 
@@ -35,6 +37,18 @@ pub(super) fn a_leaked_password_ends_at_once(site: &Site) {
             let previous = log_in(site, &pod, "default", "new one");
             previous.map_or(Ok(()), |()| Err("the previous one is still valid".to_owned()))
         });
+    }
+}
+
+pub(super) fn a_missing_password_locks_no_client_out(site: &Site) {
+    let (old, primary) = (site.password("cache"), site.primary("cache").unwrap());
+    set_password(site, "");
+    site.wait_for_reason("cache", "PasswordMissing");
+    log_in(site, &primary, "default", &old).unwrap();
+    site.delete_object("v1", "Secret", "cache-auth");
+    site.wait_until_ready("cache");
+    for password in [old, site.password("cache")] {
+        log_in(site, &primary, "default", &password).unwrap();
     }
 }
 
@@ -53,6 +67,7 @@ pub(super) fn settings_change_and_wrong_ones_are_reported(site: &Site) {
     for (pod, _) in site.pods("cache") {
         assert_eq!(setting(site, &pod, "maxmemory-policy"), "allkeys-lru", "{pod}");
     }
+    assert!(site.operator.log().contains("changed the setting 'maxmemory-policy' of the Pod 'cache-"));
     site.apply("cache", json!({"config": {"maxmemory-policy": "best"}})).unwrap();
     site.wait_for_reason("cache", "SettingRefused");
     let message = site.status("cache")["conditions"][1]["message"].to_string();

@@ -98,9 +98,12 @@ fn fields_of_others_are_kept(site: &Site) {
     let selected = site.primary("cache");
     let ours = "vedette.dev/down-after-milliseconds";
     let changes = json!({"metadata": {"annotations": {"theirs": "kept", ours: "7000"}}});
-    site.patch("v1", "Service", "cache", changes);
+    let change = || site.patch("v1", "Service", "cache", changes.clone());
     let annotation = |name| site.get("v1", "Service", "cache")["metadata"]["annotations"][name].clone();
+    change();
     eventually("the annotation is restored", || annotation(ours) == "5000");
+    site.operator.stop_during(change);
+    eventually("the next operator restores the annotation", || annotation(ours) == "5000");
     assert_eq!(annotation("theirs"), "kept");
     assert_eq!(site.primary("cache"), selected);
 }

@@ -1,4 +1,5 @@
-//! A group with volumes: their size, lost and stopped Pods, and TLS that is added while it runs.
+//! A group with volumes: their size, lost and stopped Pods, and TLS that is added while it runs. Once the group
+//! exists, the test kills the operator after each of its writes.
 
 use std::fs;
 
@@ -8,7 +9,7 @@ use kube::api::{ListParams, Patch, PatchParams};
 use serde_json::{Value, json};
 
 use crate::k8s::site::{NAMESPACE, Site};
-use crate::support::{Certs, Value as Reply, poll};
+use crate::support::{Value as Reply, eventually, poll};
 
 /// The part of cert-manager's CustomResourceDefinition that the operator needs.
 const CERTIFICATES: &str = "
@@ -65,7 +66,7 @@ fn wait_for_data(site: &Site) {
 
 #[test]
 fn a_group_with_volumes_keeps_its_data_and_changes_to_tls_under_writes() {
-    let mut site = Site::new(15);
+    let site = Site::new(15);
     site.admin().apply(json!({
         "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "fast"},
         "provisioner": "test", "allowVolumeExpansion": true,
@@ -73,10 +74,18 @@ fn a_group_with_volumes_keeps_its_data_and_changes_to_tls_under_writes() {
     let none = Value::Null;
     site.apply("cache", spec(2, "1Gi", &none)).unwrap();
     site.wait_until_ready("cache");
-    let before = site.pods("cache");
+    eventually("an Event says that the group is ready", || {
+        let events = site.list("events.k8s.io/v1", "Event", "");
+        events
+            .iter()
+            .any(|event| event.data["regarding"]["kind"] == "RedisGroup" && event.data["reason"] == "Ready")
+    });
+
+    site.operator.kill_after_each_write();
+    let (before, writers) = (site.pods("cache"), site.writers("cache"));
     assert_eq!(bind_claims(&site), ["1Gi"; 2]);
     site.apply("cache", spec(2, "2Gi", &none)).unwrap();
-    site.finish_with_crashes("cache");
+    site.wait_until_ready("cache");
     assert_eq!(bind_claims(&site), ["2Gi"; 2]);
     assert_eq!(site.pods("cache"), before, "no Pod restarts");
 
@@ -86,22 +95,24 @@ fn a_group_with_volumes_keeps_its_data_and_changes_to_tls_under_writes() {
     assert_eq!(client.call(&["WAIT", "1", "0"]), Reply::Int(1));
     site.lose_pods(&before);
     wait_for_data(&site);
+    writers.wait_for_writes();
     site.apply("cache", spec(0, "2Gi", &none)).unwrap();
     site.wait_until_ready("cache");
     assert!(site.pods("cache").is_empty());
     site.apply("cache", spec(2, "2Gi", &none)).unwrap();
     wait_for_data(&site);
 
-    let (writers, certs) = (site.writers("cache"), Certs::new());
-    tls_is_added_while_clients_write(&mut site, &certs);
+    writers.wait_for_writes();
+    tls_is_added_while_clients_write(&site);
+    the_port_without_tls_is_closed_last(&site);
+    writers.wait_for_writes();
+    a_renewed_certificate_takes_effect_without_a_restart(&site);
     writers.end(&site, "cache");
-    the_port_without_tls_is_closed_last(&site, &certs);
-    a_renewed_certificate_takes_effect_without_a_restart(&site, &certs);
 }
 
 /// Simulates cert-manager.
-fn write_secret(site: &Site, certs: &Certs) {
-    let text = |name: &str| fs::read_to_string(certs.dir().join(name)).unwrap();
+fn write_secret(site: &Site) {
+    let text = |name: &str| fs::read_to_string(site.certs.dir().join(name)).unwrap();
     site.admin().apply(json!({
         "apiVersion": "v1", "kind": "Secret", "type": "kubernetes.io/tls",
         "metadata": {"name": "cache-tls", "namespace": NAMESPACE},
@@ -109,7 +120,7 @@ fn write_secret(site: &Site, certs: &Certs) {
     }));
 }
 
-fn tls_is_added_while_clients_write(site: &mut Site, certs: &Certs) {
+fn tls_is_added_while_clients_write(site: &Site) {
     site.apply("cache", spec(2, "2Gi", &json!({"secretName": "other", "plain": true}))).unwrap();
     site.wait_for_reason("cache", "CertificateMissing");
     site.apply("cache", spec(2, "2Gi", &json!({"issuer": {"name": "own"}, "plain": true}))).unwrap();
@@ -119,38 +130,38 @@ fn tls_is_added_while_clients_write(site: &mut Site, certs: &Certs) {
     let certificate = site.get("cert-manager.io/v1", "Certificate", "cache-tls");
     assert_eq!(certificate["spec"]["secretName"], "cache-tls");
     assert_eq!(certificate["spec"]["issuerRef"]["name"], "own");
-    write_secret(site, certs);
-    site.finish_with_crashes("cache");
+    write_secret(site);
+    site.wait_until_ready("cache");
     for (pod, _) in site.pods("cache") {
-        poll(&format!("{pod} accepts TLS"), || tls_handshake(site, &pod, certs));
+        poll(&format!("{pod} accepts TLS"), || tls_handshake(site, &pod));
     }
 }
 
-fn the_port_without_tls_is_closed_last(site: &Site, certs: &Certs) {
+fn the_port_without_tls_is_closed_last(site: &Site) {
     site.apply("cache", spec(2, "2Gi", &json!({"issuer": {"name": "own"}}))).unwrap();
     site.wait_until_ready("cache");
     for (pod, _) in site.pods("cache") {
-        poll(&format!("{pod} accepts TLS"), || tls_handshake(site, &pod, certs));
+        poll(&format!("{pod} accepts TLS"), || tls_handshake(site, &pod));
         assert!(site.kubelet.connect(&pod).is_err(), "the port without TLS is closed");
     }
     assert!(site.secret("cache-auth", "uri").starts_with("rediss://"));
 }
 
-fn a_renewed_certificate_takes_effect_without_a_restart(site: &Site, certs: &Certs) {
+fn a_renewed_certificate_takes_effect_without_a_restart(site: &Site) {
     let before = site.pods("cache");
-    certs.issue();
-    write_secret(site, certs);
+    site.certs.issue();
+    write_secret(site);
     for (pod, _) in &before {
         site.kubelet.refresh_volumes(pod);
-        poll(&format!("{pod} has the new certificate"), || tls_handshake(site, pod, certs));
+        poll(&format!("{pod} has the new certificate"), || tls_handshake(site, pod));
     }
     site.wait_until_ready("cache");
     assert_eq!(site.pods("cache"), before);
 }
 
 /// Connects with TLS.
-fn tls_handshake(site: &Site, pod: &str, certs: &Certs) -> Result<(), String> {
-    let mut client = site.kubelet.connect_tls(pod, certs).map_err(|error| error.to_string())?;
+fn tls_handshake(site: &Site, pod: &str) -> Result<(), String> {
+    let mut client = site.kubelet.connect_tls(pod, &site.certs).map_err(|error| error.to_string())?;
     let reply = client.command(&["PING"]).map_err(|error| error.to_string())?.text();
     if reply.starts_with("NOAUTH") { Ok(()) } else { Err(reply) }
 }

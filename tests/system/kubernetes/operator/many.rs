@@ -49,12 +49,12 @@ fn a_thousand_groups_need_little_memory_and_no_writes_at_rest() {
             count => Err(count),
         });
     }
-    println!("{ready} groups: the operator needs {} KB", site.operator_memory());
+    println!("{ready} groups: the operator needs {} KB", site.operator.resident_kb());
     thread::sleep(Duration::from_secs(20));
     let before = writes(&site).len();
     thread::sleep(Duration::from_secs(60));
     let mut written = writes(&site).split_off(before);
-    println!("{} writes within 60 s; memory: {} KB", written.len(), site.operator_memory());
+    println!("{} writes within 60 s; memory: {} KB", written.len(), site.operator.resident_kb());
     assert!(written.len() <= 14, "the Lease is renewed every 5 s: {written:?}");
     written.dedup();
     assert_eq!(written, [json!(["leases", "vedette-operator"])]);

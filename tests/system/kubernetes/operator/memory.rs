@@ -1,5 +1,4 @@
-//! A group without volumes, from its creation to its deletion. In several steps, the test kills the operator after
-//! each of its writes.
+//! A group without volumes, from its creation to its deletion. The test kills the operator after each of its writes.
 
 use serde_json::{Value, json};
 
@@ -9,9 +8,10 @@ use crate::support::poll;
 
 #[test]
 fn a_group_in_memory_loses_no_write_from_its_creation_to_its_deletion() {
-    let mut site = Site::new(15);
+    let site = Site::new(15);
+    site.operator.kill_after_each_write();
     site.apply("cache", json!({})).unwrap();
-    site.finish_with_crashes("cache");
+    site.wait_until_ready("cache");
     complete::check(&site);
 
     // None of these changes replaces a Pod.
@@ -20,19 +20,21 @@ fn a_group_in_memory_loses_no_write_from_its_creation_to_its_deletion() {
     changes::settings_change_and_wrong_ones_are_reported(&site);
     changes::users_come_and_go(&site);
     changes::a_paused_group_is_left_alone(&site);
-    changes::two_passwords_are_valid_for_a_while(&mut site);
-    writers.end(&site, "cache");
+    // The writers stay logged in while the password changes.
+    changes::a_missing_password_locks_no_client_out(&site);
+    changes::two_passwords_are_valid_for_a_while(&site);
     changes::a_leaked_password_ends_at_once(&site);
+    writers.end(&site, "cache");
     assert_eq!(site.pods("cache"), before);
 
     let writers = site.writers("cache");
     a_wrong_image_stops_after_one_replica(&site);
-    an_update_replaces_the_primary_last(&mut site);
+    an_update_replaces_the_primary_last(&site);
     maxmemory_stays_within_the_limit_of_an_old_pod(&site);
     // Scaling down to 1 removes the primary's Pod, unless the primary is `cache-0`.
     for replicas in [4, 1] {
         site.apply("cache", json!({"replicas": replicas})).unwrap();
-        site.finish_with_crashes("cache");
+        site.wait_until_ready("cache");
         assert_eq!(site.pods("cache").len(), replicas);
     }
     assert_eq!(site.primary("cache").as_deref(), Some("cache-0"));
@@ -52,14 +54,14 @@ fn a_wrong_image_stops_after_one_replica(site: &Site) {
     assert_eq!(kept(), 2, "only the broken Pod is replaced");
 }
 
-fn an_update_replaces_the_primary_last(site: &mut Site) {
+fn an_update_replaces_the_primary_last(site: &Site) {
     let (before, first, evictions) =
         (site.pods("cache"), site.primary("cache").unwrap(), site.evictions().len());
     let label = json!({"metadata": {"labels": {"team": "shop"}}});
     // The server can't change this setting at run time.
     let spec = json!({"config": {"databases": "32"}, "template": label, "resources": memory_limit("100M")});
     site.apply("cache", spec).unwrap();
-    site.finish_with_crashes("cache");
+    site.wait_until_ready("cache");
     assert!(site.pods("cache").iter().all(|pod| !before.contains(pod)), "all Pods are new");
     let evicted = site.evictions().split_off(evictions);
     assert_eq!(evicted.last(), Some(&first), "the primary is evicted last: {evicted:?}");
