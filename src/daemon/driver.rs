@@ -4,6 +4,7 @@ pub(crate) mod handle;
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::VecDeque;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
@@ -19,6 +20,7 @@ use super::timer::Timer;
 use crate::link::{LinkConfig, Links};
 use crate::metrics::Metrics;
 use crate::process::scripts::{Scripts, executable};
+use crate::process::{EXIT_INTERNAL_ERROR, EXIT_SIMULATED_CRASH};
 use crate::server::ClientServer;
 use crate::types::Machine;
 use crate::types::action::{Action, Actions, Event, Level, Observation};
@@ -255,8 +257,15 @@ impl Driver {
         let mut actions = self.spare.take();
         let mut next = first;
         loop {
-            if let Some(input) = next {
-                self.handle_one(input, &mut actions);
+            // Tokio would end only the task that panics. The daemon would still answer PING, but never
+            // handle another input.
+            if let Some(input) = next
+                && catch_unwind(AssertUnwindSafe(|| self.handle_one(input, &mut actions))).is_err()
+            {
+                let text =
+                    "Exiting after an internal error. Please report it with the text on standard error";
+                self.journal.line(Level::Warning, None, text);
+                self.crash(EXIT_INTERNAL_ERROR);
             }
             // The borrow must end before the input is handled.
             next = self.queue.borrow_mut().pop_front();
@@ -322,7 +331,7 @@ impl Driver {
             Action::Observe(observation) => self.observe(&observation),
             Action::Api { call, request, limit } => self.call(call, request, limit),
             Action::Ended => drop(self.ended.send_replace(true)),
-            Action::Crash => self.crash(),
+            Action::Crash => self.crash(EXIT_SIMULATED_CRASH),
         }
     }
 
@@ -420,11 +429,11 @@ impl Driver {
         }
     }
 
-    /// SENTINEL SIMULATE-FAILURE: ends the process at once, as a crash would. The ports are closed first.
-    fn crash(&self) {
+    /// Ends the process at once, as a crash would. The ports are closed first.
+    fn crash(&self, status: u8) {
         self.close_server();
         self.journal.flush();
-        std::process::exit(i32::from(crate::process::EXIT_SIMULATED_CRASH));
+        std::process::exit(i32::from(status));
     }
 }
 
