@@ -40,6 +40,10 @@ pub(super) async fn compare(own: &mut [Explanation], connect: &ConnectArgs) -> R
 /// Adds the results of some checks: one for each, `None` if it found nothing.
 pub(super) fn add(checkup: &mut Checkup, results: impl IntoIterator<Item = Option<Finding>>) {
     for result in results {
+        // One finding about a disagreement is enough. The daemon's own lacks the epochs, so it is replaced.
+        if result.as_ref().is_some_and(Finding::is_disagreement) {
+            checkup.findings.retain(|known| !known.is_disagreement());
+        }
         match result {
             Some(finding) if !checkup.findings.contains(&finding) => checkup.findings.push(finding),
             Some(_) | None => checkup.passed += 1,
@@ -81,7 +85,14 @@ fn primary(own: &Facts, other: &Facts, at: &str) -> Option<Finding> {
         own.epoch, other.epoch
     );
     let remedy = "The daemon with the lower epoch is out of date: check that it reaches the data nodes.";
-    Some(finding(own, "agreement", Severity::Fails, "The daemons disagree about the primary", why, remedy))
+    Some(finding(
+        own,
+        Finding::AGREEMENT,
+        Severity::Fails,
+        "The daemons disagree about the primary",
+        why,
+        remedy,
+    ))
 }
 
 fn settings(own: &Facts, other: &Facts, at: &str) -> Option<Finding> {
@@ -119,7 +130,7 @@ fn version(own: &Facts, other: &Facts, at: &str) -> Option<Finding> {
 /// A failover would fail for the other daemon, and not for this one.
 fn view(own: &Facts, other: &Explanation, at: &str) -> Option<Finding> {
     let theirs = other.checkup.findings.first().filter(|finding| finding.severity == Severity::Fails)?;
-    if !own.could_fail_over() || theirs.check == "agreement" {
+    if !own.could_fail_over() || theirs.is_disagreement() {
         return None;
     }
     let why = format!("{at} reports: {}", theirs.why);

@@ -243,7 +243,7 @@ pub(super) fn advice(facts: &Facts, remedies: &[Remedy], findings: &[Finding]) -
         );
     }
     if let Some(fatal) = findings.iter().find(|finding| finding.severity == Severity::Fails) {
-        let effect = if fatal.check == "agreement" {
+        let effect = if fatal.is_disagreement() {
             "clients may write to different nodes"
         } else {
             "a failover would fail"

@@ -37,6 +37,17 @@ pub struct Finding {
     pub short: String,
 }
 
+impl Finding {
+    /// The check that compares the primaries that the daemons report.
+    pub const AGREEMENT: &str = "agreement";
+
+    /// Whether daemons report different primaries.
+    #[must_use]
+    pub fn is_disagreement(&self) -> bool {
+        self.check == Self::AGREEMENT
+    }
+}
+
 /// The results of all checks of a group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
@@ -54,7 +65,7 @@ type Check = fn(&Facts) -> Verdict;
 const CHECKS: &[(&str, Check)] = &[
     ("replicas", replicas),
     ("quorum", quorum),
-    ("agreement", agreement),
+    (Finding::AGREEMENT, agreement),
     ("stale-daemons", stale_daemons),
     ("spare-daemon", spare_daemon),
     ("hosts", hosts),

@@ -332,6 +332,8 @@ fn a_disagreement_and_its_end_are_reported() {
     let message = message_after_monitoring(&wrong);
     assert_eq!(message["checks"][0]["check"], "agreement", "{message}");
     assert!(message["text"].as_str().unwrap().contains(&why), "{message}");
+    let (_, report) = ask(&reporter, &["doctor"]);
+    assert_eq!(report.matches("This daemon reports").count(), 1, "{report}");
     let message = message_after_monitoring(&right);
     assert!(message["text"].as_str().unwrap().ends_with("no longer sees a disagreement."), "{message}");
 }
