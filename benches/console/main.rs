@@ -20,6 +20,7 @@ use std::{fs, thread};
 
 use common::fleet::{Fleet, local};
 use common::probe::cpu;
+use common::sheet::median;
 use common::{Kind, ms, spread};
 use serde_json::json;
 use support::sentinel::SentinelSpec;
@@ -124,7 +125,7 @@ fn failovers() {
             fleet.0.wait_for_switch_from(old);
         }
     }
-    let [without, with] = times.map(median);
+    let [without, with] = times.map(|samples| median(&samples));
     println!(
         "kill -9 to the first write: {without:.1} ms without console and history, {with:.1} ms with them"
     );
@@ -169,7 +170,7 @@ fn engine_delay(port: u16, admin: &Port, path: &str) -> [f64; 2] {
         let took = begin.elapsed();
         without.push(slowest_query(&mut client, || thread::sleep(took)));
     }
-    [without, with].map(median)
+    [without, with].map(|samples| median(&samples))
 }
 
 /// The slowest query while `work` runs, in milliseconds. The engine answers queries, so each of its delays shows here.
@@ -184,11 +185,6 @@ fn slowest_query(client: &mut Client, work: impl FnOnce() + Send) -> f64 {
         }
         slowest
     })
-}
-
-fn median(mut samples: Vec<f64>) -> f64 {
-    samples.sort_by(f64::total_cmp);
-    samples[samples.len() / 2]
 }
 
 /// Requests a path of the API, and checks the status. Returns the connection with the rest of the response.

@@ -102,9 +102,12 @@ mod tests {
 
     #[test]
     fn replica_that_the_primary_follows_comes_first() {
-        let heir = Candidate { stray: true, followed: true, ..candidate("a", 100, 1, "z") };
-        assert_eq!(choice(&[heir.clone(), candidate("b", 1, 5, "b")]), Some("a"));
-        assert_eq!(choice(&[Candidate { is_excluded: true, ..heir }, candidate("b", 1, 5, "b")]), Some("b"));
+        let followed = Candidate { stray: true, followed: true, ..candidate("a", 100, 1, "z") };
+        assert_eq!(choice(&[followed.clone(), candidate("b", 1, 5, "b")]), Some("a"));
+        assert_eq!(
+            choice(&[Candidate { is_excluded: true, ..followed }, candidate("b", 1, 5, "b")]),
+            Some("b")
+        );
     }
 
     #[test]

@@ -152,7 +152,7 @@ fn the_rules_hold_in_every_run_and_the_fleet_recovers() {
             if seed >= first + runs {
                 break;
             }
-            // All earlier seeds are done, except those that the other threads are still running.
+            // Each thread may still run one earlier seed, which doesn't count as done.
             if seed > first && (seed - first).is_multiple_of(PROGRESS_EVERY) {
                 let (played, broken) = (seed - first - threads as u64, reports.lock().unwrap().len());
                 println!("{played} seeds done, from seed {first}: {broken} failed");

@@ -8,6 +8,7 @@ use super::labels::{EPOCH, annotation};
 use crate::engine::Engine;
 use crate::protocol::resp::Reply;
 use crate::types::action::{Action, Level};
+use crate::types::explanation::Activity;
 use crate::types::ids::{CallNo, GroupName, PodUid, RunId, Version};
 use crate::types::input::Input;
 use crate::types::machine::Machine;
@@ -143,7 +144,19 @@ fn a_group_is_only_observed_as_long_as_its_service_says_so() {
         let (mut out, later) = (Vec::new(), Time::from_millis(at + 20_000));
         engine.handle(Input::Timer { complete_until: later }, later, &mut out);
         assert_eq!(begun(&mut out).is_empty(), observe == "yes", "{observe}");
+        // The late timer has caused TILT, which doesn't matter for a group that is only observed.
+        assert!(engine.view(later).tilt);
+        let activity = engine.explain(&[group(0)], later).remove(0).facts.activity;
+        assert_eq!(activity == Activity::Observing, observe == "yes", "{activity:?}");
     }
+}
+
+/// The API reads the names first, and explains a few groups in each turn of the loop.
+#[test]
+fn a_group_that_no_longer_exists_hides_no_other_explanation() {
+    let explained = member(2).explain(&[0, 7, 1].map(group), Time::ZERO);
+    let names: Vec<String> = explained.into_iter().map(|explanation| explanation.facts.group).collect();
+    assert_eq!(names, [0, 1].map(group));
 }
 
 #[test]

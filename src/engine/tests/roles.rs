@@ -258,9 +258,9 @@ fn sentinels_wait_restarts_when_a_second_primary_was_unreachable() {
 fn a_primary_of_a_later_switch_is_not_demoted_early() {
     let mut world = failed_over();
     // Other daemons promoted it again, after it had copied the data of the present primary.
-    let heir = world.fake(REPLICA_A).history.0;
+    let replication_id = world.fake(REPLICA_A).history.0;
     world.fake(PRIMARY).run_id = id('d');
-    world.fake(PRIMARY).history = ('d', heir);
+    world.fake(PRIMARY).history = ('d', replication_id);
     announce_switch(&mut world);
     world.revive(PRIMARY);
     world.run(7_000);
