@@ -116,7 +116,9 @@ impl Engine {
                 Some(link) => connections::replied(state, coordination, link, conn, &reply, now, out),
                 None => coordination.on_own_reply(state, conn, &reply, now, out),
             },
-            Input::Command { client, args } => commands::command(state, coordination, client, args, now, out),
+            Input::Command { client, name, args } => {
+                commands::command(state, coordination, client, name, args, now, out)
+            }
             Input::Persisted { upto, ok } => self.saved(upto, ok, now, out),
             Input::Resolved { id, ip } => self.resolved(id, ip, now, out),
             Input::Secret { secret, value, former } => {
@@ -175,7 +177,15 @@ impl Engine {
         let (ready, rest): (Vec<_>, Vec<_>) = waiting.partition(|waiting| waiting.host == host);
         state.waiting = rest;
         for waiting in ready {
-            commands::command(state, coordination, waiting.client, waiting.args, now, out);
+            commands::command(
+                state,
+                coordination,
+                waiting.client,
+                "sentinel|monitor",
+                waiting.args,
+                now,
+                out,
+            );
         }
     }
 

@@ -114,7 +114,7 @@ impl World {
     pub(super) fn command(&mut self, words: &[&[u8]]) {
         self.commands += 1;
         let args = words.iter().map(|word| Bytes::copy_from_slice(word)).collect();
-        self.handle(Input::Command { client: ClientId(1), args });
+        self.handle(Input::command(ClientId(1), args));
         assert_eq!(self.replies, self.commands, "one reply per command");
     }
 

@@ -13,8 +13,8 @@ use crate::types::outside::OutsideAddresses;
 pub trait Backend {
     /// Runs a client's SENTINEL, ROLE or PUBLISH command, which has passed all checks. It must be answered by
     /// exactly one call of [`ClientServer::reply`], at once or later. Until then the client's next commands
-    /// wait.
-    fn command(&self, client: ClientId, args: Vec<Bytes>);
+    /// wait. `name` is the command's full name in the command table, such as `sentinel|master`.
+    fn command(&self, client: ClientId, name: &'static str, args: Vec<Bytes>);
     /// The Sentinel section of INFO. Each line ends with CR LF.
     fn info_sentinel(&self) -> String;
     /// The addresses for clients outside the Kubernetes cluster.

@@ -131,9 +131,9 @@ fn allowed_subscribed(spec: &CommandSpec) -> bool {
 }
 
 fn call(server: &Rc<Inner>, client: &Rc<Client>, spec: &'static CommandSpec, args: Vec<Bytes>) -> Next {
-    let reply = match spec.full_name.split_once('|').unwrap_or((spec.name, "")) {
+    let reply = match spec.names() {
         (container, "help") => docs::help(container),
-        (name @ ("sentinel" | "role" | "publish"), _) => return forward(server, client, name, args),
+        ("sentinel" | "role" | "publish", _) => return forward(server, client, spec, args),
         ("ping", _) => commands::ping(client, &args),
         ("quit", _) => {
             client.end(Ending::Flushed);
@@ -172,7 +172,8 @@ fn done(server: &Inner, client: &Client, reply: &Reply) -> Next {
 
 /// Passes a command to the backend, which may answer before this function returns. The command is passed
 /// under its original name, even if `rename-command` has changed it.
-fn forward(server: &Inner, client: &Client, name: &'static str, mut args: Vec<Bytes>) -> Next {
+fn forward(server: &Inner, client: &Client, spec: &CommandSpec, mut args: Vec<Bytes>) -> Next {
+    let (name, _) = spec.names();
     if args.iter().map(Bytes::len).sum::<usize>() > MAX_COMMAND {
         let text = format!("ERR '{name}' command is too long, the limit is {MAX_COMMAND} bytes");
         return done(server, client, &Reply::error(text));
@@ -181,7 +182,7 @@ fn forward(server: &Inner, client: &Client, name: &'static str, mut args: Vec<By
         *word = Bytes::from_static(name.as_bytes());
     }
     client.mode.set(Mode::Waiting);
-    server.backend.command(client.id, args);
+    server.backend.command(client.id, spec.full_name, args);
     Next::Wait
 }
 

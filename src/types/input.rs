@@ -7,6 +7,7 @@ use bytes::Bytes;
 use super::ids::{CheckId, ClientId, ConnId, GroupName, JobId, ResolveId, SaveNo};
 use super::objects;
 use super::time::Time;
+use crate::protocol::commands;
 use crate::protocol::resp::Reply;
 
 /// One input.
@@ -69,6 +70,8 @@ pub enum Input {
     Command {
         /// The client.
         client: ClientId,
+        /// The command's full name in the command table, such as `sentinel|master`.
+        name: &'static str,
         /// The command, then its arguments.
         args: Vec<Bytes>,
     },
@@ -126,6 +129,15 @@ pub enum Input {
     /// The process must end: hand over what is in progress. [`super::Action::Ended`] follows, at once if
     /// there is nothing to hand over.
     Terminate,
+}
+
+impl Input {
+    /// A command whose name hasn't been looked up yet.
+    #[must_use]
+    pub fn command(client: ClientId, args: Vec<Bytes>) -> Self {
+        let name = commands::requested(&args).map_or("", |spec| spec.full_name);
+        Self::Command { client, name, args }
+    }
 }
 
 /// How a script ended.

@@ -187,7 +187,7 @@ impl Driver {
         self.admin.last.set(self.admin.last.get() + 1);
         let client = ClientId(u64::MAX - self.admin.last.get());
         self.admin.asked.borrow_mut().insert(client, sender);
-        self.handle(Input::Command { client, args });
+        self.handle(Input::command(client, args));
         receiver
     }
 
@@ -265,16 +265,12 @@ fn json(value: &impl serde::Serialize) -> Reply {
 }
 
 impl Backend for Driver {
-    fn command(&self, client: ClientId, args: Vec<Bytes>) {
-        let is_word = |at: usize, word: &[u8]| args.get(at).is_some_and(|arg| arg.eq_ignore_ascii_case(word));
-        let is_sentinel = |subcommand| is_word(1, subcommand) && is_word(0, b"sentinel");
-        let group = || args.get(2).map(|name| String::from_utf8_lossy(name).into_owned());
-        if is_sentinel(b"explain") {
-            self.send_explanation(client, group());
-        } else if is_sentinel(b"history") {
-            self.send_history(client, group());
-        } else {
-            self.handle(Input::Command { client, args });
+    fn command(&self, client: ClientId, name: &'static str, args: Vec<Bytes>) {
+        let group = || args.get(2).map(|group| String::from_utf8_lossy(group).into_owned());
+        match name {
+            "sentinel|explain" => self.send_explanation(client, group()),
+            "sentinel|history" => self.send_history(client, group()),
+            _ => self.handle(Input::Command { client, name, args }),
         }
     }
 

@@ -94,7 +94,7 @@ impl ClientServer for World {
         self.note(format!("reply {client} {reply:?}"));
         let echo = self.echo.borrow().as_ref().and_then(Weak::upgrade);
         if let Some(driver) = echo {
-            driver.command(ClientId(client.0 + 1), vec![]);
+            driver.command(ClientId(client.0 + 1), "role", vec![]);
             self.note(format!("replied {client}"));
         }
     }
@@ -215,7 +215,7 @@ async fn actions_are_carried_out_in_order_and_new_inputs_wait() {
         // The server sends a command while the reply is delivered. It must wait until all actions are carried
         // out.
         *bench.world.echo.borrow_mut() = Some(Rc::downgrade(&bench.driver));
-        bench.driver.command(ClientId(1), vec![]);
+        bench.driver.command(ClientId(1), "role", vec![]);
         assert_eq!(
             *bench.world.done.borrow(),
             [
@@ -233,6 +233,17 @@ async fn actions_are_carried_out_in_order_and_new_inputs_wait() {
     .await;
 }
 
+#[test]
+fn a_panic_of_the_engine_ends_the_process() {
+    const IS_CHILD: &str = "VEDETTE_TEST_CHILD";
+    if std::env::var_os(IS_CHILD).is_some() {
+        return bench(vec![], |_, _| panic!("a bug")).driver.handle(Input::Terminate);
+    }
+    let mut child = std::process::Command::new(std::env::current_exe().unwrap());
+    let output = child.arg("a_panic_of_the_engine_ends_the_process").env(IS_CHILD, "1").output().unwrap();
+    assert_eq!(output.status.code(), Some(EXIT_INTERNAL_ERROR.into()), "{output:?}");
+}
+
 #[tokio::test]
 async fn saves_are_batched_and_each_covers_all_earlier_requests() {
     local(async {
@@ -244,12 +255,12 @@ async fn saves_are_batched_and_each_covers_all_earlier_requests() {
         *bench.world.gate.borrow_mut() = Some(gate);
         for n in 1..=2 {
             bench.epoch.set(n);
-            bench.driver.command(ClientId(n), vec![]);
+            bench.driver.command(ClientId(n), "role", vec![]);
         }
         until(|| !bench.world.saves.borrow().is_empty()).await;
         for n in 3..=5 {
             bench.epoch.set(n);
-            bench.driver.command(ClientId(n), vec![]);
+            bench.driver.command(ClientId(n), "role", vec![]);
         }
         assert!(bench.driver.saving());
         open.send_replace(true);
@@ -332,7 +343,7 @@ async fn results_of_lookups_scripts_and_connections_are_delivered() {
             ],
             _ => vec![],
         });
-        bench.driver.command(ClientId(1), vec![]);
+        bench.driver.command(ClientId(1), "role", vec![]);
         until(|| bench.seen.borrow().len() >= 4).await;
         let seen = bench.seen.borrow();
         assert!(seen.contains(&Input::Resolved { id: ResolveId(1), ip: Some("127.0.0.7".parse().unwrap()) }));

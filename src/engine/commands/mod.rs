@@ -23,7 +23,6 @@ use bytes::Bytes;
 use self::words::Words;
 use super::coordination::Coordination;
 use super::state::State;
-use crate::protocol::commands;
 use crate::protocol::resp::Reply;
 use crate::types::action::Actions;
 use crate::types::ids::ClientId;
@@ -34,12 +33,13 @@ pub(crate) fn command(
     state: &mut State,
     coordination: &mut dyn Coordination,
     client: ClientId,
+    name: &str,
     args: Vec<Bytes>,
     now: Time,
     out: &mut Actions,
 ) {
     let words = &Words(&args);
-    let outcome = match commands::requested(&args).map_or("", |spec| spec.full_name) {
+    let outcome = match name {
         "role" => query::role(state).into(),
         "publish" => query::publish(state, coordination, words, now, out).into(),
         "sentinel|masters" | "sentinel|primaries" => query::primaries(state, now).into(),

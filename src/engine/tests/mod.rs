@@ -230,7 +230,7 @@ impl World {
     /// Sends a client's command. Its reply may have to wait for the disk.
     fn send_command(&mut self, words: &[&str]) {
         let args = words.iter().map(|word| Bytes::copy_from_slice(word.as_bytes())).collect();
-        self.handle(Input::Command { client: ClientId(9), args });
+        self.handle(Input::command(ClientId(9), args));
     }
 
     /// Sends a client's command that is answered at once, and returns the reply.

@@ -173,6 +173,15 @@ impl CommandSpec {
         }
     }
 
+    /// The names of the command and of the subcommand. The latter is empty for a top-level command.
+    #[must_use]
+    pub fn names(&self) -> (&'static str, &'static str) {
+        match self.full_name.len().checked_sub(self.name.len() + 1) {
+            Some(separator) => (&self.full_name[..separator], self.name),
+            None => (self.name, ""),
+        }
+    }
+
     /// Whether this is its name, in any case. `eq_ignore_ascii_case` is slow for long names in a build that is
     /// optimised for size: it took a sixth of the time of a pipelined query.
     #[inline]

@@ -127,7 +127,7 @@ impl World {
         daemon.clients.insert(client, None);
         let args = words.iter().map(|word| Bytes::copy_from_slice(word.as_bytes())).collect();
         let life = (at, daemon.life);
-        self.daemon_takes(life, Input::Command { client, args });
+        self.daemon_takes(life, Input::command(client, args));
         self.daemons[at].replies.pop()
     }
 
@@ -273,7 +273,7 @@ impl World {
                 daemon.next_client += 1;
                 let client = ClientId(daemon.next_client);
                 daemon.clients.insert(client, Some(from));
-                self.daemon_takes(life, Input::Command { client, args });
+                self.daemon_takes(life, Input::command(client, args));
             }
             _ if frozen => {}
             _ => {

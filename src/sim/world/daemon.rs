@@ -259,7 +259,7 @@ impl World {
                     let client = ClientId(machine.next_client);
                     machine.clients.insert(client, Requester::Peer { net, args: args.clone() });
                     self.observe_command(daemon, &args);
-                    inputs.push_back(Input::Command { client, args });
+                    inputs.push_back(Input::command(client, args));
                     return;
                 }
                 _ => {
@@ -287,7 +287,7 @@ impl World {
         let args: Vec<Bytes> = words.iter().map(|word| Bytes::from((*word).to_owned())).collect();
         machine.clients.insert(client, Requester::Administrator { args: args.clone() });
         self.trace.line(|| format!("administrator to d{daemon}: {}", words.join(" ")));
-        self.drive(daemon, VecDeque::from([Input::Command { client, args }]));
+        self.drive(daemon, VecDeque::from([Input::command(client, args)]));
     }
 
     /// Passes inputs to the engine until none is left, then starts a write if needed and schedules the next

@@ -60,7 +60,7 @@ impl Daemon {
 }
 
 impl Backend for Daemon {
-    fn command(&self, client: ClientId, args: Vec<Bytes>) {
+    fn command(&self, client: ClientId, _name: &'static str, args: Vec<Bytes>) {
         let words: Vec<String> = args.iter().map(|arg| String::from_utf8_lossy(arg).to_lowercase()).collect();
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
         let reply = match words[..] {

@@ -32,7 +32,7 @@ async fn calls_and_scrapes_reach_the_api() {
         let api = Rc::new(RecordedApi::default());
         bench.driver.set_api(api.clone());
         bench.driver.start();
-        bench.driver.command(ClientId(1), vec![]);
+        bench.driver.command(ClientId(1), "role", vec![]);
         let calls: Vec<_> = api.0.borrow().iter().map(|(call, _, limit)| (*call, *limit)).collect();
         assert_eq!(calls, [(CallNo(1), LIMIT), (CallNo(2), LIMIT)]);
         assert_eq!(api.1.get(), 0);
@@ -58,7 +58,7 @@ async fn without_kubernetes_a_call_is_refused_once() {
             _ => vec![],
         });
         assert!(!bench.driver.in_fleet());
-        bench.driver.command(ClientId(1), vec![]);
+        bench.driver.command(ClientId(1), "role", vec![]);
         let answers = bench.seen.borrow();
         let answers: Vec<_> = answers.iter().filter(|input| matches!(input, Input::Answered(_))).collect();
         let [Input::Answered(Answered { call: CallNo(7), answer: Answer::Refused { .. } })] =

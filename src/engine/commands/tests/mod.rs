@@ -165,7 +165,7 @@ impl Harness {
 
     fn send(&mut self, words: &[&str]) {
         let args = words.iter().map(|word| Bytes::copy_from_slice(word.as_bytes())).collect();
-        self.handle(Input::Command { client: ClientId(7), args });
+        self.handle(Input::command(ClientId(7), args));
     }
 
     fn check(&mut self, cases: &[(&str, &str)]) {

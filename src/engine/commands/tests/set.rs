@@ -161,7 +161,7 @@ fn a_group_is_removed_while_its_script_is_checked() {
     let mut harness = with_scripts_allowed();
     let mut out = Vec::new();
     let args = ["sentinel", "set", "mm", "notification-script", "./ok.sh"].map(Bytes::from).to_vec();
-    harness.engine.handle(Input::Command { client: ClientId(7), args }, harness.now, &mut out);
+    harness.engine.handle(Input::command(ClientId(7), args), harness.now, &mut out);
     let id = out
         .iter()
         .find_map(|action| if let Action::CheckExecutable { id, .. } = action { Some(*id) } else { None })
@@ -230,6 +230,6 @@ fn control_characters_are_refused_before_anything_is_changed() {
     assert_eq!((harness.saves, harness.events.len()), (0, 0));
     let args = [&b"sentinel"[..], b"set", b"mm", b"auth-pass", b"\xff\xfe"].map(Bytes::from_static).to_vec();
     harness.replies.clear();
-    harness.handle(Input::Command { client: ClientId(7), args });
+    harness.handle(Input::command(ClientId(7), args));
     assert!(text(&harness.replies[0].1).contains("must be UTF-8"), "the file can only contain UTF-8");
 }
