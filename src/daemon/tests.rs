@@ -187,7 +187,7 @@ fn the_engine_fails_over_real_data_nodes() {
         let switch = format!("+switch-master m 127.0.0.1 {} 127.0.0.1 {}", primary.port, replica.port);
         world.until(&switch).await;
         let ask = ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", "m"].map(Bytes::from).to_vec();
-        driver.command(ClientId(1), ask);
+        driver.command(ClientId(1), "sentinel|get-master-addr-by-name", ask);
         let port = replica.port.to_string();
         let address = Reply::Array(vec![Reply::bulk("127.0.0.1"), Reply::bulk(port.clone())]);
         assert_eq!(*world.replies.borrow(), [(ClientId(1), address)]);

@@ -117,7 +117,7 @@ impl Engine {
                 None => coordination.on_own_reply(state, conn, &reply, now, out),
             },
             Input::Command { client, name, args } => {
-                commands::command(state, coordination, client, name, args, now, out)
+                commands::command(state, coordination, client, name, args, now, out);
             }
             Input::Persisted { upto, ok } => self.saved(upto, ok, now, out),
             Input::Resolved { id, ip } => self.resolved(id, ip, now, out),

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use crate::types::explanation::{Activity, Explanation};
+use crate::types::explanation::{Activity, Explanation, Finding};
 
 /// Consecutive failures of a check before it is reported. A restart of a daemon takes less time.
 const REPORT_AFTER: u64 = 3;
@@ -34,7 +34,7 @@ static CHECKS: [Check; 2] = [
         texts: ("has no quorum for a failover", "has a quorum again"),
     },
     Check {
-        name: "agreement",
+        name: Finding::AGREEMENT,
         alert: "VedetteDisagreement",
         texts: ("disagrees with another daemon about the primary", "no longer sees a disagreement"),
     },

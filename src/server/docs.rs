@@ -135,7 +135,7 @@ fn document(table: &Table, spec: &'static CommandSpec) -> (Reply, Reply) {
 /// Answers HELP of a container command.
 pub(super) fn help(container: &str) -> Reply {
     let mut rows: Vec<&CommandSpec> = Vec::new();
-    for spec in commands::all().filter(|spec| spec.full_name.split('|').next() == Some(container)) {
+    for spec in commands::all().filter(|spec| spec.names().0 == container) {
         let at = rows.iter().position(|row| row.name == spec.help_before).unwrap_or(rows.len());
         rows.insert(at, spec);
     }

@@ -42,7 +42,7 @@ impl Operator {
             let mut client = Client::new(address, port, LIMIT);
             // Values are never logged, because they may be secret.
             let log_change = |what: &str| {
-                self.log_for_group(key, Level::Notice, &format!("changed {what} of the Pod '{name}'"))
+                self.log_for_group(key, Level::Notice, &format!("changed {what} of the Pod '{name}'"));
             };
             let configured = if is_foreign(pod) {
                 add_users(&mut client, &live.foreign, log_change).await

@@ -289,8 +289,8 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
         Vec::new()
     };
 
-    let binding = existing("v1", "Secret", &format!("{}-auth", group.name()));
-    let users = existing("v1", "Secret", &format!("{}-users", group.name()));
+    let binding = passwords::secret(group, seen, "-auth");
+    let users = passwords::secret(group, seen, "-users");
     let (passwords, again) = passwords::passwords(group, seen, binding, users, fleet_password);
     // The kubelet writes a changed Secret into the Pods within about a minute.
     let again = if authority.is_some() && !seen.applied.has_new_certificates {

@@ -5,7 +5,7 @@ fn ask(identity: Identity, words: &str) -> Reply {
     let args: Vec<Bytes> =
         words.split_whitespace().map(|word| Bytes::copy_from_slice(word.as_bytes())).collect();
     let table = Table::new(identity);
-    let (_, name) = table.resolve(&args).unwrap().full_name.split_once('|').unwrap_or_default();
+    let (_, name) = table.resolve(&args).unwrap().names();
     command(&table, name, &args)
 }
 
