@@ -6,6 +6,7 @@
 mod adoption;
 mod certificates;
 mod instances;
+mod live;
 mod ownership;
 mod passwords;
 mod pods;
@@ -23,6 +24,7 @@ pub(super) use self::adoption::adopted;
 pub(super) use self::certificates::Certificates;
 pub(super) use self::certificates::{has_certificates, keep_plain_port};
 use self::instances::Next;
+pub(super) use self::live::{Applied, Foreign, Live, live};
 pub(super) use self::pods::{is_foreign, is_ready};
 use super::render::{self, APPLIED, Inputs, MANAGED_BY, Passwords, Wanted, fleet};
 use super::types::{GroupStatus, Quantity, RedisGroup};
@@ -71,66 +73,6 @@ pub(super) struct NewPasswords {
     /// The passwords of additional users are derived from it. It is stored nowhere, so that no password
     /// reveals another one.
     pub(super) seed: String,
-}
-
-/// The configuration that the operator sends to running instances.
-#[derive(Clone, Debug)]
-pub(super) struct Live {
-    /// The password of the user `vedette-operator`.
-    pub(super) password: String,
-    /// All users except those of the fleet and the operator, and their rules.
-    pub(super) users: BTreeMap<String, String>,
-    /// Directives and their values.
-    pub(super) settings: BTreeMap<String, String>,
-    /// Whether `maxmemory` follows the memory limit, because `spec.config` doesn't set it.
-    pub(super) derives_maxmemory: bool,
-    /// The certificates, with those of former CAs. `None` without TLS.
-    pub(super) certificates: Option<Certificates>,
-    /// Whether the operator may change the instances that it created.
-    pub(super) may_change: bool,
-    /// For instances that another program created.
-    pub(super) foreign: Foreign,
-}
-
-impl Live {
-    /// The directives for one instance. After the memory limit was raised, an old Pod keeps its `maxmemory`:
-    /// otherwise its data could grow until the kernel kills the server.
-    pub(super) fn settings_for(&self, pod: &Value) -> BTreeMap<String, String> {
-        let mut settings = self.settings.clone();
-        if self.derives_maxmemory
-            && let Some(value) = settings.get_mut(render::MAXMEMORY)
-            && let Some(allowed) = pods::memory_limit(pod).map(render::maxmemory)
-            && value.parse().is_ok_and(|wanted: u64| wanted > allowed)
-        {
-            *value = allowed.to_string();
-        }
-        settings
-    }
-}
-
-/// What instances need before the group can take them over. They stay otherwise unchanged until their Pods are
-/// replaced.
-#[derive(Clone, Debug)]
-pub(super) struct Foreign {
-    /// The passwords that their default user may have.
-    pub(super) passwords: Vec<String>,
-    /// The users that they lack, each as a line of an ACL file.
-    pub(super) users: Vec<String>,
-    /// Whether the default user of the group needs a password.
-    pub(super) needs_password: bool,
-}
-
-/// What the running instances replied.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Applied {
-    /// Settings that only a restart changes.
-    pub(super) needs_restart: BTreeMap<String, String>,
-    /// Invalid settings, and the server's reason.
-    pub(super) refused: BTreeMap<String, String>,
-    /// Whether all instances present the newest certificate.
-    pub(super) has_new_certificates: bool,
-    /// Pods that could not be asked, and why.
-    pub(super) unreachable: BTreeMap<String, String>,
 }
 
 /// One write.
@@ -198,39 +140,6 @@ pub(super) fn ids(group: &RedisGroup) -> Vec<ObjectId> {
     let source = source.map(|place| id(group, "v1", "Secret", &place.secret_name));
     let created = fleet.iter().chain(&own).map(|wanted| ObjectId::of(&wanted.object));
     created.chain(certificates).chain(source).chain([adoption::lease(group)]).collect()
-}
-
-/// The configuration to send to the running instances before the plan is made. `None` if there are none yet.
-pub(super) fn live(group: &RedisGroup, seen: &Observed) -> Option<Live> {
-    let secret = |suffix| passwords::secret(group, seen, suffix);
-    let users = secret("-users").filter(|users| render::text(users, render::OPERATOR).is_some())?;
-    if group.spec.paused {
-        return None;
-    }
-    let (passwords, _) = passwords::passwords(group, seen, secret("-auth"), Some(users), "");
-    let lines = render::text(users, "users.acl").unwrap_or_default();
-    let foreign = Foreign {
-        passwords: [Some(passwords.current.clone()), passwords::source_password(group, seen)]
-            .into_iter()
-            .flatten()
-            .collect(),
-        users: lines.lines().skip(1).map(str::to_owned).collect(),
-        needs_password: group.spec.auth.enabled,
-    };
-    // The plan reports missing or incomplete certificates.
-    let mut certificates = certificates::certificates(group, seen).ok()?;
-    if let Some(certificates) = &mut certificates {
-        certificates.authority = certificates::trusted(group, seen, &certificates.authority);
-    }
-    Some(Live {
-        users: passwords::live_users(group, seen, &passwords),
-        password: passwords.operator,
-        settings: render::settings(&group.spec),
-        derives_maxmemory: !group.spec.config.contains_key(render::MAXMEMORY),
-        certificates,
-        may_change: group.may_change(),
-        foreign,
-    })
 }
 
 /// Decides the next writes for a group.
