@@ -1,14 +1,10 @@
 //! Removes unused fields of objects, to save memory. Nearly all fields of a Pod are unused, and there can be
 //! thousands of Pods.
 
-use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::coordination::v1::Lease;
-use k8s_openapi::api::core::v1::{
-    ConfigMap, Container, Node, NodeSpec, Pod, PodSpec, PodStatus, Secret, Service,
-};
+use k8s_openapi::api::core::v1::{Container, Node, NodeSpec, Pod, PodSpec, PodStatus, Service};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
-use k8s_openapi::api::networking::v1::NetworkPolicy;
-use k8s_openapi::api::policy::v1::PodDisruptionBudget;
+use kube::core::PartialObjectMeta;
 
 use crate::types::objects::{LEAVING, OUTSIDE};
 
@@ -83,15 +79,11 @@ impl Trim for EndpointSlice {
     }
 }
 
-/// Kinds of which only the change itself matters.
-macro_rules! only_metadata {
-    ($($kind:ty),*) => {
-        $(impl Trim for $kind {
-            fn trim(self) -> Self {
-                Self { metadata: self.metadata, ..Self::default() }
-            }
-        })*
-    };
+/// Only the change of the object matters. An annotation of `kubectl apply` can contain all data of a Secret.
+impl<K> Trim for PartialObjectMeta<K> {
+    fn trim(mut self) -> Self {
+        self.metadata.managed_fields = None;
+        self.metadata.annotations = None;
+        self
+    }
 }
-
-only_metadata!(StatefulSet, ConfigMap, Secret, PodDisruptionBudget, NetworkPolicy);

@@ -159,6 +159,10 @@ impl Operator {
                 self.documents.apply(object, LIMIT).await?;
                 format!("applied the {}", described(&ObjectId::of(object)))
             }
+            Step::SetPassword(secret, password) => {
+                self.documents.patch(secret, &json!({"stringData": {"password": password}}), LIMIT).await?;
+                format!("copied the password to the {}", described(secret))
+            }
             Step::Leave(pod) => {
                 let patch = json!({"metadata": {"annotations": {LEAVING: "yes"}}});
                 self.documents.patch(pod, &patch, LIMIT).await?;

@@ -70,12 +70,12 @@ pub(in crate::operator) struct Applied {
 
 /// The configuration to send to the running instances before the plan is made. `None` if there are none yet.
 pub(in crate::operator) fn live(group: &RedisGroup, seen: &Observed) -> Option<Live> {
-    let secret = |suffix| passwords::secret(group, seen, suffix);
-    let users = secret("-users").filter(|users| render::text(users, render::OPERATOR).is_some())?;
+    let users = passwords::users_secret(group, seen)
+        .filter(|users| render::text(users, render::OPERATOR).is_some())?;
     if group.spec.paused {
         return None;
     }
-    let (passwords, _) = passwords::passwords(group, seen, secret("-auth"), Some(users), "");
+    let (passwords, _) = passwords::passwords(group, seen, "");
     let lines = render::text(users, "users.acl").unwrap_or_default();
     let foreign = Foreign {
         passwords: [Some(passwords.current.clone()), passwords::source_password(group, seen)]

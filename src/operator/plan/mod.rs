@@ -82,6 +82,8 @@ pub(super) enum Step {
     Create(Value),
     /// Apply this object.
     Apply(Value),
+    /// Write this password to a Secret.
+    SetPassword(ObjectId, String),
     /// Annotate this Pod as leaving, so that the fleet switches over to another one.
     Leave(ObjectId),
     /// Evict the Pod with this id and uid.
@@ -135,11 +137,9 @@ pub(super) fn ids(group: &RedisGroup) -> Vec<ObjectId> {
     };
     let fleet = fleet::objects(group.namespace(), &[], "", "");
     let own = render::objects(group, &inputs);
-    let certificates = group.tls_secret().map(|name| id(group, "v1", "Secret", &name));
-    let source = group.spec.source.iter().flat_map(|source| &source.stateful_set.password);
-    let source = source.map(|place| id(group, "v1", "Secret", &place.secret_name));
+    let named = group.named_secrets().into_iter().map(|name| id(group, "v1", "Secret", &name));
     let created = fleet.iter().chain(&own).map(|wanted| ObjectId::of(&wanted.object));
-    created.chain(certificates).chain(source).chain([adoption::lease(group)]).collect()
+    created.chain(named).chain([adoption::lease(group)]).collect()
 }
 
 /// Decides the next writes for a group.
@@ -198,9 +198,7 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
         Vec::new()
     };
 
-    let binding = passwords::secret(group, seen, "-auth");
-    let users = passwords::secret(group, seen, "-users");
-    let (passwords, again) = passwords::passwords(group, seen, binding, users, fleet_password);
+    let (passwords, again) = passwords::passwords(group, seen, fleet_password);
     // The kubelet writes a changed Secret into the Pods within about a minute.
     let again = if authority.is_some() && !seen.applied.has_new_certificates {
         Some(again.unwrap_or(CERTIFICATE_INTERVAL).min(CERTIFICATE_INTERVAL))
@@ -247,6 +245,7 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
     let first = is_new.then(|| Step::Create(render::first_lease(group)));
     let mut steps: Vec<Step> =
         first.into_iter().chain(wanted.into_iter().flat_map(|wanted| writes(wanted, seen))).collect();
+    steps.extend(passwords::copies(group, seen));
     match takeover {
         Takeover::Done => {}
         Takeover::Wait(problem) => {

@@ -6,21 +6,70 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde_json::Value;
 
-use super::{Observed, Problem, id};
+use super::{Observed, Problem, Step, id};
 use crate::operator::render::{self, Passwords};
 use crate::operator::types::{RedisGroup, User};
 
+/// Where the password of one user is stored.
+struct Login<'a> {
+    /// The name of the Secret for applications.
+    binding_name: String,
+    /// That Secret, if it exists.
+    binding: Option<&'a Value>,
+    /// The name of the user's own Secret, and that Secret if it exists. Its password has priority.
+    named: Option<(&'a str, Option<&'a Value>)>,
+}
+
+impl<'a> Login<'a> {
+    fn new(group: &RedisGroup, seen: &'a Observed, suffix: &str, named: Option<&'a str>) -> Self {
+        let get = |name: &str| seen.objects.get(&id(group, "v1", "Secret", name));
+        let binding_name = format!("{}{suffix}", group.name());
+        Self { binding: get(&binding_name), binding_name, named: named.map(|name| (name, get(name))) }
+    }
+
+    fn of_default_user(group: &'a RedisGroup, seen: &'a Observed) -> Self {
+        Self::new(group, seen, "-auth", group.spec.auth.secret_name.as_deref())
+    }
+
+    fn of_user(group: &RedisGroup, seen: &'a Observed, user: &'a User) -> Self {
+        Self::new(group, seen, &render::user_secret(&user.name), user.secret_name.as_deref())
+    }
+
+    fn all(group: &'a RedisGroup, seen: &'a Observed) -> impl Iterator<Item = Self> {
+        let users = group.spec.users.iter().map(|user| Self::of_user(group, seen, user));
+        std::iter::once(Self::of_default_user(group, seen)).chain(users)
+    }
+
+    fn named_password(&self) -> Option<String> {
+        render::password(self.named?.1?)
+    }
+
+    fn password(&self) -> Option<String> {
+        self.named_password().or_else(|| render::password(self.binding?))
+    }
+
+    /// Reports a Secret without a password. The operator generates one only when it creates a Secret.
+    fn problem(&self) -> Option<Problem> {
+        let (name, advice) = match self.named {
+            Some((name, _)) if self.named_password().is_none() => (name, "Create the Secret with a password"),
+            None if self.binding.is_some() && self.password().is_none() => {
+                (&*self.binding_name, "Set a password, or delete the Secret to get a random one")
+            }
+            Some(_) | None => return None,
+        };
+        let message = format!(
+            "The key 'password' of the Secret '{name}' is missing, empty or not UTF-8, so the last password stays \
+             valid. {advice}"
+        );
+        Some(Problem { reason: "PasswordMissing", message, is_stalled: true })
+    }
+}
+
 /// The passwords that are valid now, from the Secrets of the group. Missing ones come from `seen.new_passwords`.
 /// Also returns the time until the previous password expires.
-pub(super) fn passwords(
-    group: &RedisGroup,
-    seen: &Observed,
-    binding: Option<&Value>,
-    users: Option<&Value>,
-    fleet: &str,
-) -> (Passwords, Option<Duration>) {
-    let text = |key| users.and_then(|users| render::text(users, key));
-    let current = binding.and_then(render::password).or_else(|| source_password(group, seen));
+pub(super) fn passwords(group: &RedisGroup, seen: &Observed, fleet: &str) -> (Passwords, Option<Duration>) {
+    let text = |key| render::text(users_secret(group, seen)?, key);
+    let current = Login::of_default_user(group, seen).password().or_else(|| source_password(group, seen));
     let current = current.unwrap_or_else(|| seen.new_passwords.default_user.clone());
     let hash = render::password_hash(&current);
     let previous = match text(render::CURRENT) {
@@ -46,7 +95,7 @@ pub(super) fn passwords(
 /// The passwords of the additional users, in their order. Missing ones come from `seen.new_passwords`.
 pub(super) fn user_passwords(group: &RedisGroup, seen: &Observed) -> Vec<String> {
     let password = |user: &User| {
-        let known = secret(group, seen, &render::user_secret(&user.name)).and_then(render::password);
+        let known = Login::of_user(group, seen, user).password();
         known.unwrap_or_else(|| render::password_hash(&format!("{}{}", seen.new_passwords.seed, user.name)))
     };
     group.spec.users.iter().map(password).collect()
@@ -60,38 +109,40 @@ pub(super) fn live_users(
     seen: &Observed,
     passwords: &Passwords,
 ) -> BTreeMap<String, String> {
-    let stored = secret(group, seen, "-auth").and_then(render::password);
+    let stored = Login::of_default_user(group, seen).password();
     let default_rules = stored.map(|_| format!("resetpass{}", passwords.hashes()));
     let mut users = BTreeMap::from([("default".to_owned(), default_rules.unwrap_or_default())]);
     for user in &group.spec.users {
-        let rules = match secret(group, seen, &render::user_secret(&user.name)) {
-            Some(secret) => render::password(secret)
-                .map(|password| format!("reset {}", render::user_rules(&user.rules, &password))),
+        let login = Login::of_user(group, seen, user);
+        let rules = match login.password() {
+            Some(password) => format!("reset {}", render::user_rules(&user.rules, &password)),
             // The server checks the rules of a new user before they are written to the ACL file.
-            None => Some(format!("reset {} off", user.rules)),
+            None if login.binding.is_none() => format!("reset {} off", user.rules),
+            None => String::new(),
         };
-        users.insert(user.name.clone(), rules.unwrap_or_default());
+        users.insert(user.name.clone(), rules);
     }
     users
 }
 
-/// Reports a Secret without a password. The operator writes a password only when it creates the Secret.
+/// Reports the first Secret without a password.
 pub(super) fn missing(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
-    let of_users = group.spec.users.iter().map(|user| render::user_secret(&user.name));
-    let suffix = of_users.chain(["-auth".to_owned()]).find(|suffix| {
-        secret(group, seen, suffix).is_some_and(|secret| render::password(secret).is_none())
-    })?;
-    let message = format!(
-        "The key 'password' of the Secret '{}{suffix}' is missing, empty or not UTF-8, so the last password stays \
-         valid. Set a password, or delete the Secret to get a random one",
-        group.name()
-    );
-    Some(Problem { reason: "PasswordMissing", message, is_stalled: true })
+    Login::all(group, seen).find_map(|login| login.problem())
 }
 
-/// The Secret whose name is the group's name with this suffix.
-pub(super) fn secret<'a>(group: &RedisGroup, seen: &'a Observed, suffix: &str) -> Option<&'a Value> {
-    seen.objects.get(&id(group, "v1", "Secret", &format!("{}{suffix}", group.name())))
+/// The writes that copy changed passwords from the user's Secrets to those for applications.
+pub(super) fn copies(group: &RedisGroup, seen: &Observed) -> Vec<Step> {
+    let copy = |login: Login<'_>| {
+        let (password, binding) = (login.named_password()?, login.binding?);
+        let is_outdated = render::password(binding).as_ref() != Some(&password);
+        is_outdated.then(|| Step::SetPassword(id(group, "v1", "Secret", &login.binding_name), password))
+    };
+    Login::all(group, seen).filter_map(copy).collect()
+}
+
+/// The Secret `NAME-users`.
+pub(super) fn users_secret<'a>(group: &RedisGroup, seen: &'a Observed) -> Option<&'a Value> {
+    seen.objects.get(&id(group, "v1", "Secret", &format!("{}-users", group.name())))
 }
 
 /// The password of the instances that are taken over.

@@ -90,6 +90,16 @@ impl RedisGroup {
         Some(tls.secret_name.clone().unwrap_or_else(|| format!("{}-tls", self.name())))
     }
 
+    /// The names of all Secrets that it reads, but that the operator doesn't write.
+    #[must_use]
+    pub fn named_secrets(&self) -> Vec<String> {
+        let source = self.spec.source.iter().flat_map(|source| &source.stateful_set.password);
+        let users = self.spec.users.iter().flat_map(|user| &user.secret_name);
+        let passwords =
+            source.map(|place| &place.secret_name).chain(&self.spec.auth.secret_name).chain(users);
+        passwords.cloned().chain(self.tls_secret()).collect()
+    }
+
     /// Its uid.
     #[must_use]
     pub fn uid(&self) -> &str {

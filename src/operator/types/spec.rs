@@ -59,8 +59,7 @@ pub struct GroupSpec {
     /// restarts gets its data from another instance, and data is lost when all instances stop. The field
     /// cannot be added or removed after creation.
     pub storage: Option<Storage>,
-    /// Password of the default user, which applications use. It is in the Secret NAME-auth and can be changed
-    /// there.
+    /// Password of the default user, which applications use. The Secret NAME-auth has what they need to connect.
     pub auth: Auth,
     /// Additional ACL users. The Secret NAME-user-USER has what such a user needs to connect. Users that are
     /// missing here are removed from the instances.
@@ -240,10 +239,14 @@ pub struct SecretKey {
 /// Password of the default user.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default)]
+#[serde(rename_all = "camelCase", default)]
 pub struct Auth {
     /// Whether the default user needs a password. With false, everybody who can connect has all rights. Default: true.
     pub enabled: bool,
+    /// Your own Secret with the key password. The operator copies the password to NAME-auth. Without this field,
+    /// the operator generates a password, which can be changed in NAME-auth.
+    #[cfg_attr(test, schemars(length(min = 1, max = 253)))]
+    pub secret_name: Option<String>,
     /// Time for which the previous password stays valid after a change. 0s revokes it at once. Default: 24h.
     #[cfg_attr(test, schemars(length(max = 16), regex(pattern = "^[0-9]+(ms|s|m|h)$")))]
     pub grace: String,
@@ -251,13 +254,14 @@ pub struct Auth {
 
 impl Default for Auth {
     fn default() -> Self {
-        Self { enabled: true, grace: "24h".to_owned() }
+        Self { enabled: true, secret_name: None, grace: "24h".to_owned() }
     }
 }
 
 /// One ACL user.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
 pub struct User {
     /// Name of the user. default and names that start with vedette are reserved.
     #[cfg_attr(
@@ -270,6 +274,10 @@ pub struct User {
     #[cfg_attr(test, schemars(length(max = 2048)))]
     #[serde(default = "ordinary_rights")]
     pub rules: String,
+    /// Your own Secret with the key password. The operator copies the password to NAME-user-USER. Without this
+    /// field, the operator generates a password, which can be changed in NAME-user-USER.
+    #[cfg_attr(test, schemars(length(min = 1, max = 253)))]
+    pub secret_name: Option<String>,
 }
 
 fn ordinary_rights() -> String {

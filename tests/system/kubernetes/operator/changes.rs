@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::k8s::site::Site;
+use crate::k8s::site::{NAMESPACE, Site};
 use crate::support::{eventually, poll};
 
 pub(super) fn setting(site: &Site, pod: &str, name: &str) -> String {
@@ -50,6 +50,32 @@ pub(super) fn a_missing_password_locks_no_client_out(site: &Site) {
     for password in [old, site.password("cache")] {
         log_in(site, &primary, "default", &password).unwrap();
     }
+}
+
+/// The user's Secret has no label of the operator, as if another program wrote it.
+pub(super) fn passwords_come_from_a_secret_of_the_user(site: &Site) {
+    let users = json!([{"name": "reports", "secretName": "shop"}]);
+    site.apply("cache", spec(json!({"auth": {"secretName": "shop"}, "users": users}))).unwrap();
+    site.wait_for_reason("cache", "PasswordMissing");
+    let primary = site.primary("cache").unwrap();
+    log_in(site, &primary, "default", &site.password("cache")).unwrap();
+    for password in ["first", "second"] {
+        site.admin().apply(json!({
+            "apiVersion": "v1", "kind": "Secret", "metadata": {"name": "shop", "namespace": NAMESPACE},
+            "stringData": {"password": password},
+        }));
+        for (user, secret) in [("default", "cache-auth"), ("reports", "cache-user-reports")] {
+            eventually(&format!("{secret} has the password"), || site.secret(secret, "password") == password);
+            log_in(site, &primary, user, password).unwrap();
+        }
+        site.wait_until_ready("cache");
+    }
+    log_in(site, &primary, "default", "first").unwrap();
+
+    site.apply("cache", spec(json!({}))).unwrap();
+    site.delete_object("v1", "Secret", "shop");
+    site.wait_until_ready("cache");
+    assert_eq!(site.password("cache"), "second", "the last password stays");
 }
 
 fn set_password(site: &Site, password: &str) {

@@ -22,6 +22,7 @@ fn a_group_in_memory_loses_no_write_from_its_creation_to_its_deletion() {
     changes::a_paused_group_is_left_alone(&site);
     // The writers stay logged in while the password changes.
     changes::a_missing_password_locks_no_client_out(&site);
+    changes::passwords_come_from_a_secret_of_the_user(&site);
     changes::two_passwords_are_valid_for_a_while(&site);
     changes::a_leaked_password_ends_at_once(&site);
     writers.end(&site, "cache");
