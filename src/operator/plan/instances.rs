@@ -33,6 +33,8 @@ pub(crate) struct Instances {
     /// Whether the StatefulSet controller has seen the newest Pod template. Before that, `is_updated` has no
     /// meaning.
     pub(crate) is_observed: bool,
+    /// Whether the user starts the switchover of an update.
+    pub(crate) is_manual: bool,
     /// The existing Pods.
     pub(crate) pods: Vec<Pod>,
     /// The primary to which the Service leads.
@@ -61,6 +63,8 @@ pub(crate) enum Waiting {
     Instance(i32),
     /// The fleet, which has not chosen a primary.
     Primary,
+    /// The user, who starts the switchover away from the primary with this ordinal.
+    Switchover(i32),
 }
 
 impl Instances {
@@ -95,6 +99,7 @@ impl Instances {
         }
         let replica = self.outdated().filter(|pod| pod.ordinal != primary).max_by_key(|pod| pod.ordinal);
         match replica.or_else(|| self.outdated().next()) {
+            Some(pod) if pod.ordinal == primary && self.is_manual => Next::Wait(Waiting::Switchover(primary)),
             Some(pod) => Next::Evict(pod.ordinal),
             None => Next::Rest,
         }

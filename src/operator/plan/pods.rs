@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::instances::{Instances, Pod};
 use super::{Problem, Step, id};
 use crate::operator::render::GROUP_LABEL;
-use crate::operator::types::{Quantity, RedisGroup};
+use crate::operator::types::{PrimaryUpdate, Quantity, RedisGroup};
 use crate::types::objects::LEAVING;
 
 /// The state of all instances.
@@ -38,6 +38,7 @@ pub(super) fn instances(
         has_volumes: group.spec.storage.is_some(),
         is_observed: revision.is_some()
             && number("/metadata/generation") == number("/status/observedGeneration"),
+        is_manual: group.spec.update.primary == PrimaryUpdate::Manual,
         pods: found.collect(),
         primary: primary.and_then(|name| ordinal(group, name)),
     }

@@ -6,6 +6,7 @@ use super::instances::{Instances, Next, Waiting};
 use super::{Observed, Problem, passwords, pods};
 use crate::operator::render::GROUP_LABEL;
 use crate::operator::types::{Binding, Condition, GroupStatus, Instance, RedisGroup};
+use crate::types::objects::LEAVING;
 
 /// The status that follows from what exists. `problem` prevents every further step.
 pub(super) fn status(
@@ -92,6 +93,21 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
             let message = "The fleet has not chosen a primary yet. If this takes long, see 'kubectl logs vedette-0' and \
                            'kubectl describe service'";
             ("WaitingForPrimary", message.to_owned())
+        }
+        Next::Wait(Waiting::Switchover(ordinal)) => {
+            let name = pod(ordinal);
+            // Only the operator's own Pods hand over their role when they are deleted.
+            let is_foreign = seen.pods.iter().any(|pod| pods::name(pod) == name && pods::is_foreign(pod));
+            let command = if is_foreign {
+                format!("annotate pod {name} {LEAVING}=yes")
+            } else {
+                format!("delete pod {name}")
+            };
+            let message = format!(
+                "Only the primary is not updated, because spec.update.primary is Manual. To switch over and replace \
+                 it, run 'kubectl {command}'"
+            );
+            ("WaitingForSwitchover", message)
         }
         Next::Wait(Waiting::Controller) => ("Applying", "The group's objects are being written".to_owned()),
     };

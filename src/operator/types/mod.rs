@@ -23,8 +23,8 @@ pub use self::adopted::Adopted;
 pub use self::quantity::Quantity;
 pub use self::spec::{
     Auth, CertificateIssuer, ClientCertificates, Delete, Failover, GroupSpec, PLAIN_PORT, Placement,
-    Resources, SecretKey, SecretReference, Service, ServiceType, Source, SourceSet, Spread, Storage,
-    TLS_PORT, Tls, User,
+    PrimaryUpdate, Resources, SecretKey, SecretReference, Service, ServiceType, Source, SourceSet, Spread,
+    Storage, TLS_PORT, Tls, Update, User,
 };
 pub use self::status::{Binding, Condition, GroupStatus, Instance};
 

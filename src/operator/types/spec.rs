@@ -81,6 +81,8 @@ pub struct GroupSpec {
     pub placement: Placement,
     /// When the primary is considered down, and how many replicas it needs for writes.
     pub failover: Failover,
+    /// How instances are replaced.
+    pub update: Update,
     /// Where the instances come from. Without this field, the operator creates new ones. The field cannot be added,
     /// changed or removed after creation.
     pub source: Option<Source>,
@@ -108,6 +110,7 @@ impl Default for GroupSpec {
             service: Service::default(),
             placement: Placement::default(),
             failover: Failover::default(),
+            update: Update::default(),
             source: None,
             template: None,
             paused: false,
@@ -414,4 +417,25 @@ impl Default for Failover {
     fn default() -> Self {
         Self { down_after: "5s".to_owned(), fast_down_after: "200ms".to_owned(), min_replicas: 0 }
     }
+}
+
+/// How instances are replaced.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Update {
+    /// The primary is replaced last, after a switchover. Automatic does this at once. Manual waits until you
+    /// start the switchover. Default: Automatic.
+    pub primary: PrimaryUpdate,
+}
+
+/// Who starts the switchover of an update.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub enum PrimaryUpdate {
+    /// The operator.
+    #[default]
+    Automatic,
+    /// The user.
+    Manual,
 }

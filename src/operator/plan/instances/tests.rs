@@ -20,14 +20,15 @@ fn pod(ordinal: i32) -> impl Strategy<Value = Pod> {
 }
 
 fn instances() -> impl Strategy<Value = Instances> {
-    (0..6_i32, 0..6_i32, any::<bool>(), any::<bool>(), proptest::option::of(0..6_i32)).prop_flat_map(
-        |(wanted, replicas, has_volumes, is_observed, primary)| {
+    (0..6_i32, 0..6_i32, any::<[bool; 3]>(), proptest::option::of(0..6_i32)).prop_flat_map(
+        |(wanted, replicas, [has_volumes, is_observed, is_manual], primary)| {
             let pods: Vec<_> = (0..6).map(|ordinal| proptest::option::of(pod(ordinal))).collect();
             pods.prop_map(move |pods| Instances {
                 wanted: if has_volumes { wanted } else { wanted.max(1) },
                 replicas,
                 has_volumes,
                 is_observed,
+                is_manual,
                 pods: pods.into_iter().flatten().collect(),
                 primary,
             })
@@ -81,6 +82,10 @@ impl Instances {
             let next = next.ordinal;
             events.push(Box::new(move |all| all.primary = Some(next)));
         }
+        if let Next::Wait(Waiting::Switchover(primary)) = self.next() {
+            let index = self.pods.iter().position(|pod| pod.ordinal == primary).unwrap();
+            events.push(Box::new(move |all| all.pods[index].is_leaving = true));
+        }
         if events.is_empty() {
             return false;
         }
@@ -107,6 +112,7 @@ impl Instances {
                 pod.is_leaving = true;
                 prop_assert!(!was_ready || before == 0, "a second instance is taken away: {self:?}");
                 prop_assert!(!was_ready || primary != Some(ordinal) || others_are_updated, "{self:?}");
+                prop_assert!(!was_ready || primary != Some(ordinal) || !self.is_manual, "{self:?}");
                 let has_copy = self.has_volumes
                     || !was_ready
                     || self.pods.iter().any(|pod| pod.is_ready && !pod.is_leaving);
@@ -151,6 +157,7 @@ fn ready(count: i32) -> Instances {
         replicas: count,
         has_volumes: false,
         is_observed: true,
+        is_manual: false,
         pods: (0..count).map(pod).collect(),
         primary: Some(1),
     }
