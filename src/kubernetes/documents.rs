@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use kube::api::{
-    DeleteParams, EvictParams, GetParams, ListParams, Patch, PatchParams, PostParams, Preconditions,
+    DeleteParams, GetParams, ListParams, Patch, PatchParams, PostParams, Preconditions, PropagationPolicy,
 };
 use kube::core::{ApiResource, DynamicObject, GroupVersionKind, Request};
 use kube::{Client, Resource};
@@ -128,23 +128,32 @@ impl Documents {
         self.send(id.call(Verb::Patch), request, limit).await
     }
 
-    /// Deletes an object, if it still has this uid, and keeps the objects that it owns.
-    pub async fn delete_without_dependents(
+    /// Deletes an object, if it still has this uid. `dependents` decides about the objects that it owns.
+    pub async fn delete(
         &self,
         id: &ObjectId,
         uid: &str,
+        dependents: PropagationPolicy,
         limit: Duration,
     ) -> Result<(), Error> {
-        let request = id.request().delete(&id.name, &DeleteParams::orphan().preconditions(with_uid(uid)));
-        self.send(id.call(Verb::Delete), request, limit).await.map(|_| ())
+        let options = DeleteParams { propagation_policy: Some(dependents), ..with_uid(uid) };
+        self.send(id.call(Verb::Delete), id.request().delete(&id.name, &options), limit).await.map(|_| ())
     }
 
-    /// Evicts a Pod, if it still has this uid. [`Failure::Throttled`] if a PodDisruptionBudget doesn't allow
-    /// it at the moment.
-    pub async fn evict(&self, pod: &ObjectId, uid: &str, limit: Duration) -> Result<(), Error> {
-        let options = DeleteParams::default().preconditions(with_uid(uid));
-        let params = EvictParams { delete_options: Some(options), ..EvictParams::default() };
-        let request = pod.request().evict(&pod.name, &params);
+    /// Evicts a Pod, if it still has this uid. `grace_seconds` replaces the Pod's own grace period; 0 deletes it by
+    /// force. [`Failure::Throttled`] if a PodDisruptionBudget doesn't allow it at the moment.
+    pub async fn evict(
+        &self,
+        pod: &ObjectId,
+        uid: &str,
+        grace_seconds: Option<u32>,
+        limit: Duration,
+    ) -> Result<(), Error> {
+        let options = DeleteParams { grace_period_seconds: grace_seconds, ..with_uid(uid) };
+        // kube's own request calls this field `delete_options`, which the API server ignores.
+        let eviction = serde_json::json!({"metadata": {"name": pod.name}, "deleteOptions": options});
+        let body = eviction.to_string().into_bytes();
+        let request = pod.request().create_subresource("eviction", &pod.name, &PostParams::default(), body);
         self.send(pod.call(Verb::Create), request, limit).await.map(|_| ())
     }
 
@@ -156,6 +165,7 @@ impl Documents {
     }
 }
 
-fn with_uid(uid: &str) -> Preconditions {
-    Preconditions { uid: Some(uid.to_owned()), ..Preconditions::default() }
+fn with_uid(uid: &str) -> DeleteParams {
+    DeleteParams::default()
+        .preconditions(Preconditions { uid: Some(uid.to_owned()), ..Preconditions::default() })
 }

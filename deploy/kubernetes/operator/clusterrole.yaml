@@ -1,4 +1,4 @@
-# All permissions of the operator. It can't delete volumes or Secrets.
+# All permissions of the operator. It can't delete Secrets.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -38,7 +38,8 @@ rules:
     verbs: [get, list, watch, patch]
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
-    verbs: [list, patch]
+    # It enlarges volumes. It deletes a claim only if its volume no longer exists.
+    verbs: [list, patch, delete]
   # Instances are replaced by eviction, so that PodDisruptionBudgets are respected.
   - apiGroups: [""]
     resources: [pods/eviction]

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use kube::api::PropagationPolicy;
 use serde_json::json;
 use tokio::task::JoinSet;
 
@@ -12,7 +13,7 @@ use crate::kubernetes::{Error, FIELD_MANAGER, Failure, ObjectId};
 use crate::operator::plan::{
     NewPasswords, Observed, Plan, Step, adopted, ids, is_certificate, keep_plain_port, live, plan, refused,
 };
-use crate::operator::render::selector;
+use crate::operator::render::{fleet, selector};
 use crate::operator::types::{API_GROUP, GroupStatus, KIND, RedisGroup, VERSION};
 use crate::types::action::Level;
 use crate::types::objects::LEAVING;
@@ -75,7 +76,7 @@ impl Operator {
         self.report(key, &group, &new).await?;
         Ok(if steps.is_empty() {
             let is_ready = new.condition("Ready").is_some_and(|ready| ready.status == "True");
-            if is_ready { again } else { Some(NOT_READY_INTERVAL) }
+            again.into_iter().chain((!is_ready).then_some(NOT_READY_INTERVAL)).min()
         } else {
             Some(Duration::ZERO)
         })
@@ -137,6 +138,7 @@ impl Operator {
             labels.map(|(name, value)| format!("{name}={}", value.as_str().unwrap_or_default())).collect();
         let selector = selector.join(",");
         seen.pods = self.documents.list(&kind("Pod"), &selector, LIMIT).await?;
+        seen.members = self.documents.list(&kind("Pod"), fleet::MEMBERS, LIMIT).await?;
         seen.claims = match &group.spec.storage {
             Some(_) => self.documents.list(&kind("PersistentVolumeClaim"), &selector, LIMIT).await?,
             None => Vec::new(),
@@ -169,8 +171,19 @@ impl Operator {
                 format!("requested a switchover away from the {}", described(pod))
             }
             Step::Evict(pod, uid) => {
-                self.documents.evict(pod, uid, LIMIT).await?;
+                self.documents.evict(pod, uid, None, LIMIT).await?;
                 format!("evicted the {}", described(pod))
+            }
+            Step::Abandon(pod, uid) => {
+                self.documents.evict(pod, uid, Some(0), LIMIT).await?;
+                format!(
+                    "deleted the {} by force, because its node doesn't confirm the deletion",
+                    described(pod)
+                )
+            }
+            Step::DeleteClaim(claim, uid) => {
+                self.documents.delete(claim, uid, PropagationPolicy::Background, LIMIT).await?;
+                format!("deleted the {}, because its volume is lost", described(claim))
             }
             Step::Grow(claim, size) => {
                 let patch = json!({"spec": {"resources": {"requests": {"storage": size}}}});
@@ -178,7 +191,7 @@ impl Operator {
                 format!("requested {} for the {}", size.0, described(claim))
             }
             Step::Replace(set, uid) => {
-                self.documents.delete_without_dependents(set, uid, LIMIT).await?;
+                self.documents.delete(set, uid, PropagationPolicy::Orphan, LIMIT).await?;
                 format!("deleted the {} without its Pods, to create it again", described(set))
             }
         };

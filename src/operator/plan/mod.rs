@@ -10,6 +10,7 @@ mod live;
 mod ownership;
 mod passwords;
 mod pods;
+mod recovery;
 mod status;
 mod volumes;
 
@@ -56,6 +57,8 @@ pub(super) struct Observed {
     pub(super) pods: Vec<Value>,
     /// The claims of their volumes.
     pub(super) claims: Vec<Value>,
+    /// The Pods of the namespace's fleet.
+    pub(super) members: Vec<Value>,
     /// What the instances replied to their passwords and settings.
     pub(super) applied: Applied,
     /// The present time.
@@ -88,6 +91,10 @@ pub(super) enum Step {
     Leave(ObjectId),
     /// Evict the Pod with this id and uid.
     Evict(ObjectId, String),
+    /// Delete the Pod with this id and uid, without waiting for its node.
+    Abandon(ObjectId, String),
+    /// Delete the PersistentVolumeClaim with this id and uid.
+    DeleteClaim(ObjectId, String),
     /// Request this size for a volume.
     Grow(ObjectId, Quantity),
     /// Delete the StatefulSet with this id and uid, but not its Pods. The next plan creates it again.
@@ -198,13 +205,10 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
         Vec::new()
     };
 
-    let (passwords, again) = passwords::passwords(group, seen, fleet_password);
+    let (passwords, password_ends) = passwords::passwords(group, seen, fleet_password);
     // The kubelet writes a changed Secret into the Pods within about a minute.
-    let again = if authority.is_some() && !seen.applied.has_new_certificates {
-        Some(again.unwrap_or(CERTIFICATE_INTERVAL).min(CERTIFICATE_INTERVAL))
-    } else {
-        again
-    };
+    let reload = (authority.is_some() && !seen.applied.has_new_certificates).then_some(CERTIFICATE_INTERVAL);
+    let again = [password_ends, reload, recovery::due_in(seen)].into_iter().flatten().min();
     let replicas = match next {
         Next::Scale(replicas) => replicas,
         Next::Rest | Next::Wait(_) | Next::Evict(_) => instances.replicas,
@@ -255,6 +259,9 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
             steps.extend(Some(step).filter(|_| steps.is_empty()));
             return Plan { steps, status: report(Next::Wait(instances::Waiting::Controller), None), again };
         }
+    }
+    if steps.is_empty() {
+        steps = recovery::steps(group, seen, primary, has_own_fleet);
     }
     if steps.is_empty()
         && let Next::Evict(ordinal) = next

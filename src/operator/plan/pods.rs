@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::instances::{Instances, Pod};
-use super::{Problem, Step, id};
+use super::{Observed, Problem, Step, id, recovery};
 use crate::operator::render::GROUP_LABEL;
 use crate::operator::types::{PrimaryUpdate, Quantity, RedisGroup};
 use crate::types::objects::LEAVING;
@@ -59,8 +59,16 @@ pub(super) fn memory_limit(pod: &Value) -> Option<u64> {
     Quantity(server["resources"]["limits"]["memory"].as_str()?.to_owned()).units()
 }
 
-fn is_leaving(pod: &Value) -> bool {
+pub(super) fn is_leaving(pod: &Value) -> bool {
     pod["metadata"].get("deletionTimestamp").is_some()
+}
+
+/// The claim of the volume with a Pod's data.
+pub(super) fn claim<'c>(pod: &Value, claims: &'c [Value]) -> Option<&'c Value> {
+    let mut volumes = pod["spec"]["volumes"].as_array()?.iter();
+    volumes.find_map(|volume| {
+        claims.iter().find(|claim| claim["metadata"]["name"] == volume["persistentVolumeClaim"]["claimName"])
+    })
 }
 
 /// The number of a Pod in the group's StatefulSet.
@@ -104,19 +112,49 @@ pub(in crate::operator) fn is_foreign(pod: &Value) -> bool {
 }
 
 /// Why a Pod doesn't start, if its status says so. The message says what to do.
-pub(super) fn problem(pod: &Value) -> Option<Problem> {
+pub(super) fn problem(pod: &Value, seen: &Observed) -> Option<Problem> {
     let name = name(pod);
+    if recovery::is_abandoned(pod, seen.now) {
+        let node = pod["spec"]["nodeName"].as_str().unwrap_or_default();
+        let message = format!(
+            "Pod '{name}' is deleted, but its node '{node}' doesn't confirm that. The operator replaces it if another \
+             instance is a ready primary. Otherwise start the node, or make sure that it is off and run \
+             'kubectl delete pod {name} --force'"
+        );
+        return Some(Problem { reason: "NodeLost", message, is_stalled: true });
+    }
     let scheduled = condition(pod, "PodScheduled").filter(|scheduled| scheduled["reason"] == "Unschedulable");
     if let Some(scheduled) = scheduled {
         let why = scheduled["message"].as_str().unwrap_or("no reason is given");
-        let message = format!(
-            "Pod '{name}' can't be scheduled: {why}. Add nodes, reduce spec.resources.requests, or relax spec.placement"
-        );
-        return Some(Problem { reason: "Unschedulable", message, is_stalled: true });
+        return Some(unschedulable(name, why, claim(pod, &seen.claims)));
     }
     let all = ["initContainerStatuses", "containerStatuses"].into_iter();
     let containers = all.filter_map(|list| pod["status"][list].as_array()).flatten();
     containers.filter_map(|container| waiting(name, container)).next()
+}
+
+/// `why` is the scheduler's message.
+fn unschedulable(pod: &str, why: &str, claim: Option<&Value>) -> Problem {
+    let why = why.trim_end_matches('.');
+    let is_about_volume = why.to_ascii_lowercase().contains("volume");
+    let Some(claim) = claim.filter(|_| is_about_volume) else {
+        let message = format!(
+            "Pod '{pod}' can't be scheduled: {why}. Add nodes, reduce spec.resources.requests, or relax spec.placement"
+        );
+        return Problem { reason: "Unschedulable", message, is_stalled: true };
+    };
+    let (name, is_pending) = (name(claim), claim["status"]["phase"] == "Pending");
+    let advice = if is_pending {
+        format!("If this takes long, see 'kubectl describe pvc {name}' and 'kubectl get storageclass'")
+    } else {
+        format!(
+            "If the volume or its node is lost for good, run 'kubectl delete pvc {name}'. This deletes the data of \
+             this instance, which then synchronizes from the primary"
+        )
+    };
+    let message = format!("Pod '{pod}' waits for its volume: {why}. {advice}");
+    // Each new volume is pending while it is provisioned.
+    Problem { reason: "WaitingForVolume", message, is_stalled: !is_pending }
 }
 
 fn waiting(pod: &str, container: &Value) -> Option<Problem> {
@@ -142,4 +180,27 @@ fn waiting(pod: &str, container: &Value) -> Option<Problem> {
         _ => return None,
     };
     Some(Problem { reason, message, is_stalled: true })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_advice_for_an_unschedulable_pod_depends_on_its_volume() {
+        let unbound = "0/1 nodes are available: pod has unbound immediate PersistentVolumeClaims.";
+        let elsewhere = "0/2 nodes are available: 2 node(s) didn't match PersistentVolume's node affinity.";
+        for (why, phase, reason, is_stalled, advice) in [
+            ("0/1 nodes are available: 1 Insufficient cpu.", "Pending", "Unschedulable", true, "Add nodes"),
+            (unbound, "Pending", "WaitingForVolume", false, "kubectl describe pvc data-a"),
+            (elsewhere, "Bound", "WaitingForVolume", true, "kubectl delete pvc data-a"),
+        ] {
+            let claim = json!({"metadata": {"name": "data-a"}, "status": {"phase": phase}});
+            let problem = unschedulable("a", why, Some(&claim));
+            assert_eq!((problem.reason, problem.is_stalled), (reason, is_stalled));
+            assert!(problem.message.contains(advice), "{problem:?}");
+        }
+    }
 }

@@ -65,11 +65,13 @@ pub(super) fn with_problem(
 /// Why the group isn't ready. `None` if it is.
 fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next) -> Option<Problem> {
     if next != Next::Rest
-        && let Some(problem) = seen.pods.iter().filter(|pod| !pods::is_ready(pod)).find_map(pods::problem)
+        && let Some(problem) =
+            seen.pods.iter().filter(|pod| !pods::is_ready(pod)).find_map(|pod| pods::problem(pod, seen))
     {
         return Some(problem);
     }
     let updates = instances.pods.iter().any(|pod| !pod.is_updated);
+    let waiting = if updates { "UpdatingReplicas" } else { "WaitingForInstance" };
     let pod = |ordinal| format!("{}-{ordinal}", group.set_name());
     let (reason, message) = match next {
         Next::Rest => return None,
@@ -78,16 +80,23 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
             ("UpdatingPrimary", format!("The primary '{}' hands over its role and is replaced", pod(ordinal)))
         }
         Next::Evict(ordinal) => ("UpdatingReplicas", format!("The replica '{}' is replaced", pod(ordinal))),
-        Next::Wait(Waiting::Instance(ordinal)) if updates => {
-            ("UpdatingReplicas", format!("The update continues when '{}' is in sync", pod(ordinal)))
+        Next::Wait(Waiting::Instance(ordinal)) if instances.pods.iter().all(|pod| pod.ordinal != ordinal) => {
+            let message = format!(
+                "The Pod '{}' doesn't exist yet. If this takes long, see 'kubectl describe statefulset {}'",
+                pod(ordinal),
+                group.set_name()
+            );
+            (waiting, message)
         }
         Next::Wait(Waiting::Instance(ordinal)) => {
             let name = pod(ordinal);
+            let is_leaving = instances.pods.iter().any(|pod| pod.ordinal == ordinal && pod.is_leaving);
+            let state = if is_leaving { "being deleted" } else { "starting or synchronizing" };
             let message = format!(
-                "The instance '{name}' is starting or synchronizing. If this takes long, see 'kubectl describe pod {name}' \
-                 and 'kubectl logs {name} -c redis'"
+                "The instance '{name}' is {state}. If this takes long, see 'kubectl describe pod {name}' and \
+                 'kubectl logs {name} -c redis'"
             );
-            ("WaitingForInstance", message)
+            (waiting, message)
         }
         Next::Wait(Waiting::Primary) => {
             let message = "The fleet has not chosen a primary yet. If this takes long, see 'kubectl logs vedette-0' and \
@@ -109,7 +118,13 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
             );
             ("WaitingForSwitchover", message)
         }
-        Next::Wait(Waiting::Controller) => ("Applying", "The group's objects are being written".to_owned()),
+        Next::Wait(Waiting::Controller) => {
+            let message = format!(
+                "The group's objects are being written. If this takes long, see 'kubectl describe statefulset {}'",
+                group.set_name()
+            );
+            ("Applying", message)
+        }
     };
     Some(Problem { reason, message, is_stalled: false })
 }

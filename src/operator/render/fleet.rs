@@ -9,6 +9,9 @@ use crate::operator::types::RedisGroup;
 
 /// The name of the fleet's StatefulSet and Service.
 pub(in crate::operator) const NAME: &str = "vedette";
+/// Selects the Pods of the fleet.
+pub(in crate::operator) const MEMBERS: &str =
+    "app.kubernetes.io/name=vedette,app.kubernetes.io/instance=vedette";
 /// The Secret with the password by which the fleet logs in to the instances.
 pub(in crate::operator) const SECRET: &str = "vedette-auth";
 /// The password's key in this Secret.

@@ -18,10 +18,12 @@ import (
 	"k8s.io/client-go/scale"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/controller-manager/pkg/informerfactory"
+	"k8s.io/klog/v2"
 	"k8s.io/kubernetes/pkg/controller/disruption"
 	"k8s.io/kubernetes/pkg/controller/endpointslice"
 	"k8s.io/kubernetes/pkg/controller/garbagecollector"
 	"k8s.io/kubernetes/pkg/controller/statefulset"
+	"k8s.io/kubernetes/pkg/controller/volume/pvcprotection"
 )
 
 // The defaults of kube-controller-manager.
@@ -34,9 +36,9 @@ const (
 	discoveryPeriod = time.Second
 )
 
-// newControllersCommand runs four controllers of kube-controller-manager: those for EndpointSlices,
-// StatefulSets and PodDisruptionBudgets, and the garbage collector. The whole manager takes several times as
-// long to build.
+// newControllersCommand runs five controllers of kube-controller-manager: those for EndpointSlices,
+// StatefulSets, PodDisruptionBudgets and the protection of PersistentVolumeClaims, and the garbage collector.
+// The whole manager takes several times as long to build.
 func newControllersCommand() *cobra.Command {
 	var kubeconfig string
 	command := &cobra.Command{
@@ -61,12 +63,18 @@ func newControllersCommand() *cobra.Command {
 				endpointsPerSlice, client, 0)
 			sets := statefulset.NewStatefulSetController(ctx, core.Pods(), apps.StatefulSets(), core.PersistentVolumeClaims(),
 				apps.ControllerRevisions(), client)
+			claims, err := pvcprotection.NewPVCProtectionController(klog.FromContext(ctx), core.PersistentVolumeClaims(),
+				core.Pods(), client)
+			if err != nil {
+				return err
+			}
 			budgets, collector, err := newCleaners(ctx, config, client, shared)
 			if err != nil {
 				return err
 			}
 			shared.Start(ctx.Done())
 			go sets.Run(ctx, workers)
+			go claims.Run(ctx, workers)
 			go budgets.Run(ctx)
 			go collector.Run(ctx, workers, discoveryPeriod)
 			go collector.Sync(ctx, client.Discovery(), discoveryPeriod)

@@ -149,6 +149,11 @@ impl Kubelet {
         pod.signal(Signal::KILL);
     }
 
+    /// Deletes all files of the volume of a PersistentVolumeClaim.
+    pub(crate) fn erase_volume(&self, claim: &str) {
+        std::fs::remove_dir_all(self.shared.dir.path().join(claim)).unwrap();
+    }
+
     /// Lets a held container restart.
     pub(crate) fn release(&self, pod: &str) {
         self.shared.state().pods.get_mut(pod).expect("a Pod with that name").held = false;
@@ -285,7 +290,8 @@ impl Shared {
     /// Writes the file that replaces the cluster's DNS: the Service `vedette` has the addresses of the fleet.
     fn write_hosts(&self) {
         let state = self.state();
-        let members = state.pods.iter().filter(|(name, _)| name.starts_with("vedette-"));
+        let runs = |pod: &Pod| !state.lost.contains(&pod.node);
+        let members = state.pods.iter().filter(|(name, pod)| name.starts_with("vedette-") && runs(pod));
         let lines = members.map(|(_, pod)| format!("{} vedette\n", pod.host.address()));
         let text = format!("127.0.0.1 localhost\n{}", lines.collect::<String>());
         let path = self.dir.path().join("hosts");
@@ -295,10 +301,12 @@ impl Shared {
         }
     }
 
-    /// The scheduler: distributes Pods over the nodes, those of a StatefulSet by their ordinal.
+    /// The scheduler: distributes Pods over the nodes that aren't lost, those of a StatefulSet by their ordinal.
     fn bind(&self, name: &str) {
         let number: usize = name.rsplit('-').next().and_then(|text| text.parse().ok()).unwrap_or_default();
-        let (node, _) = &self.nodes[number % self.nodes.len()];
+        let lost = self.state().lost.clone();
+        let mut nodes = self.nodes.iter().cycle().skip(number).take(self.nodes.len());
+        let Some((node, _)) = nodes.find(|(node, _)| !lost.contains(node)) else { return };
         let binding = json!({
             "apiVersion": "v1", "kind": "Binding", "metadata": {"name": name},
             "target": {"apiVersion": "v1", "kind": "Node", "name": node},

@@ -216,12 +216,33 @@ impl Site {
     /// Deletes Pods at once, as when their nodes are lost: no hook runs, and the role isn't handed over.
     pub(crate) fn lose_pods(&self, pods: &[(String, String)]) {
         for (name, _) in pods {
-            let name = name.clone();
-            self.admin().run(|client| async move {
-                let at_once = DeleteParams { grace_period_seconds: Some(0), ..DeleteParams::default() };
-                Api::<Pod>::namespaced(client, NAMESPACE).delete(&name, &at_once).await.unwrap();
-            });
+            self.delete_pod(name, 0);
         }
+    }
+
+    /// Cuts a node off. As Kubernetes does after some minutes, marks its Pods as not ready and deletes them. No kubelet
+    /// confirms the deletion. Returns the names of the Pods.
+    pub(crate) fn lose_node(&self, node: &str) -> Vec<String> {
+        self.kubelet.disconnect_node(node);
+        let pods = self.list("v1", "Pod", "").into_iter().filter(|pod| pod.data["spec"]["nodeName"] == node);
+        let names: Vec<String> = pods.filter_map(|pod| pod.metadata.name).collect();
+        for name in &names {
+            self.patch_status(
+                "v1",
+                "Pod",
+                name,
+                json!({"conditions": [{"type": "Ready", "status": "False"}]}),
+            );
+            self.delete_pod(name, 1);
+        }
+        names
+    }
+
+    fn delete_pod(&self, name: &str, grace_seconds: u32) {
+        let (name, params) = (name.to_owned(), DeleteParams::default().grace_period(grace_seconds));
+        self.admin().run(|client| async move {
+            Api::<Pod>::namespaced(client, NAMESPACE).delete(&name, &params).await.unwrap();
+        });
     }
 
     /// Deletes a RedisGroup.
@@ -244,6 +265,21 @@ impl Site {
         self.admin().run(|client| async move {
             let api = objects(client, api_version, kind);
             api.patch(&name, &PatchParams::default(), &Patch::Merge(patch)).await.unwrap();
+        });
+    }
+
+    /// Changes the status of an object by a merge patch, as its controller would.
+    pub(crate) fn patch_status(
+        &self,
+        api_version: &'static str,
+        kind: &'static str,
+        name: &str,
+        status: Value,
+    ) {
+        let (name, patch) = (name.to_owned(), Patch::Merge(json!({"status": status})));
+        self.admin().run(|client| async move {
+            let api = objects(client, api_version, kind);
+            api.patch_status(&name, &PatchParams::default(), &patch).await.unwrap();
         });
     }
 

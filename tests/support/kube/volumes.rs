@@ -1,8 +1,9 @@
 //! Prepares what a Pod's containers mount: volumes, the ServiceAccount's token, and the names of Services.
 
 use std::collections::BTreeMap;
-use std::fs;
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
+use std::{env, fs};
 
 use k8s_openapi::api::authentication::v1::{TokenRequest, TokenRequestSpec};
 use k8s_openapi::api::core::v1::{ConfigMap, Container, Pod, Secret, ServiceAccount, Volume};
@@ -10,8 +11,9 @@ use kube::Api;
 use kube::api::PostParams;
 
 use super::ControlPlane;
-use super::root::Root;
+use super::root::{Root, entry_point};
 use crate::support::Host;
+use crate::support::node::VALKEY;
 
 /// Where a Pod finds the token of its ServiceAccount.
 const ACCOUNT: &str = "/run/secrets/kubernetes.io/serviceaccount";
@@ -22,6 +24,8 @@ pub(super) struct Volumes {
     folders: BTreeMap<String, PathBuf>,
     account: Option<PathBuf>,
     hosts: PathBuf,
+    /// A folder in which `redis-server` is Valkey.
+    links: PathBuf,
     environment: BTreeMap<String, String>,
 }
 
@@ -69,7 +73,7 @@ impl Volumes {
             let name = spec.service_account_name.as_deref().unwrap_or("default");
             account(plane, namespace, name, &dir.join("account"))
         });
-        Some(Self { folders, account, hosts: hosts.to_owned(), environment })
+        Some(Self { folders, account, hosts: hosts.to_owned(), links: valkey_links(dir), environment })
     }
 
     /// The file system of one container.
@@ -79,8 +83,25 @@ impl Volumes {
             mounts.map(|mount| (self.folders[&mount.name].clone(), mount.mount_path.clone())).collect();
         mounts.push((self.hosts.clone(), "/etc/hosts".to_owned()));
         mounts.extend(self.account.iter().map(|folder| (folder.clone(), ACCOUNT.to_owned())));
-        Root { mounts, environment: self.environment.clone() }
+        let mut environment = self.environment.clone();
+        // In Valkey's image, `redis-server` is a link to `valkey-server`.
+        if entry_point(container.image.as_deref().unwrap_or_default()) == Some(VALKEY) {
+            environment
+                .insert("PATH".to_owned(), format!("{}:{}", self.links.display(), env::var("PATH").unwrap()));
+        }
+        Root { mounts, environment }
     }
+}
+
+/// Creates a folder below `dir` in which `redis-server` is Valkey.
+fn valkey_links(dir: &Path) -> PathBuf {
+    let (links, path) = (dir.join("bin"), env::var_os("PATH").unwrap());
+    if !links.exists() {
+        let server = env::split_paths(&path).map(|folder| folder.join(VALKEY)).find(|file| file.exists());
+        fs::create_dir_all(&links).unwrap();
+        symlink(server.expect("Valkey on PATH"), links.join("redis-server")).unwrap();
+    }
+    links
 }
 
 /// The files of a volume that comes from a ConfigMap or a Secret.

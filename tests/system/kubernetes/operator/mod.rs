@@ -6,5 +6,6 @@ mod changes;
 mod complete;
 mod definition;
 mod disk;
+mod losses;
 mod many;
 mod memory;

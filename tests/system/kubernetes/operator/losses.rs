@@ -1,0 +1,84 @@
+//! A group of Valkey servers loses a volume and a node. The test kills the operator after each of its writes.
+
+use serde_json::{Value, json};
+
+use crate::k8s::site::Site;
+use crate::support::{Value as Reply, eventually};
+
+const CLAIM: &str = "PersistentVolumeClaim";
+
+fn spec() -> Value {
+    json!({"image": "valkey/valkey:8", "storage": {"size": "1Gi"}, "update": {"primary": "Manual"}})
+}
+
+fn uid(site: &Site, kind: &'static str, name: &str) -> Value {
+    site.get("v1", kind, name)["metadata"]["uid"].take()
+}
+
+#[test]
+fn a_group_of_valkey_servers_heals_after_a_lost_volume_and_a_lost_node() {
+    let site = Site::new(12);
+    site.apply("cache", spec()).unwrap();
+    site.wait_until_ready("cache");
+    let mut primary = site.connect("cache", &site.primary("cache").unwrap());
+    assert!(primary.call(&["INFO", "server"]).text().contains("valkey_version:"));
+    site.operator.kill_after_each_write();
+
+    let writers = site.writers("cache");
+    a_manual_update_waits_before_the_primary(&site);
+    a_lost_volume_is_replaced(&site);
+    writers.end(&site, "cache");
+    the_pods_of_a_lost_node_are_replaced(&site);
+    site.writers("cache").end(&site, "cache");
+}
+
+fn a_manual_update_waits_before_the_primary(site: &Site) {
+    let (before, primary) = (site.pods("cache"), site.primary("cache").unwrap());
+    let mut spec = spec();
+    spec["template"] = json!({"metadata": {"labels": {"team": "shop"}}});
+    site.apply("cache", spec).unwrap();
+    site.wait_for_reason("cache", "WaitingForSwitchover");
+    let kept = site.pods("cache").into_iter().filter(|pod| before.contains(pod));
+    assert_eq!(kept.map(|(name, _)| name).collect::<Vec<_>>(), [primary.as_str()]);
+    assert!(site.status("cache").to_string().contains(&format!("'kubectl delete pod {primary}'")));
+    site.delete_object("v1", "Pod", &primary);
+    site.wait_until_ready("cache");
+    assert_ne!(site.primary("cache"), Some(primary));
+}
+
+fn a_lost_volume_is_replaced(site: &Site) {
+    let primary = site.primary("cache").unwrap();
+    let (replica, _) = site.pods("cache").into_iter().find(|(name, _)| *name != primary).unwrap();
+    let claim = format!("data-{replica}");
+    let before = uid(site, CLAIM, &claim);
+    site.kubelet.kill_and_hold(&replica);
+    site.kubelet.erase_volume(&claim);
+    // Kubernetes sets this phase when the PersistentVolume no longer exists.
+    site.patch_status("v1", CLAIM, &claim, json!({"phase": "Lost"}));
+    eventually("there is a new claim", || uid(site, CLAIM, &claim) != before);
+    site.wait_until_ready("cache");
+    assert_eq!(site.connect("cache", &replica).call(&["EXISTS", "through-service"]), Reply::Int(1));
+}
+
+/// The node has the primary and a member of the fleet. Replication is asynchronous, so only a write that the replicas
+/// have confirmed must survive.
+fn the_pods_of_a_lost_node_are_replaced(site: &Site) {
+    let primary = site.primary("cache").unwrap();
+    let mut client = site.connect("cache", &primary);
+    assert_eq!(client.call(&["SET", "key", "kept"]).text(), "OK");
+    assert_eq!(client.call(&["WAIT", "2", "0"]), Reply::Int(2));
+    let node = site.get("v1", "Pod", &primary)["spec"]["nodeName"].take();
+    let lost = site.lose_node(node.as_str().unwrap());
+    assert_eq!(lost.len(), 2, "{lost:?}");
+    for pod in &lost {
+        eventually(&format!("{pod} runs on another node"), || {
+            let spec = site.get("v1", "Pod", pod)["spec"].take();
+            spec["nodeName"].is_string() && spec["nodeName"] != node
+        });
+    }
+    site.wait_until_ready("cache");
+    eventually("the fleet is complete", || site.endpoints("vedette").len() == 3);
+    for (pod, _) in site.pods("cache") {
+        assert_eq!(site.connect("cache", &pod).call(&["GET", "key"]).text(), "kept", "{pod}");
+    }
+}
