@@ -17,6 +17,12 @@ pub const OUTSIDE: &str = "vedette.dev/outside";
 /// The annotation of a Pod that is about to be replaced. If it is the primary, the fleet switches over, as for a
 /// Pod that is being deleted.
 pub const LEAVING: &str = "vedette.dev/leaving";
+/// The annotation of a group's Service with the CA certificates of its data nodes, as PEM. The connections to
+/// them then use TLS.
+pub const TLS_CA: &str = "vedette.dev/tls-ca";
+/// The annotation of a group's Service that names a folder in the members' Pods. The members present its `tls.crt`
+/// and `tls.key` to the data nodes.
+pub const TLS_CLIENT_DIR: &str = "vedette.dev/tls-client-dir";
 
 /// The kinds of objects that are watched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

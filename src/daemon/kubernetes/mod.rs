@@ -12,6 +12,7 @@ mod watches;
 use std::cell::{Cell, OnceCell, RefCell};
 use std::io;
 use std::net::IpAddr;
+use std::path::Path;
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,13 +29,14 @@ use self::pace::Pace;
 use self::replicas::Route;
 use super::clock::Clock;
 use super::ports::{Api, Journal};
+use crate::config::system::read_regular;
 use crate::kubernetes::{Access, Error, Events, Leases, Services, Slices};
 use crate::link::tls;
 use crate::metrics::ClusterMetrics;
 use crate::types::action::Level;
 use crate::types::ids::CallNo;
 use crate::types::input::Input;
-use crate::types::objects::{Answer, Answered, Call};
+use crate::types::objects::{Answer, Answered, Call, TLS_CA, TLS_CLIENT_DIR};
 use crate::types::settings::Fleet;
 use crate::types::time::Time;
 
@@ -81,6 +83,22 @@ pub struct Cluster {
     replicas: RefCell<replicas::ClusterView>,
     replicas_changed: Notify,
     me: Weak<Self>,
+}
+
+/// The client certificate and its key in a folder. They are read for each connection, so a renewal needs no restart.
+/// `None` if they don't exist: an annotation reaches the members before their new Pods mount the folder.
+fn read_identity(dir: &Path) -> io::Result<Option<Vec<u8>>> {
+    let mut identity = Vec::new();
+    for path in ["tls.crt", "tls.key"].map(|name| dir.join(name)) {
+        match read_regular(&path) {
+            Ok(text) => identity.extend(text.into_iter().chain([b'\n'])),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            Err(error) => {
+                return Err(io::Error::other(format!("failed to read '{}': {error}", path.display())));
+            }
+        }
+    }
+    Ok(Some(identity))
 }
 
 impl Api for Cluster {
@@ -148,12 +166,17 @@ impl Cluster {
     /// The TLS configuration for a data node. `None` if it speaks no TLS.
     ///
     /// # Errors
-    /// The certificates in the annotation of its Service can't be used.
+    /// The certificates that the annotations of its Service name can't be used.
     pub fn tls(&self, ip: IpAddr) -> io::Result<Option<Arc<ClientConfig>>> {
         let view = self.replicas.borrow();
-        let Some(authority) = view.authority(ip) else { return Ok(None) };
-        let config = tls::trusting(authority.as_bytes()).map_err(|error| {
-            io::Error::other(format!("the annotation '{}' of its Service: {error}", replicas::AUTHORITY))
+        let Some(annotations) = view.tls_annotations(ip) else { return Ok(None) };
+        let authority = annotations.get(TLS_CA).map_or("", String::as_str);
+        let identity =
+            annotations.get(TLS_CLIENT_DIR).map(|dir| read_identity(Path::new(dir))).transpose()?.flatten();
+        let config = tls::trusting(authority.as_bytes(), identity.as_deref()).map_err(|error| {
+            io::Error::other(format!(
+                "the annotation '{TLS_CA}' or '{TLS_CLIENT_DIR}' of its Service: {error}"
+            ))
         })?;
         Ok(Some(config))
     }

@@ -17,14 +17,11 @@ use super::translate::{controller, target};
 use crate::daemon::random;
 use crate::kubernetes::Seen;
 use crate::types::action::Level;
-use crate::types::objects::{POD_KEY, TargetPort};
+use crate::types::objects::{POD_KEY, TLS_CA, TargetPort};
 use crate::types::settings::Fleet;
 
 /// The annotation of a group's Service that names its Service for replicas.
 const REPLICA_SERVICE: &str = "vedette.dev/replica-service";
-/// The annotation of a group's Service with the CA certificates of its data nodes, as PEM. The connections to
-/// them then use TLS.
-pub(super) const AUTHORITY: &str = "vedette.dev/tls-ca";
 pub(crate) const SERVICE_NAME: &str = "kubernetes.io/service-name";
 pub(crate) const MANAGED_BY: &str = "endpointslice.kubernetes.io/managed-by";
 const MANAGER: &str = "vedette";
@@ -84,12 +81,12 @@ impl ClusterView {
         configured.iter().cloned().chain(annotated).collect()
     }
 
-    /// The CA certificates of the data node with this address. `None` if it speaks no TLS.
-    pub(super) fn authority(&self, ip: IpAddr) -> Option<&String> {
-        fn authority(service: &Service) -> Option<&String> {
-            service.metadata.annotations.as_ref()?.get(AUTHORITY)
-        }
-        let mut services = self.services.values().filter(|service| authority(service).is_some()).peekable();
+    /// The annotations of the Service that selects the data node with this address, if they ask for TLS.
+    pub(super) fn tls_annotations(&self, ip: IpAddr) -> Option<&BTreeMap<String, String>> {
+        let has_tls = |service: &&Service| {
+            service.metadata.annotations.as_ref().is_some_and(|all| all.contains_key(TLS_CA))
+        };
+        let mut services = self.services.values().filter(has_tls).peekable();
         services.peek()?;
         let ip = ip.to_string();
         let has_ip = |pod: &&Pod| {
@@ -102,7 +99,7 @@ impl ClusterView {
             let mut keys = selector.into_iter().flatten().filter(|(key, _)| *key != POD_KEY).peekable();
             keys.peek().is_some() && keys.all(|(key, value)| labels.get(key) == Some(value))
         };
-        services.find(selects).and_then(authority)
+        services.find(selects)?.metadata.annotations.as_ref()
     }
 }
 

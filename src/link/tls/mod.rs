@@ -11,8 +11,8 @@ use std::sync::Arc;
 
 use certificate::{Certificate, PublicKey};
 use rustls::crypto::CryptoProvider;
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::pem::{Error as PemError, PemObject};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::{CertifiedKey, SigningKey, SingleCertAndKey};
 use rustls::{ClientConfig, RootCertStore, SupportedProtocolVersion};
 pub use verify::CaVerifier;
@@ -74,39 +74,52 @@ pub fn provider() -> CryptoProvider {
 /// # Errors
 /// A file can't be used, or there is no CA.
 pub fn client_config(files: &TlsFiles) -> Result<Arc<ClientConfig>, Error> {
-    with_roots(roots(files)?, files)
+    let roots = roots(files)?;
+    let identity = match (&files.cert_file, &files.key_file) {
+        (Some(cert), Some(key)) => Some(identity(cert, key, files.key_file_pass.as_deref(), &provider())?),
+        (None, None) => None,
+        (Some(_), None) | (None, Some(_)) => return Err(Error::Incomplete),
+    };
+    with_roots(roots, identity, &files.protocols)
 }
 
-/// The configuration of connections without a client certificate. `authority` has the CA certificates as PEM.
+/// The configuration of outgoing connections from PEM in memory. `authority` has the CA certificates. `identity` has
+/// the client certificate with its chain and its private key.
 ///
 /// # Errors
-/// A certificate can't be used, or there is none.
-pub fn trusting(authority: &[u8]) -> Result<Arc<ClientConfig>, Error> {
+/// A certificate or the key can't be used, or there is no CA.
+pub fn trusting(authority: &[u8], identity: Option<&[u8]>) -> Result<Arc<ClientConfig>, Error> {
+    let invalid = |error: PemError| rustls::Error::General(error.to_string());
     let mut store = RootCertStore::empty();
     for certificate in CertificateDer::pem_slice_iter(authority) {
-        let certificate = certificate.map_err(|error| rustls::Error::General(error.to_string()))?;
-        store.add(certificate)?;
+        store.add(certificate.map_err(invalid)?)?;
     }
     if store.is_empty() {
         return Err(rustls::Error::General("there is no CA certificate".to_owned()).into());
     }
-    with_roots(store, &TlsFiles::default())
+    let parse = |pem| {
+        let chain = CertificateDer::pem_slice_iter(pem).collect::<Result<_, _>>().map_err(invalid)?;
+        let key = PrivateKeyDer::from_pem_slice(pem).map_err(invalid)?;
+        let signer = provider().key_provider.load_private_key(key)?;
+        Ok::<_, Error>(Arc::new(CertifiedKey::new(chain, signer)))
+    };
+    with_roots(store, identity.map(parse).transpose()?, "")
 }
 
-fn with_roots(roots: RootCertStore, files: &TlsFiles) -> Result<Arc<ClientConfig>, Error> {
+fn with_roots(
+    roots: RootCertStore,
+    identity: Option<Arc<CertifiedKey>>,
+    protocols: &str,
+) -> Result<Arc<ClientConfig>, Error> {
     let provider = Arc::new(provider());
     let verifier = CaVerifier::new(roots, &provider)?;
-    let builder = ClientConfig::builder_with_provider(provider.clone())
-        .with_protocol_versions(&versions(&files.protocols)?)?
+    let builder = ClientConfig::builder_with_provider(provider)
+        .with_protocol_versions(&versions(protocols)?)?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(verifier));
-    let mut config = match (&files.cert_file, &files.key_file) {
-        (Some(cert), Some(key)) => {
-            let identity = identity(cert, key, files.key_file_pass.as_deref(), &provider)?;
-            builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity)))
-        }
-        (None, None) => builder.with_no_client_auth(),
-        (Some(_), None) | (None, Some(_)) => return Err(Error::Incomplete),
+    let mut config = match identity {
+        Some(identity) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity))),
+        None => builder.with_no_client_auth(),
     };
     config.enable_sni = false;
     // Connections are opened rarely, so keeping the sessions of thousands of data nodes isn't worth the

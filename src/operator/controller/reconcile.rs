@@ -11,7 +11,8 @@ use super::{Key, LIMIT, Operator};
 use crate::daemon::random;
 use crate::kubernetes::{Error, FIELD_MANAGER, Failure, ObjectId};
 use crate::operator::plan::{
-    NewPasswords, Observed, Plan, Step, adopted, ids, is_certificate, keep_plain_port, live, plan, refused,
+    NewPasswords, Observed, Plan, Step, adopted, ids, is_certificate, keep_plain_port, live, plan,
+    postpone_requirement, refused,
 };
 use crate::operator::render::{fleet, selector};
 use crate::operator::types::{API_GROUP, GroupStatus, KIND, RedisGroup, VERSION};
@@ -145,6 +146,7 @@ impl Operator {
         };
         seen.pods.sort_by_key(|pod| pod["metadata"]["name"].to_string());
         keep_plain_port(&mut group, &seen.pods);
+        postpone_requirement(&mut group, &seen);
         if let Some(live) = live(&group, &seen) {
             seen.applied = self.configure(key, &live, &seen.pods).await;
         }

@@ -1,5 +1,6 @@
 //! Changes settings and passwords of running instances, so that they needn't restart.
 
+use std::io::ErrorKind;
 use std::time::Duration;
 
 use rustls::pki_types::CertificateDer;
@@ -9,7 +10,9 @@ use serde_json::Value;
 use super::{Key, Operator};
 use crate::link::client::{Client, Error};
 use crate::link::tls;
-use crate::operator::plan::{Applied, Certificates, Foreign, Live, has_certificates, is_foreign, is_ready};
+use crate::operator::plan::{
+    Applied, Certificates, Foreign, Live, has_certificates, is_foreign, is_ready, may_run,
+};
 use crate::operator::render::password_hash;
 use crate::operator::types::{PLAIN_PORT, TLS_PORT};
 use crate::protocol::resp::Reply;
@@ -32,9 +35,11 @@ const RELOAD: [&str; 8] = [
 
 impl Operator {
     /// Sends the passwords and settings to each instance that is ready. This is idempotent.
+    ///
+    /// Each instance that runs gets the certificates: with those of an old CA it would never become ready.
     pub(super) async fn configure(&self, key: &Key, live: &Live, pods: &[Value]) -> Applied {
         let mut applied = Applied { has_new_certificates: live.certificates.is_some(), ..Applied::default() };
-        for pod in pods.iter().filter(|pod| is_ready(pod)) {
+        for pod in pods.iter().filter(|pod| is_ready(pod) || (may_run(pod) && has_certificates(pod))) {
             let (name, address) = (&pod["metadata"]["name"], &pod["status"]["podIP"]);
             let (Some(name), Some(address)) = (name.as_str(), address.as_str()) else { continue };
             let certificates = live.certificates.as_ref().filter(|_| has_certificates(pod));
@@ -99,23 +104,11 @@ async fn configure(
     log_change: impl Fn(&str),
 ) -> Result<(), Error> {
     if let Some(certificates) = certificates {
-        let config = tls::trusting(certificates.authority.as_bytes());
-        client.tls =
-            Some(config.map_err(|error| Error::Refused(format!("'ca.crt' of its Secret: {error}")))?);
-        client.ask(&["PING"]).await?;
-        let newest = CertificateDer::from_pem_slice(certificates.certificate.as_bytes());
-        if client.certificate() != newest.as_deref().ok() {
-            applied.has_new_certificates = false;
-            match client.ask(&RELOAD).await {
-                Ok(_) => {}
-                Err(Error::Refused(text)) if text.contains("number of arguments") => {
-                    let digest = password_hash(&certificates.certificate);
-                    applied.needs_restart.insert("tls-cert-file".to_owned(), digest);
-                }
-                Err(Error::Refused(text)) => drop(applied.refused.insert("tls-cert-file".to_owned(), text)),
-                Err(error) => return Err(error),
-            }
-        }
+        connect_with_tls(client, certificates).await?;
+        load_certificate(client, certificates, applied).await?;
+    }
+    if !is_ready(pod) {
+        return Ok(());
     }
     let before = list_users(client).await?;
     for (name, rules) in &live.users {
@@ -149,6 +142,51 @@ async fn configure(
             Err(Error::Refused(text)) => drop(applied.refused.insert(name.clone(), text)),
             Err(error) => return Err(error),
         }
+    }
+    Ok(())
+}
+
+/// Connects with the first client certificate that the server accepts, or without one.
+async fn connect_with_tls(client: &mut Client, certificates: &Certificates) -> Result<(), Error> {
+    let mut result = Ok(());
+    for identity in certificates.identities.iter().map(|pem| Some(pem.as_bytes())).chain([None]) {
+        result = match tls::trusting(certificates.authority.as_bytes(), identity) {
+            Ok(config) => {
+                client.tls = Some(config);
+                client.ask(&["PING"]).await.map(drop)
+            }
+            Err(error) => Err(Error::Refused(format!("the Secret of spec.tls: {error}"))),
+        };
+        // A replica without a primary replies with an error, but keeps the connection.
+        if client.certificate().is_some() {
+            return Ok(());
+        }
+        if matches!(&result, Err(Error::Silent(error)) if error.kind() == ErrorKind::TimedOut) {
+            break;
+        }
+    }
+    result
+}
+
+/// Lets the server read its files again if it doesn't present the newest certificate.
+async fn load_certificate(
+    client: &mut Client,
+    certificates: &Certificates,
+    applied: &mut Applied,
+) -> Result<(), Error> {
+    let newest = CertificateDer::from_pem_slice(certificates.certificate.as_bytes());
+    if client.certificate() == newest.as_deref().ok() {
+        return Ok(());
+    }
+    applied.has_new_certificates = false;
+    match client.ask(&RELOAD).await {
+        Ok(_) => {}
+        Err(Error::Refused(text)) if text.contains("number of arguments") => {
+            let digest = password_hash(&certificates.certificate);
+            applied.needs_restart.insert("tls-cert-file".to_owned(), digest);
+        }
+        Err(Error::Refused(text)) => drop(applied.refused.insert("tls-cert-file".to_owned(), text)),
+        Err(error) => return Err(error),
     }
     Ok(())
 }

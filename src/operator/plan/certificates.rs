@@ -2,9 +2,10 @@
 
 use serde_json::Value;
 
-use super::{Observed, Problem, id};
-use crate::operator::render::{self, TRUSTED};
+use super::{Observed, Problem, id, passwords, pods};
+use crate::operator::render::{self, CONFIG_FILE, IDENTITY, TRUSTED, fleet};
 use crate::operator::types::RedisGroup;
+use crate::types::objects::TLS_CLIENT_DIR;
 
 /// The keys that the Secret must have.
 const KEYS: [&str; 3] = ["tls.crt", "tls.key", "ca.crt"];
@@ -13,12 +14,16 @@ const KEYS: [&str; 3] = ["tls.crt", "tls.key", "ca.crt"];
 const LONGEST_AUTHORITY: usize = 32 << 10;
 
 /// What a group's instances use, as PEM.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone)]
 pub(in crate::operator) struct Certificates {
     /// The certificate that each instance must present.
     pub(in crate::operator) certificate: String,
-    /// The CA certificates that are trusted.
+    /// The CA certificates that are trusted. Until each instance presents the new certificate, these include the
+    /// former ones.
     pub(in crate::operator) authority: String,
+    /// Certificates with their private keys, which the operator presents. An instance that hasn't loaded a new CA
+    /// accepts only the last one. When all instances present the new certificate, there is only one.
+    pub(in crate::operator) identities: Vec<String>,
 }
 
 /// Whether an instance has certificates, and so the port with TLS.
@@ -31,6 +36,44 @@ pub(in crate::operator) fn keep_plain_port(group: &mut RedisGroup, pods: &[Value
     if let Some(tls) = &mut group.spec.tls {
         tls.plain |= !pods.iter().all(has_certificates);
     }
+}
+
+/// Running instances require client certificates only when the vedettes and all probes present one. After that, they
+/// go on requiring them.
+pub(in crate::operator) fn postpone_requirement(group: &mut RedisGroup, seen: &Observed) {
+    let get = |kind| seen.objects.get(&id(group, "v1", kind, group.name())).unwrap_or(&Value::Null);
+    let config = get("ConfigMap")["data"][CONFIG_FILE].as_str().unwrap_or_default();
+    let is_required = config.lines().any(|line| line == "tls-auth-clients yes");
+    let is_prepared = get("Service")["metadata"]["annotations"][TLS_CLIENT_DIR].is_string()
+        && member_without_certificate(group, seen).is_none()
+        && seen.pods.iter().all(probe_presents_certificate);
+    if let Some(tls) = &mut group.spec.tls {
+        tls.is_requirement_postponed = !(is_required || is_prepared || seen.pods.is_empty());
+    }
+}
+
+/// Also true for a probe that uses the port without TLS.
+fn probe_presents_certificate(pod: &Value) -> bool {
+    let words =
+        pods::server(pod).and_then(|server| server.pointer("/readinessProbe/exec/command")?.as_array());
+    let has = |option: &str| words.is_some_and(|words| words.iter().any(|word| word == option));
+    has("--cert") || !has("--cacert")
+}
+
+/// Reports a member of the fleet that can't present the certificate that the group requires.
+pub(super) fn member_without_certificate(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
+    let secret = group.tls_secret().filter(|_| group.spec.requires_client_certificates())?;
+    let dir = fleet::client_dir(group);
+    let has_mount = |member: &Value| {
+        let mounts = member["spec"]["containers"][0]["volumeMounts"].as_array();
+        mounts.is_some_and(|mounts| mounts.iter().any(|mount| mount["mountPath"] == dir))
+    };
+    let member = pods::name(seen.members.iter().find(|member| !has_mount(member))?);
+    let message = format!(
+        "Pod '{member}' of the fleet has no client certificate yet. The operator restarts the members of its own fleet. \
+         If you created the fleet, mount the Secret '{secret}' at '{dir}'"
+    );
+    Some(Problem { reason: "WaitingForFleet", message, is_stalled: false })
 }
 
 /// The certificates in the group's Secret. `None` without TLS.
@@ -53,13 +96,15 @@ pub(super) fn certificates(group: &RedisGroup, seen: &Observed) -> Result<Option
         );
         return Err(Problem { reason: "CertificateMissing", message, is_stalled: true });
     }
-    let [certificate, _, authority] = KEYS.map(|key| text(key).unwrap_or_default());
-    Ok(Some(Certificates { certificate, authority }))
+    let [certificate, key, authority] = KEYS.map(|key| text(key).unwrap_or_default());
+    let mut identities = vec![format!("{certificate}\n{key}")];
+    let former = passwords::users_secret(group, seen).and_then(|users| render::text(users, IDENTITY));
+    identities.extend(former.filter(|former| !seen.applied.has_new_certificates && *former != identities[0]));
+    Ok(Some(Certificates { certificate, authority: trusted(group, seen, &authority), identities }))
 }
 
-/// The CA certificates that the fleet and the operator trust. Until each instance presents the new certificate,
-/// these include the former ones.
-pub(super) fn trusted(group: &RedisGroup, seen: &Observed, wanted: &str) -> String {
+/// The CA certificates that the fleet and the operator trust.
+fn trusted(group: &RedisGroup, seen: &Observed, wanted: &str) -> String {
     let record = seen.objects.get(&id(group, "v1", "ConfigMap", group.name()));
     let known = record.and_then(|record| record["metadata"]["annotations"].get(TRUSTED)?.as_str());
     match known.filter(|known| !seen.applied.has_new_certificates && known.len() < LONGEST_AUTHORITY) {

@@ -9,7 +9,7 @@ use crate::operator::render;
 use crate::operator::types::RedisGroup;
 
 /// The configuration that the operator sends to running instances.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(in crate::operator) struct Live {
     /// The password of the user `vedette-operator`.
     pub(in crate::operator) password: String,
@@ -86,10 +86,7 @@ pub(in crate::operator) fn live(group: &RedisGroup, seen: &Observed) -> Option<L
         needs_password: group.spec.auth.enabled,
     };
     // The plan reports missing or incomplete certificates.
-    let mut certificates = certificates::certificates(group, seen).ok()?;
-    if let Some(certificates) = &mut certificates {
-        certificates.authority = certificates::trusted(group, seen, &certificates.authority);
-    }
+    let certificates = certificates::certificates(group, seen).ok()?;
     Some(Live {
         users: passwords::live_users(group, seen, &passwords),
         password: passwords.operator,

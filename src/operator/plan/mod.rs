@@ -22,18 +22,18 @@ use serde_json::Value;
 
 use self::adoption::Takeover;
 pub(super) use self::adoption::adopted;
-pub(super) use self::certificates::Certificates;
-pub(super) use self::certificates::{has_certificates, keep_plain_port};
+pub(super) use self::certificates::{Certificates, has_certificates, keep_plain_port, postpone_requirement};
 use self::instances::Next;
 pub(super) use self::live::{Applied, Foreign, Live, live};
-pub(super) use self::pods::{is_foreign, is_ready};
+pub(super) use self::pods::{is_foreign, is_ready, may_run};
 use super::render::{self, APPLIED, Inputs, MANAGED_BY, Passwords, Wanted, fleet};
 use super::types::{GroupStatus, Quantity, RedisGroup};
 use crate::kubernetes::ObjectId;
 use crate::types::objects::POD_KEY;
 
-/// How often an instance is asked to load a new certificate.
-const CERTIFICATE_INTERVAL: Duration = Duration::from_secs(5);
+/// How often an instance is asked to load a new certificate. A probe with the file of a new CA fails until then, so
+/// this is shorter than the period of the readiness probe.
+const CERTIFICATE_INTERVAL: Duration = Duration::from_secs(2);
 
 /// What the operator is configured with.
 #[derive(Clone, Debug)]
@@ -140,6 +140,7 @@ pub(super) fn ids(group: &RedisGroup) -> Vec<ObjectId> {
         volume_size: None,
         user_passwords: &vec![String::new(); group.spec.users.len()],
         authority: None,
+        identity: None,
         replicas: 0,
     };
     let fleet = fleet::objects(group.namespace(), &[], "", "");
@@ -188,8 +189,6 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
             return certificate_first(group, seen, |problem| report(next, Some(problem)), problem);
         }
     };
-    let authority =
-        certificates.map(|certificates| certificates::trusted(group, seen, &certificates.authority));
 
     // A fleet that the operator didn't create is used, but not changed.
     let has_own_fleet = existing("apps/v1", "StatefulSet", fleet::NAME).is_none_or(is_managed);
@@ -207,7 +206,8 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
 
     let (passwords, password_ends) = passwords::passwords(group, seen, fleet_password);
     // The kubelet writes a changed Secret into the Pods within about a minute.
-    let reload = (authority.is_some() && !seen.applied.has_new_certificates).then_some(CERTIFICATE_INTERVAL);
+    let reload =
+        (certificates.is_some() && !seen.applied.has_new_certificates).then_some(CERTIFICATE_INTERVAL);
     let again = [password_ends, reload, recovery::due_in(seen)].into_iter().flatten().min();
     let replicas = match next {
         Next::Scale(replicas) => replicas,
@@ -223,7 +223,11 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
         record: existing("v1", "ConfigMap", group.name()),
         volume_size: set.and_then(volumes::size).or(adopted_size),
         user_passwords: &passwords::user_passwords(group, seen),
-        authority: authority.as_deref(),
+        authority: certificates.as_ref().map(|certificates| certificates.authority.as_str()),
+        identity: certificates
+            .as_ref()
+            .and_then(|certificates| certificates.identities.last())
+            .map(String::as_str),
         replicas,
     };
     let mut own = render::objects(group, &inputs);
@@ -279,7 +283,8 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
         message: format!("The operator can't change the settings of Pod '{pod}': {why}"),
         is_stalled: false,
     });
-    let problem = unreachable.filter(|_| next == Next::Rest);
+    let problem =
+        certificates::member_without_certificate(group, seen).or(unreachable.filter(|_| next == Next::Rest));
     Plan { steps, status: report(next, problem), again }
 }
 

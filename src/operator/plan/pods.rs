@@ -52,11 +52,14 @@ pub(in crate::operator) fn is_ready(pod: &Value) -> bool {
     condition(pod, "Ready").is_some_and(|ready| ready["status"] == "True") && !is_leaving(pod)
 }
 
+/// The container of the server.
+pub(super) fn server(pod: &Value) -> Option<&Value> {
+    pod["spec"]["containers"].as_array()?.iter().find(|container| container["name"] == "redis")
+}
+
 /// The memory limit of the server's container, in bytes.
 pub(super) fn memory_limit(pod: &Value) -> Option<u64> {
-    let server =
-        pod["spec"]["containers"].as_array()?.iter().find(|container| container["name"] == "redis")?;
-    Quantity(server["resources"]["limits"]["memory"].as_str()?.to_owned()).units()
+    Quantity(server(pod)?["resources"]["limits"]["memory"].as_str()?.to_owned()).units()
 }
 
 pub(super) fn is_leaving(pod: &Value) -> bool {
@@ -100,7 +103,7 @@ fn condition<'p>(pod: &'p Value, kind: &str) -> Option<&'p Value> {
 }
 
 /// Whether the server's container runs. In a Pod that another program created, it may have any name.
-fn may_run(pod: &Value) -> bool {
+pub(in crate::operator) fn may_run(pod: &Value) -> bool {
     let all = || pod["status"]["containerStatuses"].as_array().into_iter().flatten();
     let runs = |container: &Value| container["state"].get("running").is_some();
     all().find(|container| container["name"] == "redis").map_or_else(|| all().any(runs), runs)

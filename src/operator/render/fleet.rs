@@ -49,6 +49,9 @@ pub(in crate::operator) fn objects(
                 let container = json!({"containers": [{"name": "vedette", "image": image}]});
                 let template = json!({"template": {"metadata": annotations, "spec": container}});
                 merge::merge(&mut object, &json!({"spec": template}));
+                for group in groups.iter().filter(|group| group.spec.requires_client_certificates()) {
+                    merge::merge(&mut object["spec"]["template"]["spec"], &certificate_volume(group));
+                }
             }
             _ => {}
         }
@@ -61,6 +64,21 @@ pub(in crate::operator) fn objects(
         });
     }
     wanted
+}
+
+/// The folder in which the members find the certificate that they present to the instances of a group.
+pub(in crate::operator) fn client_dir(group: &RedisGroup) -> String {
+    format!("/tls/{}", group.name())
+}
+
+/// The part of a member's Pod that mounts the certificate of a group. A missing Secret must not stop the fleet,
+/// which also serves other groups.
+fn certificate_volume(group: &RedisGroup) -> Value {
+    let name = format!("tls-{}", group.name());
+    // 0440
+    let secret = json!({"secretName": group.tls_secret(), "optional": true, "defaultMode": 288});
+    let mount = json!({"name": name, "mountPath": client_dir(group), "readOnly": true});
+    json!({"volumes": [{"name": name, "secret": secret}], "containers": [{"name": "vedette", "volumeMounts": [mount]}]})
 }
 
 #[cfg(test)]

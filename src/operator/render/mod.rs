@@ -21,9 +21,9 @@ pub(super) use self::lease::{first_lease, lease_name};
 pub(super) use self::network::milliseconds;
 pub(super) use self::pods::{ADOPTED, TRUSTED};
 pub(super) use self::secrets::{
-    CURRENT, OPERATOR, PREVIOUS, Passwords, password, password_hash, text, user_rules, user_secret,
+    CURRENT, IDENTITY, OPERATOR, PREVIOUS, Passwords, password, password_hash, text, user_rules, user_secret,
 };
-pub(super) use self::server::{MAXMEMORY, maxmemory, settings};
+pub(super) use self::server::{FILE as CONFIG_FILE, MAXMEMORY, maxmemory, settings};
 use super::types::{API_GROUP, KIND, RedisGroup, VERSION};
 use crate::protocol::hex::hex;
 
@@ -58,6 +58,8 @@ pub(super) struct Inputs<'a> {
     pub(super) user_passwords: &'a [String],
     /// The CA certificates of the instances. `None` without TLS.
     pub(super) authority: Option<&'a str>,
+    /// The last certificate that all instances had loaded, and its private key. `None` without TLS.
+    pub(super) identity: Option<&'a str>,
     /// The number of instances that the StatefulSet is to have.
     pub(super) replicas: i32,
 }
@@ -109,7 +111,7 @@ pub(super) fn objects(group: &RedisGroup, inputs: &Inputs<'_>) -> Vec<Wanted> {
     });
     let mut objects = vec![
         secrets::binding(group, &inputs.passwords.current),
-        secrets::users(group, inputs.passwords, inputs.user_passwords),
+        secrets::users(group, inputs),
         Wanted::applied(object(group, "v1", "ConfigMap", "", config)),
         network::primary_service(group, inputs.authority),
         network::replica_service(group),

@@ -2,11 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::{Wanted, merge, object, selector};
+use super::{Wanted, fleet, merge, object, selector};
 use crate::operator::types::{PLAIN_PORT, RedisGroup, ServiceType, TLS_PORT};
-
-/// The annotation of the Service by which the fleet knows the CA certificates of the instances.
-const AUTHORITY: &str = "vedette.dev/tls-ca";
+use crate::types::objects::{TLS_CA, TLS_CLIENT_DIR};
 
 /// The Service that leads to the primary. The fleet adds the primary's Pod to its selector, and server-side apply
 /// treats a selector as one value. So the operator sets the selector only at creation.
@@ -30,7 +28,10 @@ pub(super) fn primary_service(group: &RedisGroup, authority: Option<&str>) -> Wa
         service["metadata"]["annotations"]["vedette.dev/observe"] = observe.into();
     }
     if let Some(authority) = authority.filter(|_| group.spec.is_encrypted()) {
-        service["metadata"]["annotations"][AUTHORITY] = authority.into();
+        service["metadata"]["annotations"][TLS_CA] = authority.into();
+    }
+    if group.spec.requires_client_certificates() {
+        service["metadata"]["annotations"][TLS_CLIENT_DIR] = fleet::client_dir(group).into();
     }
     let mut first = service.clone();
     merge::merge(&mut first, &json!({"spec": {"selector": selector(group)}}));

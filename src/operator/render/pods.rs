@@ -138,8 +138,11 @@ fn agent(group: &RedisGroup, words: &[&str]) -> Vec<String> {
     } else {
         &[]
     };
+    let presents_certificate = group.spec.is_encrypted() && group.spec.requires_client_certificates();
+    let identity: &[&str] =
+        if presents_certificate { &["--cert", "/tls/tls.crt", "--key", "/tls/tls.key"] } else { &[] };
     let login = ["--vedettes", "vedette:26379", "--user", "vedette", "--pass-file", "/auth/vedette"];
-    let words = ["/vedette/vedette"].iter().chain(words).chain(&login).chain(tls);
+    let words = ["/vedette/vedette"].iter().chain(words).chain(&login).chain(tls).chain(identity);
     words.map(|word| (*word).to_owned()).collect()
 }
 

@@ -4,7 +4,7 @@ use k8s_openapi::ByteString;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use super::{Wanted, object, secret_data};
+use super::{Inputs, Wanted, object, secret_data};
 use crate::operator::types::RedisGroup;
 use crate::protocol::hex::hex;
 
@@ -14,6 +14,8 @@ pub(in crate::operator) const CURRENT: &str = "current";
 pub(in crate::operator) const PREVIOUS: &str = "previous";
 /// The key with the password of the user `vedette-operator`.
 pub(in crate::operator) const OPERATOR: &str = "operator";
+/// The key with the last certificate that all instances had loaded, and its private key.
+pub(in crate::operator) const IDENTITY: &str = "identity";
 /// The rights of the operator on the instances.
 const OPERATOR_RIGHTS: &str = "resetchannels -@all +acl|setuser +acl|list +acl|deluser \
     +config|get +config|set +ping";
@@ -102,7 +104,8 @@ fn connection(group: &RedisGroup, suffix: &str, user: &str, password: &str) -> W
 }
 
 /// The Secret `NAME-users`, which the server and its probes read.
-pub(super) fn users(group: &RedisGroup, passwords: &Passwords, user_passwords: &[String]) -> Wanted {
+pub(super) fn users(group: &RedisGroup, inputs: &Inputs<'_>) -> Wanted {
+    let Inputs { passwords, user_passwords, .. } = *inputs;
     let hashes = passwords.hashes();
     let (fleet, operator) = (password_hash(&passwords.fleet), password_hash(&passwords.operator));
     let mut users = format!(
@@ -122,6 +125,7 @@ pub(super) fn users(group: &RedisGroup, passwords: &Passwords, user_passwords: &
         (OPERATOR, &*passwords.operator),
         (CURRENT, &*password_hash(&passwords.current)),
         (PREVIOUS, &*previous.unwrap_or_default()),
+        (IDENTITY, inputs.identity.unwrap_or_default()),
     ]);
     Wanted::applied(object(group, "v1", "Secret", "-users", json!({"data": data})))
 }

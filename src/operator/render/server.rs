@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use crate::operator::types::{ClientCertificates, GroupSpec, PLAIN_PORT};
 
 /// The file's name, a key of the ConfigMap.
-pub(super) const FILE: &str = "redis.conf";
+pub(in crate::operator) const FILE: &str = "redis.conf";
 /// The directives for TLS.
 const TLS: &str = "tls-port 6380\n\
     tls-cert-file /tls/tls.crt\n\
@@ -31,8 +31,11 @@ pub(in crate::operator) fn settings(spec: &GroupSpec) -> BTreeMap<String, String
         settings.insert(MAXMEMORY.to_owned(), maxmemory(limit).to_string());
     }
     if let Some(tls) = &spec.tls {
-        // The vedettes and the operator have no certificates of their own.
-        let clients = if tls.clients == ClientCertificates::Optional { "optional" } else { "no" };
+        let clients = match tls.clients {
+            ClientCertificates::Required if !tls.is_requirement_postponed => "yes",
+            ClientCertificates::Required | ClientCertificates::Optional => "optional",
+            ClientCertificates::None => "no",
+        };
         settings.insert("tls-auth-clients".to_owned(), clients.to_owned());
         let replication = if tls.plain { "no" } else { "yes" };
         settings.insert("tls-replication".to_owned(), replication.to_owned());

@@ -23,6 +23,7 @@ fn set(group: &RedisGroup, image: &str, known: Option<&Value>) -> (Value, Value)
         volume_size: None,
         user_passwords: &[],
         authority: None,
+        identity: None,
         replicas: 3,
     };
     let all = objects(group, &inputs);
@@ -61,6 +62,7 @@ fn no_apply_contains_the_selector_of_a_service_that_the_fleet_changes() {
         volume_size: None,
         user_passwords: &[],
         authority: None,
+        identity: None,
         replicas: 3,
     };
     let all = objects(&cache, &inputs);

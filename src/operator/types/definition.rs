@@ -139,6 +139,8 @@ pub(super) fn definition() -> Value {
     let column = |name: &str, kind: &str, path: &str| json!({"name": name, "type": kind, "jsonPath": path});
     let mut status = schema::<GroupStatus>();
     without_defaults(&mut status);
+    // Flux takes an object without a status for ready. With this default it waits for the operator.
+    status["default"] = json!({"observedGeneration": -1});
     json!({
         "apiVersion": "apiextensions.k8s.io/v1",
         "kind": "CustomResourceDefinition",

@@ -130,6 +130,12 @@ impl GroupSpec {
         self.tls.as_ref().is_some_and(|tls| !tls.plain)
     }
 
+    /// Whether `tls.clients` is Required.
+    #[must_use]
+    pub fn requires_client_certificates(&self) -> bool {
+        self.tls.as_ref().is_some_and(|tls| tls.clients == ClientCertificates::Required)
+    }
+
     /// The open ports with their names. The first one is that of replication, the vedettes and the probes.
     #[must_use]
     pub fn ports(&self) -> Vec<(&'static str, u16)> {
@@ -301,11 +307,15 @@ pub struct Tls {
     pub secret_name: Option<String>,
     /// Issuer from which cert-manager requests the certificate. Set either this field or secretName.
     pub issuer: Option<CertificateIssuer>,
-    /// Whether clients may present a certificate of their own. With Optional, the server checks it. Default: None.
+    /// Whether clients present a certificate of the same CA: they must (Required), they may (Optional), or the server
+    /// doesn't ask for one (None). Default: None.
     pub clients: ClientCertificates,
     /// Whether port 6379 without TLS stays open beside port 6380. Use it while clients change to TLS. Until it is
     /// false, replication uses no TLS. Default: false.
     pub plain: bool,
+    /// Whether Required must wait, because the vedettes or the probes don't present a certificate yet.
+    #[serde(skip)]
+    pub is_requirement_postponed: bool,
 }
 
 /// An issuer of cert-manager.
@@ -331,10 +341,12 @@ pub enum IssuerKind {
     ClusterIssuer,
 }
 
-/// Whether clients may present certificates.
+/// Whether clients present certificates.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum ClientCertificates {
+    /// Clients without a certificate are refused.
+    Required,
     /// Certificates of clients are checked.
     Optional,
     /// Certificates of clients are ignored.

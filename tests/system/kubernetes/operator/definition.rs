@@ -20,6 +20,8 @@ fn bad_input_is_refused_with_a_sentence_that_says_what_to_do() {
         })
     };
     poll("RedisGroups are known", || plane.admin().dry_run(group("first", json!({}))).map(drop));
+    let new = plane.admin().apply(group("new", json!({})));
+    assert_eq!(new.data["status"], json!({"observedGeneration": -1}), "Flux must wait for the operator");
     for spec in [
         json!({"replicas": 3}),
         json!({"replicas": 0, "storage": {"size": "1Gi"}}),

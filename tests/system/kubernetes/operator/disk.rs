@@ -8,6 +8,7 @@ use kube::Api;
 use kube::api::{ListParams, Patch, PatchParams};
 use serde_json::{Value, json};
 
+use super::changes::setting;
 use crate::k8s::site::{NAMESPACE, Site};
 use crate::support::{Value as Reply, eventually, poll};
 
@@ -106,7 +107,14 @@ fn a_group_with_volumes_keeps_its_data_and_changes_to_tls_under_writes() {
     tls_is_added_while_clients_write(&site);
     the_port_without_tls_is_closed_last(&site);
     writers.wait_for_writes();
-    a_renewed_certificate_takes_effect_without_a_restart(&site);
+    client_certificates_become_required(&site);
+    writers.wait_for_writes();
+    a_certificate_of_another_ca_takes_effect_without_a_restart(&site);
+    // The fleet and the hook need new connections, and so the new certificate.
+    let primary = site.primary("cache").unwrap();
+    site.delete_object("v1", "Pod", &primary);
+    eventually("there is another primary", || site.primary("cache").is_some_and(|new| new != primary));
+    site.wait_until_ready("cache");
     writers.end(&site, "cache");
 }
 
@@ -147,14 +155,29 @@ fn the_port_without_tls_is_closed_last(site: &Site) {
     assert!(site.secret("cache-auth", "uri").starts_with("rediss://"));
 }
 
-fn a_renewed_certificate_takes_effect_without_a_restart(site: &Site) {
+fn client_certificates_become_required(site: &Site) {
+    site.apply("cache", spec(2, "2Gi", &json!({"issuer": {"name": "own"}, "clients": "Required"}))).unwrap();
+    site.wait_until_ready("cache");
+    for (pod, _) in site.pods("cache") {
+        assert_eq!(setting(site, &pod, "tls-auth-clients"), "yes", "{pod}");
+    }
+}
+
+/// The operator is down when the files change, so the probes fail until the next one has loaded them.
+fn a_certificate_of_another_ca_takes_effect_without_a_restart(site: &Site) {
     let before = site.pods("cache");
-    site.certs.issue();
-    write_secret(site);
+    site.operator.stop_during(|| {
+        site.certs.issue();
+        write_secret(site);
+        site.names("v1", "Pod").iter().for_each(|pod| site.kubelet.refresh_volumes(pod));
+        eventually("no instance is ready", || {
+            site.endpoints("cache").is_empty() && site.endpoints("cache-replicas").is_empty()
+        });
+    });
     for (pod, _) in &before {
-        site.kubelet.refresh_volumes(pod);
         poll(&format!("{pod} has the new certificate"), || tls_handshake(site, pod));
     }
+    eventually("the Service has the primary again", || !site.endpoints("cache").is_empty());
     site.wait_until_ready("cache");
     assert_eq!(site.pods("cache"), before);
 }
