@@ -8,4 +8,5 @@ resources:
   - serviceaccount.yaml
   - clusterrole.yaml
   - clusterrolebinding.yaml
+  - lease.yaml
   - deployment.yaml
