@@ -49,8 +49,8 @@ spec:
             properties:
               auth:
                 description: >-
-                  Password of the default user, which applications use. It is in the Secret
-                  NAME-auth and can be changed there.
+                  Password of the default user, which applications use. The Secret NAME-auth has
+                  what they need to connect.
                 properties:
                   enabled:
                     default: true
@@ -61,6 +61,14 @@ spec:
                     description: "Time for which the previous password stays valid after a change. 0s revokes it at once. Default: 24h."
                     maxLength: 16
                     pattern: ^[0-9]+(ms|s|m|h)$
+                    type: string
+                  secretName:
+                    description: >-
+                      Your own Secret with the key password. The operator copies the password to
+                      NAME-auth. Without this field, the operator generates a password, which can be
+                      changed in NAME-auth.
+                    maxLength: 253
+                    minLength: 1
                     type: string
                 type: object
               config:
@@ -297,8 +305,9 @@ spec:
                 properties:
                   clients:
                     default: None
-                    description: "Whether clients may present a certificate of their own. With Optional, the server checks it. Default: None."
+                    description: "Whether clients present a certificate of the same CA: they must (Required), they may (Optional), or the server doesn't ask for one (None). Default: None."
                     enum:
+                    - Required
                     - Optional
                     - None
                     type: string
@@ -337,6 +346,17 @@ spec:
                 x-kubernetes-validations:
                 - message: tls needs exactly one of secretName and issuer
                   rule: has(self.secretName) != has(self.issuer)
+              update:
+                description: How instances are replaced.
+                properties:
+                  primary:
+                    default: Automatic
+                    description: "The primary is replaced last, after a switchover. Automatic does this at once. Manual waits until you start the switchover. Default: Automatic."
+                    enum:
+                    - Automatic
+                    - Manual
+                    type: string
+                type: object
               users:
                 description: >-
                   Additional ACL users. The Secret NAME-user-USER has what such a user needs to
@@ -354,6 +374,14 @@ spec:
                       default: ~* &* +@all -@admin -@dangerous
                       description: "Rights of the user in the syntax of ACL SETUSER, without passwords. Default: ~* &* +@all -@admin -@dangerous."
                       maxLength: 2048
+                      type: string
+                    secretName:
+                      description: >-
+                        Your own Secret with the key password. The operator copies the password to
+                        NAME-user-USER. Without this field, the operator generates a password, which can be
+                        changed in NAME-user-USER.
+                      maxLength: 253
+                      minLength: 1
                       type: string
                   required:
                   - name
@@ -385,6 +413,8 @@ spec:
             - message: failover.minReplicas must be less than replicas
               rule: "!has(self.failover) || !has(self.failover.minReplicas) || self.failover.minReplicas < self.replicas || self.replicas == 0"
           status:
+            default:
+              observedGeneration: -1
             description: Observed state.
             properties:
               binding:
