@@ -11,11 +11,13 @@ use super::{Key, Operator};
 use crate::link::client::{Client, Error};
 use crate::link::tls;
 use crate::operator::plan::{
-    Applied, Certificates, Foreign, Live, has_certificates, is_foreign, is_ready, may_run,
+    Applied, Certificates, Foreign, Live, has_certificates, is_foreign, is_leaving, is_ready, may_run,
 };
 use crate::operator::render::password_hash;
 use crate::operator::types::{PLAIN_PORT, TLS_PORT};
+use crate::protocol::info::Info;
 use crate::protocol::resp::Reply;
+use crate::protocol::role::Role;
 use crate::types::action::Level;
 
 /// Timeout for connecting and logging in, and for each reply.
@@ -34,12 +36,15 @@ const RELOAD: [&str; 8] = [
 ];
 
 impl Operator {
-    /// Sends the passwords and settings to each instance that is ready. This is idempotent.
+    /// Sends the certificates, users and settings to the instances, and asks whether they are in sync. This is
+    /// idempotent.
     ///
-    /// Each instance that runs gets the certificates: with those of an old CA it would never become ready.
+    /// Instances that aren't ready get certificates and users, too: with old ones their probes may never succeed.
     pub(super) async fn configure(&self, key: &Key, live: &Live, pods: &[Value]) -> Applied {
         let mut applied = Applied { has_new_certificates: live.certificates.is_some(), ..Applied::default() };
-        for pod in pods.iter().filter(|pod| is_ready(pod) || (may_run(pod) && has_certificates(pod))) {
+        for pod in
+            pods.iter().filter(|pod| is_ready(pod) || (may_run(pod) && !is_leaving(pod) && !is_foreign(pod)))
+        {
             let (name, address) = (&pod["metadata"]["name"], &pod["status"]["podIP"]);
             let (Some(name), Some(address)) = (name.as_str(), address.as_str()) else { continue };
             let certificates = live.certificates.as_ref().filter(|_| has_certificates(pod));
@@ -52,20 +57,40 @@ impl Operator {
             let configured = if is_foreign(pod) {
                 add_users(&mut client, &live.foreign, log_change).await
             } else if !live.may_change {
-                Ok(())
+                continue;
             } else {
                 client.user = Some("vedette-operator".to_owned());
                 client.passwords = vec![live.password.clone().into()];
                 configure(&mut client, live, pod, certificates, &mut applied, log_change).await
             };
-            if let Err(error) = configured {
-                applied.has_new_certificates = false;
-                self.log.line(Level::Verbose, None, &format!("Pod '{name}' can't be configured: {error}"));
-                applied.unreachable.insert(name.to_owned(), error.to_string());
+            let answer = match configured {
+                Ok(()) => is_in_sync(&mut client).await,
+                Err(error) => Err(error),
+            };
+            match answer {
+                Ok(is_in_sync) => applied.in_sync.extend(is_in_sync.then(|| name.to_owned())),
+                Err(error) => {
+                    applied.has_new_certificates = false;
+                    self.log.line(
+                        Level::Verbose,
+                        None,
+                        &format!("Pod '{name}' can't be configured: {error}"),
+                    );
+                    // A server that is starting doesn't answer yet.
+                    if is_ready(pod) || matches!(error, Error::Refused(_)) {
+                        applied.unreachable.insert(name.to_owned(), error.to_string());
+                    }
+                }
             }
         }
         applied
     }
+}
+
+async fn is_in_sync(client: &mut Client) -> Result<bool, Error> {
+    let reply = client.ask(&["INFO", "replication"]).await?;
+    let info = reply.text().and_then(Info::parse).unwrap_or_default();
+    Ok(info.link_up || info.role == Some(Role::Primary))
 }
 
 /// Adds the users of the vedettes, the operator and new replicas to an instance that another program created.
@@ -107,9 +132,6 @@ async fn configure(
         connect_with_tls(client, certificates).await?;
         load_certificate(client, certificates, applied).await?;
     }
-    if !is_ready(pod) {
-        return Ok(());
-    }
     let before = list_users(client).await?;
     for (name, rules) in &live.users {
         let words: Vec<&str> = ["ACL", "SETUSER", name].into_iter().chain(rules.split_whitespace()).collect();
@@ -125,6 +147,10 @@ async fn configure(
     }
     if list_users(client).await? != before {
         log_change("the users");
+    }
+    // Redis 6.2 refuses CONFIG SET while it loads its data.
+    if !is_ready(pod) {
+        return Ok(());
     }
     for (name, value) in &live.settings_for(pod) {
         let reply = client.ask(&["CONFIG", "GET", name]).await?;

@@ -2,7 +2,7 @@
 //!
 //! Three rules hold for every sequence of steps:
 //!
-//! - At most one instance is unavailable because of the operator. The next is evicted only when all are ready.
+//! - At most one instance is unavailable because of the operator. The next is evicted only when all are in sync.
 //! - The primary is replaced last. The fleet sees its eviction and moves the role before it ends.
 //! - A Pod that may have the only copy of the data is never evicted.
 
@@ -13,8 +13,11 @@ pub(crate) struct Pod {
     pub(crate) ordinal: i32,
     /// Whether it was created from the newest Pod template.
     pub(crate) is_updated: bool,
-    /// Whether the kubelet reports it as ready: a replica is ready after its first synchronization.
+    /// Whether the kubelet reports it as ready. A replica is ready after its first synchronization, but also while
+    /// the fleet knows no primary.
     pub(crate) is_ready: bool,
+    /// Whether its server has replied that it is a primary, or a replica whose link to the primary is up.
+    pub(crate) is_in_sync: bool,
     /// Whether a server process may be running in it.
     pub(crate) may_run: bool,
     /// Whether it is being deleted.
@@ -61,6 +64,8 @@ pub(crate) enum Waiting {
     Controller,
     /// An instance that isn't ready.
     Instance(i32),
+    /// An instance that is ready, but not in sync.
+    Link(i32),
     /// The fleet, which has not chosen a primary.
     Primary,
     /// The user, who starts the switchover away from the primary with this ordinal.
@@ -94,6 +99,9 @@ impl Instances {
         let Some(primary) = self.primary.filter(|primary| self.is_ready(*primary)) else {
             return Next::Wait(Waiting::Primary);
         };
+        if let Some(pod) = self.pods.iter().find(|pod| pod.ordinal < needed && !pod.is_in_sync) {
+            return Next::Wait(Waiting::Link(pod.ordinal));
+        }
         if shrinks {
             return Next::Scale(last);
         }

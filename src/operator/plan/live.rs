@@ -1,6 +1,6 @@
 //! What the operator sends to running instances, and what they reply.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
@@ -64,6 +64,8 @@ pub(in crate::operator) struct Applied {
     pub(in crate::operator) refused: BTreeMap<String, String>,
     /// Whether all instances present the newest certificate.
     pub(in crate::operator) has_new_certificates: bool,
+    /// Pods whose server is a primary, or a replica whose link to the primary is up.
+    pub(in crate::operator) in_sync: BTreeSet<String>,
     /// Pods that could not be asked, and why.
     pub(in crate::operator) unreachable: BTreeMap<String, String>,
 }

@@ -23,17 +23,17 @@ use serde_json::Value;
 use self::adoption::Takeover;
 pub(super) use self::adoption::adopted;
 pub(super) use self::certificates::{Certificates, has_certificates, keep_plain_port, postpone_requirement};
-use self::instances::Next;
+use self::instances::{Next, Waiting};
 pub(super) use self::live::{Applied, Foreign, Live, live};
-pub(super) use self::pods::{is_foreign, is_ready, may_run};
+pub(super) use self::pods::{is_foreign, is_leaving, is_ready, may_run};
 use super::render::{self, APPLIED, Inputs, MANAGED_BY, Passwords, Wanted, fleet};
 use super::types::{GroupStatus, Quantity, RedisGroup};
 use crate::kubernetes::ObjectId;
 use crate::types::objects::POD_KEY;
 
-/// How often an instance is asked to load a new certificate. A probe with the file of a new CA fails until then, so
-/// this is shorter than the period of the readiness probe.
-const CERTIFICATE_INTERVAL: Duration = Duration::from_secs(2);
+/// How often instances are asked while one isn't in sync, or hasn't loaded a new certificate. A probe with the file of
+/// a new CA fails until then, so this is shorter than the period of the readiness probe.
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// What the operator is configured with.
 #[derive(Clone, Debug)]
@@ -160,7 +160,7 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
     let primary = existing("v1", "Service", group.name())
         .and_then(|service| service["spec"]["selector"].get(POD_KEY))
         .and_then(Value::as_str);
-    let instances = pods::instances(group, set, &seen.pods, primary);
+    let instances = pods::instances(group, set, seen, primary);
     let mut next = instances.next();
     let report = |next, problem| status::status(group, &instances, seen, primary, next, problem);
     if group.spec.paused {
@@ -205,10 +205,10 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
     };
 
     let (passwords, password_ends) = passwords::passwords(group, seen, fleet_password);
-    // The kubelet writes a changed Secret into the Pods within about a minute.
-    let reload =
-        (certificates.is_some() && !seen.applied.has_new_certificates).then_some(CERTIFICATE_INTERVAL);
-    let again = [password_ends, reload, recovery::due_in(seen)].into_iter().flatten().min();
+    // No watch reports the link of a replica, or that the kubelet has written a changed Secret into a Pod.
+    let awaits_certificate = certificates.is_some() && !seen.applied.has_new_certificates;
+    let poll = (awaits_certificate || matches!(next, Next::Wait(Waiting::Link(_)))).then_some(POLL_INTERVAL);
+    let again = [password_ends, poll, recovery::due_in(seen)].into_iter().flatten().min();
     let replicas = match next {
         Next::Scale(replicas) => replicas,
         Next::Rest | Next::Wait(_) | Next::Evict(_) => instances.replicas,
@@ -261,7 +261,7 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
         }
         Takeover::Replace(step) => {
             steps.extend(Some(step).filter(|_| steps.is_empty()));
-            return Plan { steps, status: report(Next::Wait(instances::Waiting::Controller), None), again };
+            return Plan { steps, status: report(Next::Wait(Waiting::Controller), None), again };
         }
     }
     if steps.is_empty() {
@@ -276,15 +276,18 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
         steps = volumes::growth(group, set, &seen.claims);
     }
     if !steps.is_empty() && next == Next::Rest {
-        next = Next::Wait(instances::Waiting::Controller);
+        next = Next::Wait(Waiting::Controller);
     }
     let unreachable = seen.applied.unreachable.first_key_value().map(|(pod, why)| Problem {
         reason: "InstanceUnreachable",
-        message: format!("The operator can't change the settings of Pod '{pod}': {why}"),
+        message: format!(
+            "The operator can't log in to Pod '{pod}': {why}. NetworkPolicies must admit the operator. If the Secret \
+             '{}-users' was deleted, delete the Pods one by one",
+            group.name()
+        ),
         is_stalled: false,
     });
-    let problem =
-        certificates::member_without_certificate(group, seen).or(unreachable.filter(|_| next == Next::Rest));
+    let problem = certificates::member_without_certificate(group, seen).or(unreachable);
     Plan { steps, status: report(next, problem), again }
 }
 

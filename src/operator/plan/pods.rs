@@ -12,10 +12,10 @@ use crate::types::objects::LEAVING;
 pub(super) fn instances(
     group: &RedisGroup,
     set: Option<&Value>,
-    pods: &[Value],
+    seen: &Observed,
     primary: Option<&str>,
 ) -> Instances {
-    let wanted = group.spec.replicas;
+    let (wanted, pods) = (group.spec.replicas, &seen.pods);
     let number = |path: &str| set.and_then(|set| set.pointer(path)).and_then(Value::as_i64);
     let revision = set.and_then(|set| set.pointer("/status/updateRevision"));
     // A StatefulSet that is created again gets all existing Pods.
@@ -26,6 +26,7 @@ pub(super) fn instances(
             is_updated: revision.is_some()
                 && pod["metadata"]["labels"].get("controller-revision-hash") == revision,
             is_ready: is_ready(pod),
+            is_in_sync: seen.applied.in_sync.contains(name(pod)),
             may_run: may_run(pod),
             is_leaving: is_leaving(pod),
         })
@@ -62,7 +63,7 @@ pub(super) fn memory_limit(pod: &Value) -> Option<u64> {
     Quantity(server(pod)?["resources"]["limits"]["memory"].as_str()?.to_owned()).units()
 }
 
-pub(super) fn is_leaving(pod: &Value) -> bool {
+pub(in crate::operator) fn is_leaving(pod: &Value) -> bool {
     pod["metadata"].get("deletionTimestamp").is_some()
 }
 

@@ -98,6 +98,14 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
             );
             (waiting, message)
         }
+        Next::Wait(Waiting::Link(ordinal)) => {
+            let name = pod(ordinal);
+            let message = format!(
+                "The instance '{name}' has no link to a primary. If this takes long, see 'kubectl logs {name} -c redis' \
+                 and 'kubectl logs vedette-0'"
+            );
+            (waiting, message)
+        }
         Next::Wait(Waiting::Primary) => {
             let message = "The fleet has not chosen a primary yet. If this takes long, see 'kubectl logs vedette-0' and \
                            'kubectl describe service'";

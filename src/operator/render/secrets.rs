@@ -18,7 +18,7 @@ pub(in crate::operator) const OPERATOR: &str = "operator";
 pub(in crate::operator) const IDENTITY: &str = "identity";
 /// The rights of the operator on the instances.
 const OPERATOR_RIGHTS: &str = "resetchannels -@all +acl|setuser +acl|list +acl|deluser \
-    +config|get +config|set +ping";
+    +config|get +config|set +info +ping";
 
 /// The passwords of a group.
 #[derive(Clone, Debug, Default)]

@@ -8,15 +8,14 @@ use super::*;
 const STEPS: usize = 400;
 
 fn pod(ordinal: i32) -> impl Strategy<Value = Pod> {
-    (any::<bool>(), any::<bool>(), any::<bool>(), any::<bool>()).prop_map(
-        move |(is_updated, is_ready, may_run, is_leaving)| Pod {
-            ordinal,
-            is_updated,
-            is_ready: is_ready && may_run,
-            may_run,
-            is_leaving,
-        },
-    )
+    any::<[bool; 5]>().prop_map(move |[is_updated, is_ready, is_in_sync, may_run, is_leaving]| Pod {
+        ordinal,
+        is_updated,
+        is_ready: is_ready && may_run,
+        is_in_sync: is_in_sync && may_run,
+        may_run,
+        is_leaving,
+    })
 }
 
 fn instances() -> impl Strategy<Value = Instances> {
@@ -39,7 +38,8 @@ fn instances() -> impl Strategy<Value = Instances> {
 impl Instances {
     fn away(&self) -> usize {
         let expected = self.replicas.min(self.wanted.max(1));
-        (0..expected).filter(|ordinal| !self.is_ready(*ordinal)).count()
+        let lags = |ordinal| self.pods.iter().any(|pod| pod.ordinal == ordinal && !pod.is_in_sync);
+        (0..expected).filter(|ordinal| !self.is_ready(*ordinal) || lags(*ordinal)).count()
     }
 
     /// One event outside the operator, chosen by `choice`. False if nothing is left to happen.
@@ -57,6 +57,7 @@ impl Instances {
                         ordinal,
                         is_updated,
                         is_ready: false,
+                        is_in_sync: false,
                         may_run: true,
                         is_leaving: false,
                     });
@@ -74,6 +75,8 @@ impl Instances {
                 events.push(Box::new(move |all| all.pods[index].may_run = true));
             } else if !pod.is_ready && pod.may_run {
                 events.push(Box::new(move |all| all.pods[index].is_ready = true));
+            } else if !pod.is_in_sync && pod.may_run {
+                events.push(Box::new(move |all| all.pods[index].is_in_sync = true));
             }
         }
         if !self.primary.is_some_and(|primary| self.is_ready(primary))
@@ -115,7 +118,7 @@ impl Instances {
                 prop_assert!(!was_ready || primary != Some(ordinal) || !self.is_manual, "{self:?}");
                 let has_copy = self.has_volumes
                     || !was_ready
-                    || self.pods.iter().any(|pod| pod.is_ready && !pod.is_leaving);
+                    || self.pods.iter().any(|pod| pod.is_in_sync && !pod.is_leaving);
                 prop_assert!(has_copy, "the only copy of the data is lost: {self:?}");
             }
         }
@@ -151,7 +154,14 @@ proptest! {
 }
 
 fn ready(count: i32) -> Instances {
-    let pod = |ordinal| Pod { ordinal, is_updated: true, is_ready: true, may_run: true, is_leaving: false };
+    let pod = |ordinal| Pod {
+        ordinal,
+        is_updated: true,
+        is_ready: true,
+        is_in_sync: true,
+        may_run: true,
+        is_leaving: false,
+    };
     Instances {
         wanted: count,
         replicas: count,
@@ -179,12 +189,30 @@ fn replicas_are_replaced_first_and_the_primary_last() {
     assert_eq!(group.next(), Next::Rest);
 }
 
+/// While the fleet is down, a new replica is ready but empty.
+#[test]
+fn a_ready_replica_without_a_link_stops_updates_and_scaling_down() {
+    let mut group = ready(3);
+    group.pods[0].is_in_sync = false;
+    group.pods[1].is_updated = false;
+    assert_eq!(group.next(), Next::Wait(Waiting::Link(0)));
+    group.wanted = 1;
+    assert_eq!(group.next(), Next::Wait(Waiting::Link(0)));
+}
+
 /// A wrong image stops the update after one replica. When it is corrected, only this replica is replaced.
 #[test]
 fn an_instance_that_cannot_start_stops_the_update_and_is_replaced_first() {
     let mut group = ready(3);
     group.pods.iter_mut().for_each(|pod| pod.is_updated = false);
-    let broken = Pod { ordinal: 2, is_updated: true, is_ready: false, may_run: false, is_leaving: false };
+    let broken = Pod {
+        ordinal: 2,
+        is_updated: true,
+        is_ready: false,
+        is_in_sync: false,
+        may_run: false,
+        is_leaving: false,
+    };
     group.pods[2] = broken;
     assert_eq!(group.next(), Next::Wait(Waiting::Instance(2)));
     group.pods.iter_mut().for_each(|pod| pod.is_updated = pod.ordinal != 2);

@@ -25,18 +25,25 @@ fn a_group_of_valkey_servers_heals_after_a_lost_volume_and_a_lost_node() {
     site.operator.kill_after_each_write();
 
     let writers = site.writers("cache");
-    a_manual_update_waits_before_the_primary(&site);
+    an_update_waits_for_the_fleet_and_for_a_manual_switchover(&site);
     a_lost_volume_is_replaced(&site);
     writers.end(&site, "cache");
     the_pods_of_a_lost_node_are_replaced(&site);
     site.writers("cache").end(&site, "cache");
 }
 
-fn a_manual_update_waits_before_the_primary(site: &Site) {
+fn an_update_waits_for_the_fleet_and_for_a_manual_switchover(site: &Site) {
     let (before, primary) = (site.pods("cache"), site.primary("cache").unwrap());
     let mut spec = spec();
     spec["template"] = json!({"metadata": {"labels": {"team": "shop"}}});
+    let members = ["vedette-0", "vedette-1", "vedette-2"];
+    members.iter().for_each(|member| site.kubelet.kill_and_hold(member));
     site.apply("cache", spec).unwrap();
+    // Without the fleet, the first new replica is ready but gets no primary.
+    eventually("the update stops", || {
+        site.evictions().len() == 1 && site.status("cache").to_string().contains("has no link to a primary")
+    });
+    members.iter().for_each(|member| site.kubelet.release(member));
     site.wait_for_reason("cache", "WaitingForSwitchover");
     let kept = site.pods("cache").into_iter().filter(|pod| before.contains(pod));
     assert_eq!(kept.map(|(name, _)| name).collect::<Vec<_>>(), [primary.as_str()]);
