@@ -13,7 +13,7 @@ use crate::operator::types::RedisGroup;
 pub(in crate::operator) struct Live {
     /// The password of the user `vedette-operator`.
     pub(in crate::operator) password: String,
-    /// All users except those of the fleet and the operator, and their rules.
+    /// All users, and their rules.
     pub(in crate::operator) users: BTreeMap<String, String>,
     /// Directives and their values.
     pub(in crate::operator) settings: BTreeMap<String, String>,
@@ -77,10 +77,13 @@ pub(in crate::operator) fn live(group: &RedisGroup, seen: &Observed) -> Option<L
     if group.spec.paused {
         return None;
     }
-    let (passwords, _) = passwords::passwords(group, seen, "");
+    let fleet = passwords::fleet_password(group, seen).or_else(|| render::text(users, "vedette"))?;
+    let passwords = passwords::passwords(group, seen, &fleet);
+    let mut settings = render::settings(&group.spec);
+    settings.insert("masterauth".to_owned(), fleet);
     let lines = render::text(users, "users.acl").unwrap_or_default();
     let foreign = Foreign {
-        passwords: [Some(passwords.current.clone()), passwords::source_password(group, seen)]
+        passwords: [Some(passwords.default_user.current.clone()), passwords::source_password(group, seen)]
             .into_iter()
             .flatten()
             .collect(),
@@ -92,7 +95,7 @@ pub(in crate::operator) fn live(group: &RedisGroup, seen: &Observed) -> Option<L
     Some(Live {
         users: passwords::live_users(group, seen, &passwords),
         password: passwords.operator,
-        settings: render::settings(&group.spec),
+        settings,
         derives_maxmemory: !group.spec.config.contains_key(render::MAXMEMORY),
         certificates,
         may_change: group.may_change(),

@@ -26,7 +26,7 @@ pub(super) use self::certificates::{Certificates, has_certificates, keep_plain_p
 use self::instances::{Next, Waiting};
 pub(super) use self::live::{Applied, Foreign, Live, live};
 pub(super) use self::pods::{is_foreign, is_leaving, is_ready, may_run};
-use super::render::{self, APPLIED, Inputs, MANAGED_BY, Passwords, Wanted, fleet};
+use super::render::{self, APPLIED, Inputs, MANAGED_BY, Password, Passwords, Wanted, fleet};
 use super::types::{GroupStatus, Quantity, RedisGroup};
 use crate::kubernetes::ObjectId;
 use crate::types::objects::POD_KEY;
@@ -134,11 +134,13 @@ pub(super) fn ids(group: &RedisGroup) -> Vec<ObjectId> {
         vedette_image: "",
         server_image: "",
         operator_namespace: "",
-        passwords: &Passwords::default(),
+        passwords: &Passwords {
+            users: vec![Password::default(); group.spec.users.len()],
+            ..Passwords::default()
+        },
         needs_restart: &BTreeMap::new(),
         record: None,
         volume_size: None,
-        user_passwords: &vec![String::new(); group.spec.users.len()],
         authority: None,
         identity: None,
         replicas: 0,
@@ -192,9 +194,8 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
 
     // A fleet that the operator didn't create is used, but not changed.
     let has_own_fleet = existing("apps/v1", "StatefulSet", fleet::NAME).is_none_or(is_managed);
-    let secret = existing("v1", "Secret", fleet::SECRET);
-    let fleet_password = secret.and_then(|secret| render::text(secret, fleet::PASSWORD));
-    if fleet_password.is_none() && (!has_own_fleet || secret.is_some()) {
+    let fleet_password = passwords::fleet_password(group, seen);
+    if fleet_password.is_none() && (!has_own_fleet || existing("v1", "Secret", fleet::SECRET).is_some()) {
         return Plan::blocked(report(next, Some(without_fleet_password())));
     }
     let fleet_password = fleet_password.as_ref().unwrap_or(&seen.new_passwords.fleet);
@@ -204,11 +205,14 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
         Vec::new()
     };
 
-    let (passwords, password_ends) = passwords::passwords(group, seen, fleet_password);
+    let passwords = passwords::passwords(group, seen, fleet_password);
     // No watch reports the link of a replica, or that the kubelet has written a changed Secret into a Pod.
     let awaits_certificate = certificates.is_some() && !seen.applied.has_new_certificates;
     let poll = (awaits_certificate || matches!(next, Next::Wait(Waiting::Link(_)))).then_some(POLL_INTERVAL);
-    let again = [password_ends, poll, recovery::due_in(seen)].into_iter().flatten().min();
+    let again = [passwords::next_expiry(&passwords, seen.now), poll, recovery::due_in(seen)]
+        .into_iter()
+        .flatten()
+        .min();
     let replicas = match next {
         Next::Scale(replicas) => replicas,
         Next::Rest | Next::Wait(_) | Next::Evict(_) => instances.replicas,
@@ -222,7 +226,6 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
         needs_restart: &seen.applied.needs_restart,
         record: existing("v1", "ConfigMap", group.name()),
         volume_size: set.and_then(volumes::size).or(adopted_size),
-        user_passwords: &passwords::user_passwords(group, seen),
         authority: certificates.as_ref().map(|certificates| certificates.authority.as_str()),
         identity: certificates
             .as_ref()

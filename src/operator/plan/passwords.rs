@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 use super::{Observed, Problem, Step, id};
-use crate::operator::render::{self, Passwords};
+use crate::operator::render::{self, Password, Passwords, fleet};
 use crate::operator::types::{RedisGroup, User};
 
 /// Where the password of one user is stored.
@@ -66,39 +66,47 @@ impl<'a> Login<'a> {
 }
 
 /// The passwords that are valid now, from the Secrets of the group. Missing ones come from `seen.new_passwords`.
-/// Also returns the time until the previous password expires.
-pub(super) fn passwords(group: &RedisGroup, seen: &Observed, fleet: &str) -> (Passwords, Option<Duration>) {
-    let text = |key| render::text(users_secret(group, seen)?, key);
-    let current = Login::of_default_user(group, seen).password().or_else(|| source_password(group, seen));
-    let current = current.unwrap_or_else(|| seen.new_passwords.default_user.clone());
-    let hash = render::password_hash(&current);
-    let previous = match text(render::CURRENT) {
-        Some(known) if known != hash => {
-            let grace =
-                i64::try_from(render::milliseconds(&group.spec.auth.grace) / 1000).unwrap_or(i64::MAX);
-            Some((known, seen.now.as_second().saturating_add(grace)))
-        }
-        Some(_) | None => text(render::PREVIOUS).as_deref().and_then(parse),
+pub(super) fn passwords(group: &RedisGroup, seen: &Observed, fleet: &str) -> Passwords {
+    let text = |key: &str| render::text(users_secret(group, seen)?, key);
+    let grace = i64::try_from(render::milliseconds(&group.spec.auth.grace) / 1000).unwrap_or(i64::MAX);
+    let now = seen.now.as_second();
+    // `first` is the password that the instances had before the operator recorded one.
+    let with_previous = |user: &str, current: String, first: Option<String>| {
+        let [known, previous] = render::record_keys(user).map(|key| text(&key));
+        let previous = match known.or_else(|| first.as_deref().map(render::password_hash)) {
+            Some(known) if known != render::password_hash(&current) => {
+                Some((known, now.saturating_add(grace)))
+            }
+            Some(_) | None => previous.as_deref().and_then(parse),
+        };
+        Password { current, previous: previous.filter(|(_, until)| *until > now) }
     };
-    let previous = previous.filter(|(_, until)| *until > seen.now.as_second());
-    let ends_in = previous.as_ref().map(|(_, until)| until - seen.now.as_second());
-    let passwords = Passwords {
-        current,
+    let of_user = |user: &User| {
+        let new = || render::password_hash(&format!("{}{}", seen.new_passwords.seed, user.name));
+        with_previous(&user.name, Login::of_user(group, seen, user).password().unwrap_or_else(new), None)
+    };
+    let source = source_password(group, seen);
+    let current = Login::of_default_user(group, seen).password().or_else(|| source.clone());
+    let current = current.unwrap_or_else(|| seen.new_passwords.default_user.clone());
+    Passwords {
+        default_user: with_previous("default", current, source),
         is_open: !group.spec.auth.enabled,
-        previous,
+        users: group.spec.users.iter().map(of_user).collect(),
         fleet: fleet.to_owned(),
         operator: text(render::OPERATOR).unwrap_or_else(|| seen.new_passwords.operator.clone()),
-    };
-    (passwords, ends_in.and_then(|seconds| u64::try_from(seconds).ok()).map(Duration::from_secs))
+    }
 }
 
-/// The passwords of the additional users, in their order. Missing ones come from `seen.new_passwords`.
-pub(super) fn user_passwords(group: &RedisGroup, seen: &Observed) -> Vec<String> {
-    let password = |user: &User| {
-        let known = Login::of_user(group, seen, user).password();
-        known.unwrap_or_else(|| render::password_hash(&format!("{}{}", seen.new_passwords.seed, user.name)))
-    };
-    group.spec.users.iter().map(password).collect()
+/// The time until the next previous password expires.
+pub(super) fn next_expiry(passwords: &Passwords, now: Timestamp) -> Option<Duration> {
+    let all = passwords.users.iter().chain([&passwords.default_user]);
+    let until = all.filter_map(|password| Some(password.previous.as_ref()?.1)).min()?;
+    u64::try_from(until - now.as_second()).ok().map(Duration::from_secs)
+}
+
+/// The password by which the fleet logs in to the instances.
+pub(super) fn fleet_password(group: &RedisGroup, seen: &Observed) -> Option<String> {
+    render::text(seen.objects.get(&id(group, "v1", "Secret", fleet::SECRET))?, fleet::PASSWORD)
 }
 
 /// The rules of each user for ACL SETUSER. Empty rules leave a user unchanged.
@@ -110,12 +118,14 @@ pub(super) fn live_users(
     passwords: &Passwords,
 ) -> BTreeMap<String, String> {
     let stored = Login::of_default_user(group, seen).password();
-    let default_rules = stored.map(|_| format!("resetpass{}", passwords.hashes()));
+    let default_rules = stored.map(|_| format!("resetpass {}", passwords.default_rules()));
     let mut users = BTreeMap::from([("default".to_owned(), default_rules.unwrap_or_default())]);
-    for user in &group.spec.users {
+    // These users keep their former passwords until a restart: the files in the Pods change only after a while.
+    users.extend(passwords.internal_users().map(|(name, rules)| (name.to_owned(), rules)));
+    for (user, password) in group.spec.users.iter().zip(&passwords.users) {
         let login = Login::of_user(group, seen, user);
         let rules = match login.password() {
-            Some(password) => format!("reset {}", render::user_rules(&user.rules, &password)),
+            Some(_) => format!("reset {}", render::user_rules(&user.rules, password)),
             // The server checks the rules of a new user before they are written to the ACL file.
             None if login.binding.is_none() => format!("reset {} off", user.rules),
             None => String::new(),

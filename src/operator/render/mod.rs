@@ -14,14 +14,15 @@ mod server;
 use std::collections::BTreeMap;
 
 use k8s_openapi::ByteString;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
 pub(super) use self::lease::{first_lease, lease_name};
 pub(super) use self::network::milliseconds;
 pub(super) use self::pods::{ADOPTED, TRUSTED};
 pub(super) use self::secrets::{
-    CURRENT, IDENTITY, OPERATOR, PREVIOUS, Passwords, password, password_hash, text, user_rules, user_secret,
+    IDENTITY, OPERATOR, Password, Passwords, password, password_hash, record_keys, text, user_rules,
+    user_secret,
 };
 pub(super) use self::server::{FILE as CONFIG_FILE, MAXMEMORY, maxmemory, settings};
 use super::types::{API_GROUP, KIND, RedisGroup, VERSION};
@@ -54,8 +55,6 @@ pub(super) struct Inputs<'a> {
     pub(super) record: Option<&'a Value>,
     /// The size of the volumes that the StatefulSet has, if it exists. It can't be changed by an apply.
     pub(super) volume_size: Option<&'a Value>,
-    /// The passwords of the additional users, in their order.
-    pub(super) user_passwords: &'a [String],
     /// The CA certificates of the instances. `None` without TLS.
     pub(super) authority: Option<&'a str>,
     /// The last certificate that all instances had loaded, and its private key. `None` without TLS.
@@ -110,7 +109,7 @@ pub(super) fn objects(group: &RedisGroup, inputs: &Inputs<'_>) -> Vec<Wanted> {
         "data": {server::FILE: server::config(&group.spec)},
     });
     let mut objects = vec![
-        secrets::binding(group, &inputs.passwords.current),
+        secrets::binding(group, &inputs.passwords.default_user.current),
         secrets::users(group, inputs),
         Wanted::applied(object(group, "v1", "ConfigMap", "", config)),
         network::primary_service(group, inputs.authority),
@@ -121,8 +120,8 @@ pub(super) fn objects(group: &RedisGroup, inputs: &Inputs<'_>) -> Vec<Wanted> {
         pods::stateful_set(group, inputs, &template),
     ];
     objects.extend(certificate(group));
-    let users = group.spec.users.iter().zip(inputs.user_passwords);
-    objects.extend(users.map(|(user, password)| secrets::user(group, &user.name, password)));
+    let users = group.spec.users.iter().zip(&inputs.passwords.users);
+    objects.extend(users.map(|(user, password)| secrets::user(group, &user.name, &password.current)));
     objects
 }
 
@@ -183,11 +182,9 @@ pub(super) fn digest(value: &Value) -> String {
 }
 
 /// The `data` of a Secret.
-fn secret_data<const N: usize>(entries: [(&str, &str); N]) -> Value {
-    let encode = |text: &str| serde_json::to_value(ByteString(text.into())).unwrap_or_default();
-    Value::Object(
-        entries.map(|(key, text)| (key.to_owned(), encode(text))).into_iter().collect::<Map<_, _>>(),
-    )
+fn secret_data<T: Into<String>>(entries: impl IntoIterator<Item = (T, T)>) -> Value {
+    let encode = |text: String| serde_json::to_value(ByteString(text.into())).unwrap_or_default();
+    entries.into_iter().map(|(key, text)| (key.into(), encode(text.into()))).collect()
 }
 
 #[cfg(test)]

@@ -8,11 +8,7 @@ use super::{Inputs, Wanted, object, secret_data};
 use crate::operator::types::RedisGroup;
 use crate::protocol::hex::hex;
 
-/// The key of the Secret `NAME-users` with the hash of the default user's password.
-pub(in crate::operator) const CURRENT: &str = "current";
-/// The key with the hash of the previous password, and when it expires, in seconds since 1970.
-pub(in crate::operator) const PREVIOUS: &str = "previous";
-/// The key with the password of the user `vedette-operator`.
+/// The key of the Secret `NAME-users` with the password of the user `vedette-operator`.
 pub(in crate::operator) const OPERATOR: &str = "operator";
 /// The key with the last certificate that all instances had loaded, and its private key.
 pub(in crate::operator) const IDENTITY: &str = "identity";
@@ -20,15 +16,42 @@ pub(in crate::operator) const IDENTITY: &str = "identity";
 const OPERATOR_RIGHTS: &str = "resetchannels -@all +acl|setuser +acl|list +acl|deluser \
     +config|get +config|set +info +ping";
 
+/// The passwords of one user.
+#[derive(Clone, Debug, Default)]
+pub(in crate::operator) struct Password {
+    pub(in crate::operator) current: String,
+    /// The hash of the former one, and when it expires, in seconds since 1970.
+    pub(in crate::operator) previous: Option<(String, i64)>,
+}
+
+impl Password {
+    /// The hashes of all valid passwords, as ACL rules.
+    fn hashes(&self) -> String {
+        let previous = self.previous.iter().map(|(hash, _)| format!(" #{hash}"));
+        std::iter::once(format!("#{}", password_hash(&self.current))).chain(previous).collect()
+    }
+
+    /// The entries of the Secret `NAME-users` from which the next plan finds a change of this user's password.
+    fn record(&self, user: &str) -> [(String, String); 2] {
+        let previous = self.previous.as_ref().map(|(hash, until)| format!("{hash} {until}"));
+        let [current_key, previous_key] = record_keys(user);
+        [(current_key, password_hash(&self.current)), (previous_key, previous.unwrap_or_default())]
+    }
+}
+
+/// The keys of the Secret `NAME-users` with the hash of a user's password, and with `HASH SECONDS` of the previous one.
+pub(in crate::operator) fn record_keys(user: &str) -> [String; 2] {
+    ["current", "previous"].map(|key| format!("{key}.{user}"))
+}
+
 /// The passwords of a group.
 #[derive(Clone, Debug, Default)]
 pub(in crate::operator) struct Passwords {
-    /// The password of the default user.
-    pub(in crate::operator) current: String,
+    pub(in crate::operator) default_user: Password,
     /// Whether the default user needs none.
     pub(in crate::operator) is_open: bool,
-    /// The hash of the former one, and when it expires, in seconds since 1970.
-    pub(in crate::operator) previous: Option<(String, i64)>,
+    /// Those of the additional users, in their order.
+    pub(in crate::operator) users: Vec<Password>,
     /// The password of the user `vedette`, by which the fleet, the probes and the replicas log in.
     pub(in crate::operator) fleet: String,
     /// The password of the user `vedette-operator`.
@@ -36,13 +59,17 @@ pub(in crate::operator) struct Passwords {
 }
 
 impl Passwords {
-    /// The hashes of all passwords that the default user has, as ACL rules.
-    pub(in crate::operator) fn hashes(&self) -> String {
-        if self.is_open {
-            return " nopass".to_owned();
-        }
-        let previous = self.previous.iter().map(|(hash, _)| format!(" #{hash}"));
-        std::iter::once(format!(" #{}", password_hash(&self.current))).chain(previous).collect()
+    /// The passwords of the default user, as ACL rules.
+    pub(in crate::operator) fn default_rules(&self) -> String {
+        if self.is_open { "nopass".to_owned() } else { self.default_user.hashes() }
+    }
+
+    /// The users of the fleet and of the operator, and their rules.
+    pub(in crate::operator) fn internal_users(&self) -> [(&'static str, String); 2] {
+        [
+            ("vedette", format!("on #{} {FLEET_RIGHTS}", password_hash(&self.fleet))),
+            ("vedette-operator", format!("on #{} {OPERATOR_RIGHTS}", password_hash(&self.operator))),
+        ]
     }
 }
 
@@ -83,9 +110,9 @@ pub(in crate::operator) fn user_secret(name: &str) -> String {
 }
 
 /// The rules of an additional user, as ACL SETUSER takes them.
-pub(in crate::operator) fn user_rules(rules: &str, password: &str) -> String {
+pub(in crate::operator) fn user_rules(rules: &str, password: &Password) -> String {
     // A line feed would begin another user.
-    format!("on #{} {}", password_hash(password), rules.split_whitespace().collect::<Vec<_>>().join(" "))
+    format!("on {} {}", password.hashes(), rules.split_whitespace().collect::<Vec<_>>().join(" "))
 }
 
 /// A Secret in the format of the Service Binding specification. The password is written only when the Secret is
@@ -105,28 +132,22 @@ fn connection(group: &RedisGroup, suffix: &str, user: &str, password: &str) -> W
 
 /// The Secret `NAME-users`, which the server and its probes read.
 pub(super) fn users(group: &RedisGroup, inputs: &Inputs<'_>) -> Wanted {
-    let Inputs { passwords, user_passwords, .. } = *inputs;
-    let hashes = passwords.hashes();
-    let (fleet, operator) = (password_hash(&passwords.fleet), password_hash(&passwords.operator));
-    let mut users = format!(
-        "user default on{hashes} ~* &* +@all\n\
-         user vedette on #{fleet} {FLEET_RIGHTS}\n\
-         user vedette-operator on #{operator} {OPERATOR_RIGHTS}\n",
-    );
-    for (user, password) in group.spec.users.iter().zip(user_passwords) {
-        users.push_str(&format!("user {} {}\n", user.name, user_rules(&user.rules, password)));
-    }
-    let replication = format!("masteruser vedette\nmasterauth {}\n", passwords.fleet);
-    let previous = passwords.previous.as_ref().map(|(hash, until)| format!("{hash} {until}"));
-    let data = secret_data([
-        ("users.acl", &*users),
-        ("replication.conf", &*replication),
-        ("vedette", &*passwords.fleet),
-        (OPERATOR, &*passwords.operator),
-        (CURRENT, &*password_hash(&passwords.current)),
-        (PREVIOUS, &*previous.unwrap_or_default()),
-        (IDENTITY, inputs.identity.unwrap_or_default()),
-    ]);
+    let passwords = inputs.passwords;
+    let additional = || group.spec.users.iter().zip(&passwords.users);
+    let default_user = ("default", format!("on {} ~* &* +@all", passwords.default_rules()));
+    let users = [default_user].into_iter().chain(passwords.internal_users());
+    let users =
+        users.chain(additional().map(|(user, password)| (&*user.name, user_rules(&user.rules, password))));
+    let files = [
+        ("users.acl", users.map(|(name, rules)| format!("user {name} {rules}\n")).collect()),
+        ("replication.conf", format!("masteruser vedette\nmasterauth {}\n", passwords.fleet)),
+        ("vedette", passwords.fleet.clone()),
+        (OPERATOR, passwords.operator.clone()),
+        (IDENTITY, inputs.identity.unwrap_or_default().to_owned()),
+    ];
+    let records = additional().flat_map(|(user, password)| password.record(&user.name));
+    let files = files.map(|(key, text)| (key.to_owned(), text));
+    let data = secret_data(files.into_iter().chain(passwords.default_user.record("default")).chain(records));
     Wanted::applied(object(group, "v1", "Secret", "-users", json!({"data": data})))
 }
 

@@ -21,7 +21,6 @@ fn set(group: &RedisGroup, image: &str, known: Option<&Value>) -> (Value, Value)
         needs_restart: &BTreeMap::new(),
         record: known,
         volume_size: None,
-        user_passwords: &[],
         authority: None,
         identity: None,
         replicas: 3,
@@ -56,11 +55,13 @@ fn no_apply_contains_the_selector_of_a_service_that_the_fleet_changes() {
         vedette_image: "",
         server_image: "",
         operator_namespace: "",
-        passwords: &Passwords { current: "p w".to_owned(), ..Passwords::default() },
+        passwords: &Passwords {
+            default_user: Password { current: "p w".to_owned(), previous: None },
+            ..Passwords::default()
+        },
         needs_restart: &BTreeMap::new(),
         record: None,
         volume_size: None,
-        user_passwords: &[],
         authority: None,
         identity: None,
         replicas: 3,

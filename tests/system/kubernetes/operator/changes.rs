@@ -70,12 +70,27 @@ pub(super) fn passwords_come_from_a_secret_of_the_user(site: &Site) {
         }
         site.wait_until_ready("cache");
     }
-    log_in(site, &primary, "default", "first").unwrap();
+    for user in ["default", "reports"] {
+        log_in(site, &primary, user, "first").unwrap();
+    }
 
     site.apply("cache", spec(json!({}))).unwrap();
     site.delete_object("v1", "Secret", "shop");
     site.wait_until_ready("cache");
     assert_eq!(site.password("cache"), "second", "the last password stays");
+}
+
+/// Later updates show that the fleet and the replicas use the new password.
+pub(super) fn the_password_of_the_fleet_changes(site: &Site) {
+    let old = site.secret("vedette-auth", "data-nodes");
+    site.patch("v1", "Secret", "vedette-auth", json!({"stringData": {"data-nodes": "new"}}));
+    eventually("the probes get the password", || site.secret("cache-users", "vedette") == "new");
+    for (pod, _) in site.pods("cache") {
+        log_in(site, &pod, "vedette", &old).unwrap();
+        log_in(site, &pod, "vedette", "new").unwrap();
+        assert_eq!(setting(site, &pod, "masterauth"), "new");
+    }
+    site.names("v1", "Pod").iter().for_each(|pod| site.kubelet.refresh_volumes(pod));
 }
 
 fn set_password(site: &Site, password: &str) {

@@ -23,6 +23,7 @@ fn a_group_in_memory_loses_no_write_from_its_creation_to_its_deletion() {
     // The writers stay logged in while the password changes.
     changes::a_missing_password_locks_no_client_out(&site);
     changes::passwords_come_from_a_secret_of_the_user(&site);
+    changes::the_password_of_the_fleet_changes(&site);
     changes::two_passwords_are_valid_for_a_while(&site);
     changes::a_leaked_password_ends_at_once(&site);
     writers.end(&site, "cache");
