@@ -20,9 +20,9 @@ pub const LEAVING: &str = "vedette.dev/leaving";
 /// The annotation of a group's Service with the CA certificates of its data nodes, as PEM. The connections to
 /// them then use TLS.
 pub const TLS_CA: &str = "vedette.dev/tls-ca";
-/// The annotation of a group's Service that names a folder in the members' Pods. The members present its `tls.crt`
-/// and `tls.key` to the data nodes.
-pub const TLS_CLIENT_DIR: &str = "vedette.dev/tls-client-dir";
+/// The annotation of a group's Service that names a PEM file in the members' Pods, with a certificate and its private
+/// key. The members present it to the data nodes.
+pub const TLS_CLIENT_FILE: &str = "vedette.dev/tls-client-file";
 
 /// The kinds of objects that are watched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

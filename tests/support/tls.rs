@@ -30,6 +30,11 @@ impl Certs {
     /// Replaces all files with those of a new authority, which doesn't trust
     /// certificates that were issued before.
     pub(crate) fn issue(&self) {
+        self.issue_until(4096);
+    }
+
+    /// As [`Certs::issue`], with a certificate that expires at the beginning of this year.
+    pub(crate) fn issue_until(&self, year: i32) {
         let dir = self.dir.path();
         let ca_key = KeyPair::generate().unwrap();
         let mut params = CertificateParams::new(vec!["vedette test authority".to_owned()]).unwrap();
@@ -41,6 +46,7 @@ impl Certs {
         let names = ["localhost", "127.0.0.1", "::1"].map(str::to_owned);
         let mut params = CertificateParams::new(names).unwrap();
         params.distinguished_name.push(DnType::CommonName, "vedette test node");
+        params.not_after = rcgen::date_time_ymd(year, 1, 1);
         let cert = params.signed_by(&key, &issuer).unwrap();
         fs::write(dir.join("ca.crt"), ca.pem()).unwrap();
         fs::write(dir.join("node.crt"), cert.pem()).unwrap();

@@ -36,7 +36,7 @@ use crate::metrics::ClusterMetrics;
 use crate::types::action::Level;
 use crate::types::ids::CallNo;
 use crate::types::input::Input;
-use crate::types::objects::{Answer, Answered, Call, TLS_CA, TLS_CLIENT_DIR};
+use crate::types::objects::{Answer, Answered, Call, TLS_CA, TLS_CLIENT_FILE};
 use crate::types::settings::Fleet;
 use crate::types::time::Time;
 
@@ -85,20 +85,16 @@ pub struct Cluster {
     me: Weak<Self>,
 }
 
-/// The client certificate and its key in a folder. They are read for each connection, so a renewal needs no restart.
-/// `None` if they don't exist: an annotation reaches the members before their new Pods mount the folder.
-fn read_identity(dir: &Path) -> io::Result<Option<Vec<u8>>> {
-    let mut identity = Vec::new();
-    for path in ["tls.crt", "tls.key"].map(|name| dir.join(name)) {
-        match read_regular(&path) {
-            Ok(text) => identity.extend(text.into_iter().chain([b'\n'])),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            Err(error) => {
-                return Err(io::Error::other(format!("failed to read '{}': {error}", path.display())));
-            }
+/// Reads the client certificate and its key. This happens for each connection, so a renewal needs no restart. `None`
+/// if the file is missing or empty: an annotation reaches the members before the file does.
+fn read_identity(path: &str) -> io::Result<Option<Vec<u8>>> {
+    match read_regular(Path::new(path)) {
+        Ok(text) => Ok(Some(text).filter(|text| !text.is_empty())),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => {
+            Err(io::Error::other(format!("failed to read the client certificate '{path}': {error}")))
         }
     }
-    Ok(Some(identity))
 }
 
 impl Api for Cluster {
@@ -172,10 +168,10 @@ impl Cluster {
         let Some(annotations) = view.tls_annotations(ip) else { return Ok(None) };
         let authority = annotations.get(TLS_CA).map_or("", String::as_str);
         let identity =
-            annotations.get(TLS_CLIENT_DIR).map(|dir| read_identity(Path::new(dir))).transpose()?.flatten();
-        let config = tls::trusting(authority.as_bytes(), identity.as_deref()).map_err(|error| {
+            annotations.get(TLS_CLIENT_FILE).map(|path| read_identity(path)).transpose()?.flatten();
+        let config = tls::trusting(authority.as_bytes(), identity.as_deref(), &[]).map_err(|error| {
             io::Error::other(format!(
-                "the annotation '{TLS_CA}' or '{TLS_CLIENT_DIR}' of its Service: {error}"
+                "the annotation '{TLS_CA}' or '{TLS_CLIENT_FILE}' of its Service: {error}"
             ))
         })?;
         Ok(Some(config))

@@ -80,15 +80,20 @@ pub fn client_config(files: &TlsFiles) -> Result<Arc<ClientConfig>, Error> {
         (None, None) => None,
         (Some(_), None) | (None, Some(_)) => return Err(Error::Incomplete),
     };
-    with_roots(roots, identity, &files.protocols)
+    with_verifier(CaVerifier::new(roots, &Arc::new(provider()))?, identity, &files.protocols)
 }
 
 /// The configuration of outgoing connections from PEM in memory. `authority` has the CA certificates. `identity` has
-/// the client certificate with its chain and its private key.
+/// the client certificate with its chain and its private key. A server with one of the `pinned` certificates is
+/// accepted even after that has expired.
 ///
 /// # Errors
 /// A certificate or the key can't be used, or there is no CA.
-pub fn trusting(authority: &[u8], identity: Option<&[u8]>) -> Result<Arc<ClientConfig>, Error> {
+pub fn trusting(
+    authority: &[u8],
+    identity: Option<&[u8]>,
+    pinned: &[u8],
+) -> Result<Arc<ClientConfig>, Error> {
     let invalid = |error: PemError| rustls::Error::General(error.to_string());
     let mut store = RootCertStore::empty();
     for certificate in CertificateDer::pem_slice_iter(authority) {
@@ -103,17 +108,17 @@ pub fn trusting(authority: &[u8], identity: Option<&[u8]>) -> Result<Arc<ClientC
         let signer = provider().key_provider.load_private_key(key)?;
         Ok::<_, Error>(Arc::new(CertifiedKey::new(chain, signer)))
     };
-    with_roots(store, identity.map(parse).transpose()?, "")
+    let pinned = CertificateDer::pem_slice_iter(pinned).flatten().collect();
+    let verifier = CaVerifier::new(store, &Arc::new(provider()))?.with_pinned(pinned);
+    with_verifier(verifier, identity.map(parse).transpose()?, "")
 }
 
-fn with_roots(
-    roots: RootCertStore,
+fn with_verifier(
+    verifier: CaVerifier,
     identity: Option<Arc<CertifiedKey>>,
     protocols: &str,
 ) -> Result<Arc<ClientConfig>, Error> {
-    let provider = Arc::new(provider());
-    let verifier = CaVerifier::new(roots, &provider)?;
-    let builder = ClientConfig::builder_with_provider(provider)
+    let builder = ClientConfig::builder_with_provider(Arc::new(provider()))
         .with_protocol_versions(&versions(protocols)?)?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(verifier));

@@ -28,6 +28,8 @@ pub struct CaVerifier {
     /// Verifies the certificates of clients, except those of version 1 or of a CA.
     clients: Arc<dyn ClientCertVerifier>,
     mandatory: bool,
+    /// Certificates of servers that are accepted without further checks.
+    pinned: Vec<CertificateDer<'static>>,
 }
 
 impl CaVerifier {
@@ -40,13 +42,25 @@ impl CaVerifier {
         let clients = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone())
             .build()
             .map_err(|error| Error::General(error.to_string()))?;
-        Ok(Self { roots, algorithms: provider.signature_verification_algorithms, clients, mandatory: true })
+        Ok(Self {
+            roots,
+            algorithms: provider.signature_verification_algorithms,
+            clients,
+            mandatory: true,
+            pinned: Vec::new(),
+        })
     }
 
     /// Also accepts clients without a certificate.
     #[must_use]
     pub fn optional(self) -> Self {
         Self { mandatory: false, ..self }
+    }
+
+    /// Also accepts servers with exactly one of these certificates, even if it has expired.
+    #[must_use]
+    pub fn with_pinned(self, pinned: Vec<CertificateDer<'static>>) -> Self {
+        Self { pinned, ..self }
     }
 
     /// Verifies a certificate of version 1 or of a CA. `None` for all others, which rustls verifies.
@@ -178,6 +192,9 @@ impl ServerCertVerifier for CaVerifier {
         _ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
+        if self.pinned.contains(end_entity) {
+            return Ok(ServerCertVerified::assertion());
+        }
         if let Some(verdict) = self.check_v1_or_ca(end_entity, intermediates, now) {
             return verdict.map(|()| ServerCertVerified::assertion());
         }

@@ -13,7 +13,6 @@ use crate::link::tls;
 use crate::operator::plan::{
     Applied, Certificates, Foreign, Live, has_certificates, is_foreign, is_leaving, is_ready, may_run,
 };
-use crate::operator::render::password_hash;
 use crate::operator::types::{PLAIN_PORT, TLS_PORT};
 use crate::protocol::info::Info;
 use crate::protocol::resp::Reply;
@@ -22,18 +21,10 @@ use crate::types::action::Level;
 
 /// Timeout for connecting and logging in, and for each reply.
 const LIMIT: Duration = Duration::from_secs(2);
-/// Lets a server read its certificates again. Redis 6.2 takes only one directive at a time,
-/// so it can't change certificate and key together.
-const RELOAD: [&str; 8] = [
-    "CONFIG",
-    "SET",
-    "tls-cert-file",
-    "/tls/tls.crt",
-    "tls-key-file",
-    "/tls/tls.key",
-    "tls-ca-cert-file",
-    "/tls/ca.crt",
-];
+/// When this directive changes, a server reads its certificate, its key and its CA again.
+const CERT_FILE: &str = "tls-cert-file";
+/// Two spellings of the same path, because Redis 6.2 ignores a value that hasn't changed.
+const CERT_PATHS: [&str; 2] = ["/tls/tls.crt", "/tls/./tls.crt"];
 
 impl Operator {
     /// Sends the certificates, users and settings to the instances, and asks whether they are in sync. This is
@@ -174,9 +165,11 @@ async fn configure(
 
 /// Connects with the first client certificate that the server accepts, or without one.
 async fn connect_with_tls(client: &mut Client, certificates: &Certificates) -> Result<(), Error> {
+    // A certificate can only be replaced after its expiry if the operator still accepts it.
+    let pinned = certificates.identities.join("\n");
     let mut result = Ok(());
     for identity in certificates.identities.iter().map(|pem| Some(pem.as_bytes())).chain([None]) {
-        result = match tls::trusting(certificates.authority.as_bytes(), identity) {
+        result = match tls::trusting(certificates.authority.as_bytes(), identity, pinned.as_bytes()) {
             Ok(config) => {
                 client.tls = Some(config);
                 client.ask(&["PING"]).await.map(drop)
@@ -205,13 +198,13 @@ async fn load_certificate(
         return Ok(());
     }
     applied.has_new_certificates = false;
-    match client.ask(&RELOAD).await {
+    let known = client.ask(&["CONFIG", "GET", CERT_FILE]).await?;
+    let path = CERT_PATHS[usize::from(known.field(CERT_FILE) == Some(CERT_PATHS[0]))];
+    match client.ask(&["CONFIG", "SET", CERT_FILE, path]).await {
         Ok(_) => {}
-        Err(Error::Refused(text)) if text.contains("number of arguments") => {
-            let digest = password_hash(&certificates.certificate);
-            applied.needs_restart.insert("tls-cert-file".to_owned(), digest);
-        }
-        Err(Error::Refused(text)) => drop(applied.refused.insert("tls-cert-file".to_owned(), text)),
+        // The next attempt comes when the server has loaded its data.
+        Err(Error::Refused(text)) if text.contains("during loading") => {}
+        Err(Error::Refused(text)) => drop(applied.refused.insert(CERT_FILE.to_owned(), text)),
         Err(error) => return Err(error),
     }
     Ok(())

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::{Observed, Problem, id, passwords, pods};
 use crate::operator::render::{self, CONFIG_FILE, IDENTITY, TRUSTED, fleet};
 use crate::operator::types::RedisGroup;
-use crate::types::objects::TLS_CLIENT_DIR;
+use crate::types::objects::TLS_CLIENT_FILE;
 
 /// The keys that the Secret must have.
 const KEYS: [&str; 3] = ["tls.crt", "tls.key", "ca.crt"];
@@ -44,7 +44,7 @@ pub(in crate::operator) fn postpone_requirement(group: &mut RedisGroup, seen: &O
     let get = |kind| seen.objects.get(&id(group, "v1", kind, group.name())).unwrap_or(&Value::Null);
     let config = get("ConfigMap")["data"][CONFIG_FILE].as_str().unwrap_or_default();
     let is_required = config.lines().any(|line| line == "tls-auth-clients yes");
-    let is_prepared = get("Service")["metadata"]["annotations"][TLS_CLIENT_DIR].is_string()
+    let is_prepared = get("Service")["metadata"]["annotations"][TLS_CLIENT_FILE].is_string()
         && member_without_certificate(group, seen).is_none()
         && seen.pods.iter().all(probe_presents_certificate);
     if let Some(tls) = &mut group.spec.tls {
@@ -62,7 +62,9 @@ fn probe_presents_certificate(pod: &Value) -> bool {
 
 /// Reports a member of the fleet that can't present the certificate that the group requires.
 pub(super) fn member_without_certificate(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
-    let secret = group.tls_secret().filter(|_| group.spec.requires_client_certificates())?;
+    if !group.spec.requires_client_certificates() {
+        return None;
+    }
     let dir = fleet::client_dir(group);
     let has_mount = |member: &Value| {
         let mounts = member["spec"]["containers"][0]["volumeMounts"].as_array();
@@ -71,7 +73,8 @@ pub(super) fn member_without_certificate(group: &RedisGroup, seen: &Observed) ->
     let member = pods::name(seen.members.iter().find(|member| !has_mount(member))?);
     let message = format!(
         "Pod '{member}' of the fleet has no client certificate yet. The operator restarts the members of its own fleet. \
-         If you created the fleet, mount the Secret '{secret}' at '{dir}'"
+         If you created the fleet, mount the key '{IDENTITY}' of the Secret '{}-users' in '{dir}'",
+        group.name()
     );
     Some(Problem { reason: "WaitingForFleet", message, is_stalled: false })
 }
@@ -109,7 +112,7 @@ fn trusted(group: &RedisGroup, seen: &Observed, wanted: &str) -> String {
     let known = record.and_then(|record| record["metadata"]["annotations"].get(TRUSTED)?.as_str());
     match known.filter(|known| !seen.applied.has_new_certificates && known.len() < LONGEST_AUTHORITY) {
         Some(known) if known.contains(wanted) => known.to_owned(),
-        Some(known) => format!("{wanted}{known}"),
+        Some(known) => format!("{wanted}\n{known}"),
         None => wanted.to_owned(),
     }
 }

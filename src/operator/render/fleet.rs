@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use serde_json::{Value, json};
 
-use super::{MANAGED_BY, Wanted, digest, merge, owner, secret_data};
+use super::{IDENTITY, MANAGED_BY, Wanted, digest, merge, owner, secret_data};
 use crate::operator::types::RedisGroup;
 
 /// The name of the fleet's StatefulSet and Service.
@@ -71,12 +71,17 @@ pub(in crate::operator) fn client_dir(group: &RedisGroup) -> String {
     format!("/tls/{}", group.name())
 }
 
-/// The part of a member's Pod that mounts the certificate of a group. A missing Secret must not stop the fleet,
-/// which also serves other groups.
+/// The part of a member's Pod that mounts the last certificate that all instances of a group had loaded. A missing
+/// Secret must not stop the fleet, which also serves other groups.
 fn certificate_volume(group: &RedisGroup) -> Value {
     let name = format!("tls-{}", group.name());
-    // 0440
-    let secret = json!({"secretName": group.tls_secret(), "optional": true, "defaultMode": 288});
+    let secret = json!({
+        "secretName": format!("{}-users", group.name()),
+        "items": [{"key": IDENTITY, "path": IDENTITY}],
+        "optional": true,
+        // 0440
+        "defaultMode": 288,
+    });
     let mount = json!({"name": name, "mountPath": client_dir(group), "readOnly": true});
     json!({"volumes": [{"name": name, "secret": secret}], "containers": [{"name": "vedette", "volumeMounts": [mount]}]})
 }

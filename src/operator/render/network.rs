@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::{Wanted, fleet, merge, object, selector};
+use super::{IDENTITY, Wanted, fleet, merge, object, selector};
 use crate::operator::types::{PLAIN_PORT, RedisGroup, ServiceType, TLS_PORT};
-use crate::types::objects::{TLS_CA, TLS_CLIENT_DIR};
+use crate::types::objects::{TLS_CA, TLS_CLIENT_FILE};
 
 /// The Service that leads to the primary. The fleet adds the primary's Pod to its selector, and server-side apply
 /// treats a selector as one value. So the operator sets the selector only at creation.
@@ -31,7 +31,8 @@ pub(super) fn primary_service(group: &RedisGroup, authority: Option<&str>) -> Wa
         service["metadata"]["annotations"][TLS_CA] = authority.into();
     }
     if group.spec.requires_client_certificates() {
-        service["metadata"]["annotations"][TLS_CLIENT_DIR] = fleet::client_dir(group).into();
+        service["metadata"]["annotations"][TLS_CLIENT_FILE] =
+            format!("{}/{IDENTITY}", fleet::client_dir(group)).into();
     }
     let mut first = service.clone();
     merge::merge(&mut first, &json!({"spec": {"selector": selector(group)}}));

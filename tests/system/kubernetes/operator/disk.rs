@@ -107,6 +107,7 @@ fn a_group_with_volumes_keeps_its_data_and_changes_to_tls_under_writes() {
     tls_is_added_while_clients_write(&site);
     the_port_without_tls_is_closed_last(&site);
     writers.wait_for_writes();
+    an_expired_certificate_is_replaced(&site);
     client_certificates_become_required(&site);
     writers.wait_for_writes();
     a_certificate_of_another_ca_takes_effect_without_a_restart(&site);
@@ -120,7 +121,8 @@ fn a_group_with_volumes_keeps_its_data_and_changes_to_tls_under_writes() {
 
 /// Simulates cert-manager.
 fn write_secret(site: &Site) {
-    let text = |name: &str| fs::read_to_string(site.certs.dir().join(name)).unwrap();
+    // Templates often drop the last line feed.
+    let text = |name: &str| fs::read_to_string(site.certs.dir().join(name)).unwrap().trim_end().to_owned();
     site.admin().apply(json!({
         "apiVersion": "v1", "kind": "Secret", "type": "kubernetes.io/tls",
         "metadata": {"name": "cache-tls", "namespace": NAMESPACE},
@@ -155,6 +157,18 @@ fn the_port_without_tls_is_closed_last(site: &Site) {
     assert!(site.secret("cache-auth", "uri").starts_with("rediss://"));
 }
 
+fn an_expired_certificate_is_replaced(site: &Site) {
+    let before = site.pods("cache");
+    for year in [2020, 4096] {
+        site.certs.issue_until(year);
+        write_secret(site);
+        before.iter().for_each(|(pod, _)| site.kubelet.refresh_volumes(pod));
+        wait_for_certificate(site);
+    }
+    site.wait_until_ready("cache");
+    assert_eq!(site.pods("cache"), before);
+}
+
 fn client_certificates_become_required(site: &Site) {
     site.apply("cache", spec(2, "2Gi", &json!({"issuer": {"name": "own"}, "clients": "Required"}))).unwrap();
     site.wait_until_ready("cache");
@@ -169,7 +183,7 @@ fn a_certificate_of_another_ca_takes_effect_without_a_restart(site: &Site) {
     site.operator.stop_during(|| {
         site.certs.issue();
         write_secret(site);
-        site.names("v1", "Pod").iter().for_each(|pod| site.kubelet.refresh_volumes(pod));
+        before.iter().for_each(|(pod, _)| site.kubelet.refresh_volumes(pod));
         eventually("no instance is ready", || {
             site.endpoints("cache").is_empty() && site.endpoints("cache-replicas").is_empty()
         });
@@ -177,9 +191,19 @@ fn a_certificate_of_another_ca_takes_effect_without_a_restart(site: &Site) {
     for (pod, _) in &before {
         poll(&format!("{pod} has the new certificate"), || tls_handshake(site, pod));
     }
+    wait_for_certificate(site);
+    site.names("v1", "Pod").iter().for_each(|pod| site.kubelet.refresh_volumes(pod));
     eventually("the Service has the primary again", || !site.endpoints("cache").is_empty());
     site.wait_until_ready("cache");
     assert_eq!(site.pods("cache"), before);
+}
+
+/// Waits until the operator has recorded that all instances present the certificate of the Secret.
+fn wait_for_certificate(site: &Site) {
+    let certificate = site.secret("cache-tls", "tls.crt");
+    eventually("the certificate is loaded", || {
+        site.secret("cache-users", "identity").starts_with(&certificate)
+    });
 }
 
 /// Connects with TLS.
