@@ -65,7 +65,12 @@ impl Operator {
                     return Ok(Some(error.retry_after.unwrap_or(RETRY)));
                 }
                 let is_unknown = error.failure == Failure::NotFound && is_certificate(step);
-                if !is_unknown && !matches!(error.failure, Failure::Invalid | Failure::Refused) {
+                // Server-side apply answers an unknown field, or a value of a wrong type, with status 500.
+                let is_malformed = error.message.contains("failed to create typed patch object");
+                if !is_unknown
+                    && !is_malformed
+                    && !matches!(error.failure, Failure::Invalid | Failure::Refused)
+                {
                     return Err(error);
                 }
                 // For example a wrong field in spec.template, or volumes that can't grow.

@@ -174,17 +174,6 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
         return Plan::blocked(report(next, Some(problem)));
     }
 
-    if let Some((name, why)) = seen.applied.refused.first_key_value() {
-        let value = group.spec.config.get(name).map(|value| format!(" {value}")).unwrap_or_default();
-        let message = format!(
-            "The server refuses '{name}{value}': {why}. Correct spec.config, spec.users or the Secret"
-        );
-        return Plan::blocked(report(
-            next,
-            Some(Problem { reason: "SettingRefused", message, is_stalled: true }),
-        ));
-    }
-
     let certificates = match certificates::certificates(group, seen) {
         Ok(certificates) => certificates,
         Err(problem) => {
@@ -245,8 +234,16 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
     if let Some(taken) = taken.or_else(own_taken) {
         return Plan::blocked(report(next, Some(name_taken(&ObjectId::of(&taken.object)))));
     }
-    if let Some(problem) = passwords::missing(group, seen) {
-        return Plan::blocked(report(next, Some(problem)));
+    let recovery = || recovery::steps(group, seen, primary, has_own_fleet);
+    if let Some(problem) = refused_setting(group, seen).or_else(|| passwords::missing(group, seen)) {
+        // Only what can't contain the invalid value goes on. The fleet finds a new CA in a Service.
+        own.retain(|wanted| wanted.object["kind"] == "Service" && known(wanted).is_some());
+        let mut steps: Vec<Step> = own.into_iter().flat_map(|wanted| writes(wanted, seen)).collect();
+        steps.extend(passwords::copies(group, seen));
+        if takeover == Takeover::Done {
+            steps.extend(recovery());
+        }
+        return Plan { steps, status: report(next, Some(problem)), again };
     }
     wanted.extend(own);
 
@@ -268,7 +265,7 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
         }
     }
     if steps.is_empty() {
-        steps = recovery::steps(group, seen, primary, has_own_fleet);
+        steps = recovery();
     }
     if steps.is_empty()
         && let Next::Evict(ordinal) = next
@@ -364,6 +361,14 @@ pub(super) fn is_certificate(step: &Step) -> bool {
 fn is_owned(group: &RedisGroup, object: &Value) -> bool {
     let owners = object["metadata"]["ownerReferences"].as_array();
     owners.into_iter().flatten().any(|owner| owner["uid"] == group.uid())
+}
+
+fn refused_setting(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
+    let (name, why) = seen.applied.refused.first_key_value()?;
+    let value = group.spec.config.get(name).map(|value| format!(" {value}")).unwrap_or_default();
+    let message =
+        format!("The server refuses '{name}{value}': {why}. Correct spec.config, spec.users or the Secret");
+    Some(Problem { reason: "SettingRefused", message, is_stalled: true })
 }
 
 fn name_taken(id: &ObjectId) -> Problem {

@@ -152,8 +152,8 @@ fn unschedulable(pod: &str, why: &str, claim: Option<&Value>) -> Problem {
         format!("If this takes long, see 'kubectl describe pvc {name}' and 'kubectl get storageclass'")
     } else {
         format!(
-            "If the volume or its node is lost for good, run 'kubectl delete pvc {name}'. This deletes the data of \
-             this instance, which then synchronizes from the primary"
+            "If the volume is lost for good, and another instance is a ready primary, run 'kubectl delete pvc \
+             {name}'. This deletes the data of this instance"
         )
     };
     let message = format!("Pod '{pod}' waits for its volume: {why}. {advice}");

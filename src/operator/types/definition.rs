@@ -195,6 +195,10 @@ pub(super) fn definition() -> Value {
                             "message": "metadata.name can have at most 40 characters, because names of Pods are derived from it",
                         },
                         {
+                            "rule": "self.metadata.name.matches('^[a-z][a-z0-9-]*$')",
+                            "message": "metadata.name must begin with a letter and cannot contain a dot, because a Service gets this name",
+                        },
+                        {
                             "rule": "!(self.metadata.name in ['vedette', 'vedette-members'])",
                             "message": "metadata.name cannot be vedette or vedette-members: the Services of the fleet have these names",
                         },

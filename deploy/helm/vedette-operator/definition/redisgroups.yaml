@@ -519,6 +519,10 @@ spec:
             metadata.name can have at most 40 characters, because names of Pods are derived
             from it
           rule: size(self.metadata.name) <= 40
+        - message: >-
+            metadata.name must begin with a letter and cannot contain a dot, because a
+            Service gets this name
+          rule: self.metadata.name.matches('^[a-z][a-z0-9-]*$')
         - message: "metadata.name cannot be vedette or vedette-members: the Services of the fleet have these names"
           rule: "!(self.metadata.name in ['vedette', 'vedette-members'])"
     served: true

@@ -51,6 +51,7 @@ fn bad_input_is_refused_with_a_sentence_that_says_what_to_do() {
     refused("bad", json!({"users": [{"name": "default"}]}), "these names are reserved");
     refused("bad", json!({"tls": {"plain": true}}), "tls needs exactly one of secretName and issuer");
     refused("vedette", json!({}), "metadata.name cannot be vedette");
+    refused("a.b", json!({}), "cannot contain a dot");
     refused(&"x".repeat(41), json!({}), "at most 40 characters");
 
     let source = |name: &str| json!({"source": {"statefulSet": {"name": name}}, "tls": {"secretName": "a"}});

@@ -30,6 +30,7 @@ fn a_group_in_memory_loses_no_write_from_its_creation_to_its_deletion() {
     assert_eq!(site.pods("cache"), before);
 
     let writers = site.writers("cache");
+    a_misspelled_field_of_the_template_is_reported(&site);
     a_wrong_image_stops_after_one_replica(&site);
     an_update_replaces_the_primary_last(&site);
     maxmemory_stays_within_the_limit_of_an_old_pod(&site);
@@ -43,6 +44,13 @@ fn a_group_in_memory_loses_no_write_from_its_creation_to_its_deletion() {
     writers.end(&site, "cache");
 
     complete::everything_goes_with_the_group(&site);
+}
+
+fn a_misspelled_field_of_the_template_is_reported(site: &Site) {
+    site.apply("cache", changes::spec(json!({"template": {"spec": {"priorityClass": "database"}}}))).unwrap();
+    site.wait_for_reason("cache", "WriteRefused");
+    let status = site.status("cache").to_string();
+    assert!(status.contains(".spec.template.spec.priorityClass"), "{status}");
 }
 
 fn a_wrong_image_stops_after_one_replica(site: &Site) {
