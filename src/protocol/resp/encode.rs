@@ -112,9 +112,9 @@ fn aggregate(kind: u8, items: &[Reply], protocol: Protocol, out: &mut BytesMut) 
 }
 
 fn number(kind: u8, value: i64, out: &mut BytesMut) {
-    // Written from the last digit to the first. 20 characters are enough for any i64.
-    let mut text = [b'0'; 20];
-    let mut start = text.len();
+    // Written from the end. 20 characters are enough for any i64, and one more is for `kind`.
+    let mut text = *b"000000000000000000000\r\n";
+    let mut start = text.len() - 2;
     let mut rest = value.unsigned_abs();
     loop {
         start -= 1;
@@ -128,9 +128,8 @@ fn number(kind: u8, value: i64, out: &mut BytesMut) {
         start -= 1;
         text[start] = b'-';
     }
-    out.put_u8(kind);
-    out.extend_from_slice(&text[start..]);
-    out.extend_from_slice(b"\r\n");
+    text[start - 1] = kind;
+    out.extend_from_slice(&text[start - 1..]);
 }
 
 /// Formats a number like C's `%.17g`, which Redis uses.

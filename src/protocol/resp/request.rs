@@ -332,13 +332,16 @@ fn position(buf: &[u8], from: usize, wanted: u8) -> Option<usize> {
 
 /// Parses a number by Redis's rules: no plus, no leading zero, no blank.
 pub(crate) fn parse(digits: &[u8]) -> Option<i64> {
-    let magnitude = digits.strip_prefix(b"-").unwrap_or(digits);
-    match magnitude {
-        [] => None,
-        [b'0'] => (magnitude.len() == digits.len()).then_some(0),
-        [b'1'..=b'9', ..] => std::str::from_utf8(digits).ok()?.parse().ok(),
-        _ => None,
-    }
+    let (sign, magnitude) = match digits {
+        [b'0'] => return Some(0),
+        [b'1'..=b'9', ..] => (1, digits),
+        [b'-', b'1'..=b'9', ..] => (-1, &digits[1..]),
+        _ => return None,
+    };
+    magnitude.iter().try_fold(0_i64, |value, digit| {
+        let digit = digit.is_ascii_digit().then(|| i64::from(digit - b'0'))?;
+        value.checked_mul(10)?.checked_add(sign * digit)
+    })
 }
 
 #[cfg(all(test, feature = "daemon"))]

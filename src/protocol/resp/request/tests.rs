@@ -81,6 +81,18 @@ fn invalid_requests_are_refused_as_early_as_possible() {
 }
 
 #[test]
+fn a_number_is_accepted_only_in_its_shortest_form() {
+    for value in [0, 7, -7, 10, i64::MAX, i64::MIN] {
+        assert_eq!(parse(value.to_string().as_bytes()), Some(value));
+    }
+    for text in
+        ["", "-", "-0", "07", "+7", " 7", "7 ", "7/", "7:", "9223372036854775808", "-9223372036854775809"]
+    {
+        assert_eq!(parse(text.as_bytes()), None, "{text}");
+    }
+}
+
+#[test]
 fn a_header_alone_reserves_no_memory() {
     for header in [&b"*1048576\r\n"[..], b"*1\r\n$536870912\r\n", b"*1048576\r\n$536870912\r\n"] {
         let mut buf = BytesMut::from(header);
