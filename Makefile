@@ -29,13 +29,12 @@ RUN = --config 'target."cfg(unix)".runner="tests/run $(1)"'
 
 # For `make static`: the program contains the C library and runs in any image.
 HOST = $(shell rustc -vV | sed -n 's/^host: //p')
-STATIC_PROFILE ?= static
 # Paths of the build machine would make each machine's program different.
 STATIC_FLAGS = -C target-feature=+crt-static $(foreach folder,$(CURDIR)=vedette $(or $(CARGO_HOME),$(HOME)/.cargo)=cargo,--remap-path-prefix=$(folder))
 # Packed relocations save 0.6 MB, and need glibc 2.36. The history uses no extension of SQLite.
 STATIC_FLAGS += -C link-arg=-Wl,-z,pack-relative-relocs
 SQLITE_FLAGS := $(addprefix -USQLITE_ENABLE_,FTS3 FTS5 RTREE STAT4 DBSTAT_VTAB) -DSQLITE_OMIT_JSON
-STATIC = $(TARGET)/$(HOST)/$(if $(filter dev,$(STATIC_PROFILE)),debug,$(STATIC_PROFILE))/vedette
+STATIC = $(TARGET)/$(HOST)/release/vedette
 
 PREFIX ?= /usr/local
 DESTDIR ?=
@@ -104,7 +103,7 @@ bench-console: ## measure the page with 1,000 groups, and what it costs the daem
 
 static-build: ## build a static program; takes minutes
 	RUSTFLAGS="$(STATIC_FLAGS)" LIBSQLITE3_FLAGS="$(SQLITE_FLAGS)" \
-		$(CARGO) build --locked --bin vedette --target $(HOST) --profile $(STATIC_PROFILE)
+		$(CARGO) build --locked --release --bin vedette --target $(HOST)
 
 static: static-build ## also test it without shared libraries; needs root, not part of `make test`
 	tests/static $(STATIC)
