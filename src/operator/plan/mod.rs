@@ -195,13 +195,7 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
     };
 
     let passwords = passwords::passwords(group, seen, fleet_password);
-    // No watch reports the link of a replica, or that the kubelet has written a changed Secret into a Pod.
-    let awaits_certificate = certificates.is_some() && !seen.applied.has_new_certificates;
-    let poll = (awaits_certificate || matches!(next, Next::Wait(Waiting::Link(_)))).then_some(POLL_INTERVAL);
-    let again = [passwords::next_expiry(&passwords, seen.now), poll, recovery::due_in(seen)]
-        .into_iter()
-        .flatten()
-        .min();
+    let again = due_in(group, seen, next, &passwords);
     let replicas = match next {
         Next::Scale(replicas) => replicas,
         Next::Rest | Next::Wait(_) | Next::Evict(_) => instances.replicas,
@@ -278,17 +272,16 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
     if !steps.is_empty() && next == Next::Rest {
         next = Next::Wait(Waiting::Controller);
     }
-    let unreachable = seen.applied.unreachable.first_key_value().map(|(pod, why)| Problem {
-        reason: "InstanceUnreachable",
-        message: format!(
-            "The operator can't log in to Pod '{pod}': {why}. NetworkPolicies must admit the operator. If the Secret \
-             '{}-users' was deleted, delete the Pods one by one",
-            group.name()
-        ),
-        is_stalled: false,
-    });
-    let problem = certificates::member_without_certificate(group, seen).or(unreachable);
+    let problem = certificates::member_without_certificate(group, seen).or_else(|| unreachable(group, seen));
     Plan { steps, status: report(next, problem), again }
+}
+
+/// The time until something changes that no watch reports.
+fn due_in(group: &RedisGroup, seen: &Observed, next: Next, passwords: &Passwords) -> Option<Duration> {
+    let awaits_certificate = group.spec.tls.is_some() && !seen.applied.has_new_certificates;
+    let awaits_link = matches!(next, Next::Wait(Waiting::Link(_)));
+    let poll = (awaits_certificate || awaits_link).then_some(POLL_INTERVAL);
+    [poll, passwords::next_expiry(passwords, seen.now), recovery::due_in(seen)].into_iter().flatten().min()
 }
 
 /// Without the certificate, nothing is created but the request for it.
@@ -369,6 +362,16 @@ fn refused_setting(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
     let message =
         format!("The server refuses '{name}{value}': {why}. Correct spec.config, spec.users or the Secret");
     Some(Problem { reason: "SettingRefused", message, is_stalled: true })
+}
+
+fn unreachable(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
+    let (pod, why) = seen.applied.unreachable.first_key_value()?;
+    let message = format!(
+        "The operator can't log in to Pod '{pod}': {why}. NetworkPolicies must admit the operator. If the Secret \
+         '{}-users' was deleted, delete the Pods one by one",
+        group.name()
+    );
+    Some(Problem { reason: "InstanceUnreachable", message, is_stalled: false })
 }
 
 fn name_taken(id: &ObjectId) -> Problem {

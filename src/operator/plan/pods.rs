@@ -125,7 +125,7 @@ pub(super) fn problem(pod: &Value, seen: &Observed) -> Option<Problem> {
              instance is a ready primary. Otherwise start the node, or make sure that it is off and run \
              'kubectl delete pod {name} --force'"
         );
-        return Some(Problem { reason: "NodeLost", message, is_stalled: true });
+        return Some(Problem { reason: "NodeLost", message, is_stalled: !seen.pods.iter().any(is_ready) });
     }
     let scheduled = condition(pod, "PodScheduled").filter(|scheduled| scheduled["reason"] == "Unschedulable");
     if let Some(scheduled) = scheduled {
