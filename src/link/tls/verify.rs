@@ -57,7 +57,7 @@ impl CaVerifier {
         Self { mandatory: false, ..self }
     }
 
-    /// Also accepts servers with exactly one of these certificates, even if it has expired.
+    /// Also accepts a server whose certificate is in `pinned`, even if it has expired.
     #[must_use]
     pub fn with_pinned(self, pinned: Vec<CertificateDer<'static>>) -> Self {
         Self { pinned, ..self }

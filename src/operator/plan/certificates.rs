@@ -21,8 +21,8 @@ pub(in crate::operator) struct Certificates {
     /// The CA certificates that are trusted. Until each instance presents the new certificate, these include the
     /// former ones.
     pub(in crate::operator) authority: String,
-    /// Certificates with their private keys, which the operator presents. An instance that hasn't loaded a new CA
-    /// accepts only the last one. When all instances present the new certificate, there is only one.
+    /// What the operator presents, each a certificate with its private key: the new one, then the previous one until all
+    /// instances have loaded the new one.
     pub(in crate::operator) identities: Vec<String>,
 }
 

@@ -99,8 +99,11 @@ impl Instances {
         let Some(primary) = self.primary.filter(|primary| self.is_ready(*primary)) else {
             return Next::Wait(Waiting::Primary);
         };
-        if let Some(pod) = self.pods.iter().find(|pod| pod.ordinal < needed && !pod.is_in_sync) {
-            return Next::Wait(Waiting::Link(pod.ordinal));
+        let mut unlinked = self.pods.iter().filter(|pod| pod.ordinal < needed && !pod.is_in_sync);
+        if let Some(pod) = unlinked.next() {
+            // An outdated replica may need the update to get a link. It can go if all others are in sync.
+            let can_go = !pod.is_updated && pod.ordinal != primary && unlinked.next().is_none() && !shrinks;
+            return if can_go { Next::Evict(pod.ordinal) } else { Next::Wait(Waiting::Link(pod.ordinal)) };
         }
         if shrinks {
             return Next::Scale(last);

@@ -31,8 +31,8 @@ use super::types::{GroupStatus, Quantity, RedisGroup};
 use crate::kubernetes::ObjectId;
 use crate::types::objects::POD_KEY;
 
-/// How often instances are asked while one isn't in sync, or hasn't loaded a new certificate. A probe with the file of
-/// a new CA fails until then, so this is shorter than the period of the readiness probe.
+/// Poll interval while an instance isn't in sync or has an old certificate. After a change of the CA, probes fail until
+/// the server has loaded it, so this is shorter than the period of the readiness probe.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// What the operator is configured with.
@@ -229,9 +229,17 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
         return Plan::blocked(report(next, Some(name_taken(&ObjectId::of(&taken.object)))));
     }
     let recovery = || recovery::steps(group, seen, primary, has_own_fleet);
-    if let Some(problem) = refused_setting(group, seen).or_else(|| passwords::missing(group, seen)) {
-        // Only what can't contain the invalid value goes on. The fleet finds a new CA in a Service.
-        own.retain(|wanted| wanted.object["kind"] == "Service" && known(wanted).is_some());
+    let missing = passwords::missing(group, seen);
+    let has_invalid_user =
+        missing.is_some() || seen.applied.refused.keys().any(|name| name.starts_with("user "));
+    if let Some(problem) = refused_setting(group, seen).or(missing) {
+        // No instance may start with the invalid value. The other objects must follow the running instances.
+        let is_held_back = |wanted: &Wanted| match wanted.object["kind"].as_str() {
+            Some("ConfigMap" | "StatefulSet") => true,
+            Some("Secret") => has_invalid_user,
+            Some(_) | None => false,
+        };
+        own.retain(|wanted| known(wanted).is_some() && !is_held_back(wanted));
         let mut steps: Vec<Step> = own.into_iter().flat_map(|wanted| writes(wanted, seen)).collect();
         steps.extend(passwords::copies(group, seen));
         if takeover == Takeover::Done {

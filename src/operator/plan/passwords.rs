@@ -58,8 +58,8 @@ impl<'a> Login<'a> {
             Some(_) | None => return None,
         };
         let message = format!(
-            "The key 'password' of the Secret '{name}' is missing, empty or not UTF-8, so the last password stays \
-             valid. {advice}"
+            "The key 'password' of the Secret '{name}' is missing, empty or not UTF-8. An earlier password, if \
+             there is one, stays valid. {advice}"
         );
         Some(Problem { reason: "PasswordMissing", message, is_stalled: true })
     }
@@ -104,9 +104,10 @@ pub(super) fn next_expiry(passwords: &Passwords, now: Timestamp) -> Option<Durat
     u64::try_from(until - now.as_second()).ok().map(Duration::from_secs)
 }
 
-/// The password by which the fleet logs in to the instances.
+/// The password by which the fleet logs in to the instances. The fleet reads it as a file, and uses the first line.
 pub(super) fn fleet_password(group: &RedisGroup, seen: &Observed) -> Option<String> {
-    render::text(seen.objects.get(&id(group, "v1", "Secret", fleet::SECRET))?, fleet::PASSWORD)
+    let file = render::text(seen.objects.get(&id(group, "v1", "Secret", fleet::SECRET))?, fleet::PASSWORD)?;
+    file.lines().map(str::trim_ascii_end).find(|line| !line.is_empty()).map(str::to_owned)
 }
 
 /// The rules of each user for ACL SETUSER. Empty rules leave a user unchanged.
@@ -124,10 +125,12 @@ pub(super) fn live_users(
     users.extend(passwords.internal_users().map(|(name, rules)| (name.to_owned(), rules)));
     for (user, password) in group.spec.users.iter().zip(&passwords.users) {
         let login = Login::of_user(group, seen, user);
+        let [record, _] = render::record_keys(&user.name);
+        let is_new = users_secret(group, seen).and_then(|users| render::text(users, &record)).is_none();
         let rules = match login.password() {
             Some(_) => format!("reset {}", render::user_rules(&user.rules, password)),
             // The server checks the rules of a new user before they are written to the ACL file.
-            None if login.binding.is_none() => format!("reset {} off", user.rules),
+            None if is_new => format!("reset {} off", user.rules),
             None => String::new(),
         };
         users.insert(user.name.clone(), rules);

@@ -8,7 +8,7 @@ use crate::operator::render::GROUP_LABEL;
 use crate::operator::types::{Binding, Condition, GroupStatus, Instance, RedisGroup};
 use crate::types::objects::LEAVING;
 
-/// The status that follows from what exists. `problem` prevents every further step.
+/// The status that follows from what exists. `problem` has priority over the reason that follows from `next`.
 pub(super) fn status(
     group: &RedisGroup,
     instances: &Instances,
@@ -115,7 +115,7 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
             let name = pod(ordinal);
             // Only the operator's own Pods hand over their role when they are deleted.
             let is_foreign = seen.pods.iter().any(|pod| pods::name(pod) == name && pods::is_foreign(pod));
-            let command = if is_foreign {
+            let command = if is_foreign && seen.pods.len() > 1 {
                 format!("annotate pod {name} {LEAVING}=yes")
             } else {
                 format!("delete pod {name}")

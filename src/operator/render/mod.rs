@@ -108,7 +108,11 @@ pub(super) fn objects(group: &RedisGroup, inputs: &Inputs<'_>) -> Vec<Wanted> {
         "metadata": {"annotations": record},
         "data": {server::FILE: server::config(&group.spec)},
     });
-    let mut objects = vec![
+    // The Secrets with the passwords come before the one with their hashes.
+    let users = group.spec.users.iter().zip(&inputs.passwords.users);
+    let mut objects: Vec<Wanted> =
+        users.map(|(user, password)| secrets::user(group, &user.name, &password.current)).collect();
+    objects.extend([
         secrets::binding(group, &inputs.passwords.default_user.current),
         secrets::users(group, inputs),
         Wanted::applied(object(group, "v1", "ConfigMap", "", config)),
@@ -118,10 +122,8 @@ pub(super) fn objects(group: &RedisGroup, inputs: &Inputs<'_>) -> Vec<Wanted> {
         network::disruption_budget(group),
         network::policy(group, inputs.operator_namespace),
         pods::stateful_set(group, inputs, &template),
-    ];
+    ]);
     objects.extend(certificate(group));
-    let users = group.spec.users.iter().zip(&inputs.passwords.users);
-    objects.extend(users.map(|(user, password)| secrets::user(group, &user.name, &password.current)));
     objects
 }
 

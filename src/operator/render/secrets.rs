@@ -140,7 +140,7 @@ pub(super) fn users(group: &RedisGroup, inputs: &Inputs<'_>) -> Wanted {
         users.chain(additional().map(|(user, password)| (&*user.name, user_rules(&user.rules, password))));
     let files = [
         ("users.acl", users.map(|(name, rules)| format!("user {name} {rules}\n")).collect()),
-        ("replication.conf", format!("masteruser vedette\nmasterauth {}\n", passwords.fleet)),
+        ("replication.conf", format!("masteruser vedette\nmasterauth {}\n", quoted(&passwords.fleet))),
         ("vedette", passwords.fleet.clone()),
         (OPERATOR, passwords.operator.clone()),
         (IDENTITY, inputs.identity.unwrap_or_default().to_owned()),
@@ -149,6 +149,11 @@ pub(super) fn users(group: &RedisGroup, inputs: &Inputs<'_>) -> Wanted {
     let files = files.map(|(key, text)| (key.to_owned(), text));
     let data = secret_data(files.into_iter().chain(passwords.default_user.record("default")).chain(records));
     Wanted::applied(object(group, "v1", "Secret", "-users", json!({"data": data})))
+}
+
+/// A text as one word of redis.conf.
+fn quoted(text: &str) -> String {
+    format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
 }
 
 fn percent_encoded(text: &str) -> String {

@@ -107,13 +107,13 @@ impl Instances {
                 self.replicas = replicas;
             }
             Next::Evict(ordinal) => {
-                let (before, primary) = (self.away(), self.primary);
+                let primary = self.primary;
                 let others_are_updated = self.pods.iter().all(|pod| pod.is_updated || pod.ordinal == ordinal);
                 let pod = self.pods.iter_mut().find(|pod| pod.ordinal == ordinal).unwrap();
                 prop_assert!(!pod.is_updated && !pod.is_leaving, "{pod:?}");
                 let was_ready = pod.is_ready;
                 pod.is_leaving = true;
-                prop_assert!(!was_ready || before == 0, "a second instance is taken away: {self:?}");
+                prop_assert!(!was_ready || self.away() <= 1, "a second instance is taken away: {self:?}");
                 prop_assert!(!was_ready || primary != Some(ordinal) || others_are_updated, "{self:?}");
                 prop_assert!(!was_ready || primary != Some(ordinal) || !self.is_manual, "{self:?}");
                 let has_copy = self.has_volumes
@@ -198,6 +198,15 @@ fn a_ready_replica_without_a_link_stops_updates_and_scaling_down() {
     assert_eq!(group.next(), Next::Wait(Waiting::Link(0)));
     group.wanted = 1;
     assert_eq!(group.next(), Next::Wait(Waiting::Link(0)));
+}
+
+#[test]
+fn an_outdated_replica_without_a_link_is_replaced_if_it_is_the_only_one() {
+    let mut group = ready(3);
+    group.pods.iter_mut().for_each(|pod| (pod.is_updated, pod.is_in_sync) = (false, pod.ordinal == 1));
+    assert_eq!(group.next(), Next::Wait(Waiting::Link(0)));
+    group.pods[2].is_in_sync = true;
+    assert_eq!(group.next(), Next::Evict(0));
 }
 
 /// A wrong image stops the update after one replica. When it is corrected, only this replica is replaced.

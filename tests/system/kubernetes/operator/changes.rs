@@ -83,12 +83,13 @@ pub(super) fn passwords_come_from_a_secret_of_the_user(site: &Site) {
 /// Later updates show that the fleet and the replicas use the new password.
 pub(super) fn the_password_of_the_fleet_changes(site: &Site) {
     let old = site.secret("vedette-auth", "data-nodes");
-    site.patch("v1", "Secret", "vedette-auth", json!({"stringData": {"data-nodes": "new"}}));
-    eventually("the probes get the password", || site.secret("cache-users", "vedette") == "new");
+    let new = r#"a "new" one"#;
+    site.patch("v1", "Secret", "vedette-auth", json!({"stringData": {"data-nodes": format!("{new}\n")}}));
+    eventually("the probes get the password", || site.secret("cache-users", "vedette") == new);
     for (pod, _) in site.pods("cache") {
         log_in(site, &pod, "vedette", &old).unwrap();
-        log_in(site, &pod, "vedette", "new").unwrap();
-        assert_eq!(setting(site, &pod, "masterauth"), "new");
+        log_in(site, &pod, "vedette", new).unwrap();
+        assert_eq!(setting(site, &pod, "masterauth"), new);
     }
     site.names("v1", "Pod").iter().for_each(|pod| site.kubelet.refresh_volumes(pod));
 }
