@@ -13,7 +13,7 @@ use crate::operator::types::RedisGroup;
 pub(in crate::operator) struct Live {
     /// The password of the user `vedette-operator`.
     pub(in crate::operator) password: String,
-    /// All users, and their rules.
+    /// All users except the operator's own, and their rules.
     pub(in crate::operator) users: BTreeMap<String, String>,
     /// Directives and their values.
     pub(in crate::operator) settings: BTreeMap<String, String>,

@@ -121,8 +121,8 @@ pub(super) fn live_users(
     let stored = Login::of_default_user(group, seen).password();
     let default_rules = stored.map(|_| format!("resetpass {}", passwords.default_rules()));
     let mut users = BTreeMap::from([("default".to_owned(), default_rules.unwrap_or_default())]);
-    // These users keep their former passwords until a restart: the files in the Pods change only after a while.
-    users.extend(passwords.internal_users().map(|(name, rules)| (name.to_owned(), rules)));
+    // This user keeps its former passwords until a restart: the files in the Pods change only after a while.
+    users.insert("vedette".to_owned(), passwords.fleet_rules());
     for (user, password) in group.spec.users.iter().zip(&passwords.users) {
         let login = Login::of_user(group, seen, user);
         let [record, _] = render::record_keys(&user.name);

@@ -64,12 +64,9 @@ impl Passwords {
         if self.is_open { "nopass".to_owned() } else { self.default_user.hashes() }
     }
 
-    /// The users of the fleet and of the operator, and their rules.
-    pub(in crate::operator) fn internal_users(&self) -> [(&'static str, String); 2] {
-        [
-            ("vedette", format!("on #{} {FLEET_RIGHTS}", password_hash(&self.fleet))),
-            ("vedette-operator", format!("on #{} {OPERATOR_RIGHTS}", password_hash(&self.operator))),
-        ]
+    /// The ACL rules of the user `vedette`.
+    pub(in crate::operator) fn fleet_rules(&self) -> String {
+        format!("on #{} {FLEET_RIGHTS}", password_hash(&self.fleet))
     }
 }
 
@@ -134,10 +131,13 @@ fn connection(group: &RedisGroup, suffix: &str, user: &str, password: &str) -> W
 pub(super) fn users(group: &RedisGroup, inputs: &Inputs<'_>) -> Wanted {
     let passwords = inputs.passwords;
     let additional = || group.spec.users.iter().zip(&passwords.users);
-    let default_user = ("default", format!("on {} ~* &* +@all", passwords.default_rules()));
-    let users = [default_user].into_iter().chain(passwords.internal_users());
-    let users =
-        users.chain(additional().map(|(user, password)| (&*user.name, user_rules(&user.rules, password))));
+    let fixed = [
+        ("default", format!("on {} ~* &* +@all", passwords.default_rules())),
+        ("vedette", passwords.fleet_rules()),
+        ("vedette-operator", format!("on #{} {OPERATOR_RIGHTS}", password_hash(&passwords.operator))),
+    ];
+    let users = additional().map(|(user, password)| (&*user.name, user_rules(&user.rules, password)));
+    let users = fixed.into_iter().chain(users);
     let files = [
         ("users.acl", users.map(|(name, rules)| format!("user {name} {rules}\n")).collect()),
         ("replication.conf", format!("masteruser vedette\nmasterauth {}\n", quoted(&passwords.fleet))),
