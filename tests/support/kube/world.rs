@@ -187,14 +187,16 @@ impl World {
                 return Err(format!("{} reports the primary {named:?}, not {address}", member.name()));
             }
         }
-        for (pod, ..) in self.pods() {
-            let role = self.role(&pod)?;
+        let pods = self.pods();
+        for (pod, ..) in &pods {
+            let role = self.role(pod)?;
             let wanted =
-                if pod == primary { "master".to_owned() } else { format!("slave of {address} connected") };
+                if *pod == primary { "master".to_owned() } else { format!("slave of {address} connected") };
             if role != wanted {
                 return Err(format!("{pod} is {role}, not {wanted}"));
             }
         }
+        self.replicates(&primary, pods.len().saturating_sub(1))?;
         let lease = self.group_lease().ok_or("there is no group Lease")?;
         let holder = lease.spec.and_then(|spec| spec.holder_identity).unwrap_or_default();
         if !holder.is_empty() {
@@ -209,6 +211,21 @@ impl World {
             Ok(primary)
         } else {
             Err(format!("the Lease doesn't have the replication id {history} of {primary}: {recorded:?}"))
+        }
+    }
+
+    /// Succeeds if this many replicas receive what is written to `primary`. After a full synchronization a
+    /// replica is "connected" up to a second before the primary sends it any write.
+    fn replicates(&self, primary: &str, replicas: usize) -> Result<(), String> {
+        let replicas = replicas.to_string();
+        let reply = self.kubelet.connect(primary).and_then(|mut client| {
+            // A message is replicated like a write, but leaves an empty node empty.
+            client.command(&["PUBLISH", "probe", "replication"])?;
+            client.command(&["WAIT", &replicas, "500"])
+        });
+        match reply {
+            Ok(Value::Int(count)) if count.to_string() == replicas => Ok(()),
+            other => Err(format!("WAIT for {replicas} replicas of {primary} replied {other:?}")),
         }
     }
 
