@@ -34,6 +34,7 @@ pub(crate) struct Side {
     /// The connection of the last request. If it is lost, so is the request.
     pub(crate) conn: Option<ConnId>,
     pub(crate) number: u64,
+    pub(crate) asked_at: Option<Time>,
     pub(crate) report: Option<Report>,
     pub(crate) reported_at: Option<Time>,
 }

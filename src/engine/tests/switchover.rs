@@ -145,6 +145,22 @@ fn a_candidate_that_stays_behind_ends_the_attempt() {
     assert_eq!(sent_to(&world, PRIMARY), [""; 0]);
 }
 
+/// The replica stays behind, and the primary stops replying some time before the switchover's five seconds end.
+#[test]
+fn the_abort_blames_the_primary_only_if_its_reply_is_overdue() {
+    for (silent_ms, event) in
+        [(100, "-failover-abort-slave-timeout"), (3_000, "-failover-abort-master-timeout")]
+    {
+        let mut world = ready();
+        world.fake(PRIMARY).offset = 100 << 20;
+        start(&mut world);
+        world.run(5_000 - silent_ms);
+        world.fake(PRIMARY).up = false;
+        world.run(silent_ms + 100);
+        assert!(world.saw(event), "{:#?}", world.events);
+    }
+}
+
 #[test]
 fn a_second_command_within_a_second_gets_the_error_inprog() {
     let mut world = ready();

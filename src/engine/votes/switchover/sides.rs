@@ -8,6 +8,7 @@ use crate::engine::state::instance::InstanceRef;
 use crate::engine::state::links::{Request, Tag};
 use crate::engine::state::switchover::{Ask, Node, Report, Side, Switchover};
 use crate::engine::switchover::DRAIN_LIMIT;
+use crate::protocol::role::Role;
 use crate::types::ids::ConnId;
 
 /// How long a report of a node counts. It gets older than this only if this daemon was delayed.
@@ -56,7 +57,7 @@ pub(crate) fn request_report(group: &mut Group, node: Node, cx: &mut Context<'_>
     let Some(switchover) = switchover_mut(group) else { return };
     switchover.number += 1;
     let number = switchover.number;
-    *switchover.side(node) = Side { conn, number, ..Side::default() };
+    *switchover.side(node) = Side { conn, number, asked_at: Some(cx.now), ..Side::default() };
     if conn.is_some() {
         send(group, node, &["INFO", "replication"], Ask::Info(node, number), cx);
     }
@@ -99,6 +100,14 @@ pub(crate) fn report(group: &mut Group, node: Node, cx: &mut Context<'_>) -> Opt
         return None;
     }
     side.report.clone()
+}
+
+/// Whether the primary works: it reports itself as a primary, or it was asked again only a moment ago.
+pub(crate) fn primary_works(group: &Group, cx: &Context<'_>) -> bool {
+    let Some(Switchover { primary, .. }) = switchover(group) else { return false };
+    let just_asked = primary.asked_at.is_some_and(|at| cx.now.since(at) < MAX_REPORT_AGE);
+    !group.primary.is_down()
+        && primary.report.as_ref().map_or(just_asked, |report| report.role == Role::Primary)
 }
 
 /// Whether the connection of the last request to the primary is lost. Then the request may be lost, too.

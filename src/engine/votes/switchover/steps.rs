@@ -93,7 +93,7 @@ fn hand_over(group: &mut Group, cx: &mut Context<'_>) -> bool {
             Some(report) if demoted_at.is_some() && follows_candidate(group, &report, cx) => {
                 begin_restore(group, cx);
             }
-            Some(report) if blocked_at.is_none() && report.role == Role::Primary => {
+            _ if blocked_at.is_none() && sides::primary_works(group, cx) => {
                 give_up(group, "-failover-abort-slave-timeout", FailoverResult::ReplicaTimeout, cx);
             }
             Some(_) | None => undo(group, cx),
