@@ -167,10 +167,13 @@ fn a_stalled_pipeline_continues_when_the_client_reads() {
     writing.join().unwrap();
 }
 
+/// One client alone may have 1 MiB of unread replies. The clients stay far below the limit for their memory, at which the
+/// server would close some of them.
 #[test]
 fn the_replies_for_all_clients_together_have_a_limit() {
+    const CLIENTS: usize = 16;
     let server = Running::start();
-    let floods: Vec<_> = (0..100)
+    let floods: Vec<_> = (0..CLIENTS)
         .map(|_| {
             let mut client = server.client();
             std::thread::spawn(move || {
@@ -180,10 +183,12 @@ fn the_replies_for_all_clients_together_have_a_limit() {
         })
         .collect();
     let clients: Vec<_> = floods.into_iter().map(|flood| flood.join().unwrap()).collect();
-    assert!(clients.iter().all(|(_, flood)| flood.end == FloodEnd::Stalled));
+    for (_, flood) in &clients {
+        assert_eq!(flood.end, FloodEnd::Stalled, "{flood:?}");
+    }
     let stats = server.stats();
-    // 64 MiB for all clients together, plus one reply for each.
-    assert!(stats.output_buffered < (64 << 20) + 100 * 200_000, "{stats:?}");
+    // A quarter of the 40 MiB for all clients, plus one reply for each.
+    assert!(stats.output_buffered < (10 << 20) + CLIENTS * 120_000, "{stats:?}");
     check_service(&server);
 }
 
