@@ -28,6 +28,10 @@ pub struct ConnOptions {
     /// Address of the data node.
     #[arg(long, value_name = "HOST:PORT", default_value = "localhost:6379", value_parser = address)]
     pub node: (String, u16),
+    /// The data node's unixsocket, instead of its address. It needs no TLS, so a change of certificates can't
+    /// break it.
+    #[arg(long, value_name = "FILE", conflicts_with = "node")]
+    pub node_socket: Option<PathBuf>,
     /// User on the data node. It needs the right to run INFO.
     #[arg(long, value_name = "NAME")]
     pub user: Option<String>,
@@ -111,11 +115,10 @@ impl ConnOptions {
             client.tls = tls.map(|(_, config)| config.clone());
             client
         };
+        let mut node = client(&self.node, &self.user, node_passwords, TlsWith::Node);
+        node.socket.clone_from(&self.node_socket);
         let fleet_passwords = fleet_passwords.unwrap_or_default();
-        Ok((
-            client(&self.node, &self.user, node_passwords, TlsWith::Node),
-            client(&self.vedettes, &self.sentinel_user, fleet_passwords, TlsWith::Vedettes),
-        ))
+        Ok((node, client(&self.vedettes, &self.sentinel_user, fleet_passwords, TlsWith::Vedettes)))
     }
 
     fn certificates(&self) -> Result<Arc<ClientConfig>, OptionsError> {

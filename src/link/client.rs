@@ -3,12 +3,13 @@
 
 use std::future::poll_fn;
 use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use rustls::ClientConfig;
-use tokio::net::lookup_host;
+use tokio::net::{UnixStream, lookup_host};
 use tokio::time::timeout;
 use tokio_util::codec::Decoder as _;
 
@@ -34,6 +35,8 @@ pub(crate) struct Client {
     /// A name may resolve to several IPv4 and IPv6 addresses.
     host: String,
     port: u16,
+    /// A Unix domain socket that is used instead of host, port and TLS.
+    pub(crate) socket: Option<PathBuf>,
     /// Timeout for connecting and logging in, and for each reply.
     limit: Duration,
     /// None: the default user.
@@ -54,8 +57,8 @@ struct Connection {
 impl Client {
     /// Without login and TLS.
     pub(crate) fn new(host: &str, port: u16, limit: Duration) -> Self {
-        let (user, passwords, tls, connection) = (None, Vec::new(), None, None);
-        Self { host: host.to_owned(), port, limit, user, passwords, tls, connection }
+        let (socket, user, passwords, tls, connection) = (None, None, Vec::new(), None, None);
+        Self { host: host.to_owned(), port, socket, limit, user, passwords, tls, connection }
     }
 
     /// Sends a request and waits for the reply. An error reply is an [`Error::Refused`].
@@ -94,15 +97,21 @@ impl Client {
     }
 
     async fn connect(&self) -> Result<Connection, Error> {
+        let stream = match &self.socket {
+            Some(path) => Stream::Unix(UnixStream::connect(path).await?),
+            None => self.dial().await?,
+        };
+        let mut connection = Connection { stream, input: BytesMut::new(), decoder: ReplyDecoder::default() };
+        self.log_in(&mut connection).await?;
+        Ok(connection)
+    }
+
+    /// Connects to the first address of the host that accepts a connection.
+    async fn dial(&self) -> Result<Stream, Error> {
         let mut last = io::Error::from(io::ErrorKind::NotFound);
         for address in lookup_host((self.host.as_str(), self.port)).await? {
             match dial(address, LinkConfig { tls: self.tls.clone(), ..LinkConfig::default() }).await {
-                Ok((stream, _)) => {
-                    let (input, decoder) = (BytesMut::new(), ReplyDecoder::default());
-                    let mut connection = Connection { stream, input, decoder };
-                    self.log_in(&mut connection).await?;
-                    return Ok(connection);
-                }
+                Ok((stream, _)) => return Ok(stream),
                 // The server's certificate isn't signed by the CA, or the server doesn't speak TLS on this port.
                 Err(error)
                     if [io::ErrorKind::InvalidData, io::ErrorKind::UnexpectedEof].contains(&error.kind()) =>

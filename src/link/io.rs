@@ -1,4 +1,4 @@
-//! A TCP or TLS stream that is read into a shared buffer.
+//! A stream that is read into a shared buffer.
 
 use std::io;
 use std::pin::Pin;
@@ -6,7 +6,7 @@ use std::task::{Context, Poll, ready};
 
 use bytes::{Buf, BytesMut};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::TcpStream;
+use tokio::net::{TcpStream, UnixStream};
 use tokio_rustls::client::TlsStream;
 
 /// Bytes read at a time.
@@ -18,6 +18,8 @@ pub(super) enum Stream {
     Plain(TcpStream),
     /// TLS. Boxed because its state is large.
     Tls(Box<TlsStream<TcpStream>>),
+    /// A Unix domain socket.
+    Unix(UnixStream),
 }
 
 impl Stream {
@@ -29,6 +31,7 @@ impl Stream {
         let read = ready!(match self {
             Self::Plain(stream) => Pin::new(stream).poll_read(cx, &mut buf),
             Self::Tls(stream) => Pin::new(stream).poll_read(cx, &mut buf),
+            Self::Unix(stream) => Pin::new(stream).poll_read(cx, &mut buf),
         });
         Poll::Ready(match read {
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(0),
@@ -46,6 +49,7 @@ impl Stream {
             let written = ready!(match self {
                 Self::Plain(stream) => Pin::new(stream).poll_write(cx, bytes),
                 Self::Tls(stream) => Pin::new(stream).poll_write(cx, bytes),
+                Self::Unix(stream) => Pin::new(stream).poll_write(cx, bytes),
             })?;
             if written == 0 {
                 return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
@@ -64,7 +68,7 @@ impl Stream {
 
     fn poll_flush(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         match self {
-            Self::Plain(_) => Poll::Ready(Ok(())),
+            Self::Plain(_) | Self::Unix(_) => Poll::Ready(Ok(())),
             Self::Tls(stream) => Pin::new(stream).poll_flush(cx),
         }
     }

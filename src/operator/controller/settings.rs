@@ -25,12 +25,14 @@ const LIMIT: Duration = Duration::from_secs(2);
 const CERT_FILE: &str = "tls-cert-file";
 /// Two spellings of the same path, because Redis 6.2 ignores a value that hasn't changed.
 const CERT_PATHS: [&str; 2] = ["/tls/tls.crt", "/tls/./tls.crt"];
+/// Redis 6.2 refuses CONFIG SET with these words while it loads its data. The next attempt comes after that.
+const LOADING: &str = "during loading";
 
 impl Operator {
     /// Sends the certificates, users and settings to the instances, and asks whether they are in sync. This is
     /// idempotent.
     ///
-    /// Instances that aren't ready get certificates and users, too: with old ones their probes may never succeed.
+    /// Instances that aren't ready get certificates and users, too: with old ones they may never become ready.
     pub(super) async fn configure(&self, key: &Key, live: &Live, pods: &[Value]) -> Applied {
         let mut applied = Applied { has_new_certificates: live.certificates.is_some(), ..Applied::default() };
         for pod in
@@ -139,10 +141,6 @@ async fn configure(
     if list_users(client).await? != before {
         log_change("the users");
     }
-    // Redis 6.2 refuses CONFIG SET while it loads its data.
-    if !is_ready(pod) {
-        return Ok(());
-    }
     for (name, value) in &live.settings_for(pod) {
         let reply = client.ask(&["CONFIG", "GET", name]).await?;
         let known = reply.field(name);
@@ -153,6 +151,7 @@ async fn configure(
             // The server may already have this value in another notation, such as bytes for `1gb`.
             Ok(_) if client.ask(&["CONFIG", "GET", name]).await? == reply => {}
             Ok(_) => log_change(&format!("the setting '{name}'")),
+            Err(Error::Refused(text)) if text.contains(LOADING) => {}
             Err(Error::Refused(text)) if needs_restart(name, known.is_some(), &text) => {
                 applied.needs_restart.insert(name.clone(), value.clone());
             }
@@ -202,8 +201,7 @@ async fn load_certificate(
     let path = CERT_PATHS[usize::from(known.field(CERT_FILE) == Some(CERT_PATHS[0]))];
     match client.ask(&["CONFIG", "SET", CERT_FILE, path]).await {
         Ok(_) => {}
-        // The next attempt comes when the server has loaded its data.
-        Err(Error::Refused(text)) if text.contains("during loading") => {}
+        Err(Error::Refused(text)) if text.contains(LOADING) => {}
         Err(Error::Refused(text)) => drop(applied.refused.insert(CERT_FILE.to_owned(), text)),
         Err(error) => return Err(error),
     }

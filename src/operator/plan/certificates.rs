@@ -38,26 +38,17 @@ pub(in crate::operator) fn keep_plain_port(group: &mut RedisGroup, pods: &[Value
     }
 }
 
-/// Running instances require client certificates only when the vedettes and all probes present one. After that, they
-/// go on requiring them.
+/// Running instances require client certificates only when the vedettes present one. After that, they go on
+/// requiring them.
 pub(in crate::operator) fn postpone_requirement(group: &mut RedisGroup, seen: &Observed) {
     let get = |kind| seen.objects.get(&id(group, "v1", kind, group.name())).unwrap_or(&Value::Null);
     let config = get("ConfigMap")["data"][CONFIG_FILE].as_str().unwrap_or_default();
     let is_required = config.lines().any(|line| line == "tls-auth-clients yes");
     let is_prepared = get("Service")["metadata"]["annotations"][TLS_CLIENT_FILE].is_string()
-        && member_without_certificate(group, seen).is_none()
-        && seen.pods.iter().all(probe_presents_certificate);
+        && member_without_certificate(group, seen).is_none();
     if let Some(tls) = &mut group.spec.tls {
         tls.is_requirement_postponed = !(is_required || is_prepared || seen.pods.is_empty());
     }
-}
-
-/// Also true for a probe that uses the port without TLS.
-fn probe_presents_certificate(pod: &Value) -> bool {
-    let words =
-        pods::server(pod).and_then(|server| server.pointer("/readinessProbe/exec/command")?.as_array());
-    let has = |option: &str| words.is_some_and(|words| words.iter().any(|word| word == option));
-    has("--cert") || !has("--cacert")
 }
 
 /// Reports a member of the fleet that can't present the certificate that the group requires.

@@ -9,7 +9,7 @@ use crate::operator::render;
 use crate::operator::types::RedisGroup;
 
 /// The configuration that the operator sends to running instances.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(in crate::operator) struct Live {
     /// The password of the user `vedette-operator`.
     pub(in crate::operator) password: String,
@@ -32,6 +32,10 @@ impl Live {
     /// otherwise its data could grow until the kernel kills the server.
     pub(in crate::operator) fn settings_for(&self, pod: &Value) -> BTreeMap<String, String> {
         let mut settings = self.settings.clone();
+        if !pods::is_ready(pod) {
+            // With an outdated value, the server may refuse the vedettes, and so never get a role.
+            settings.retain(|name, _| name == render::AUTH_CLIENTS);
+        }
         if self.derives_maxmemory
             && let Some(value) = settings.get_mut(render::MAXMEMORY)
             && let Some(allowed) = pods::memory_limit(pod).map(render::maxmemory)
@@ -45,7 +49,7 @@ impl Live {
 
 /// What instances need before the group can take them over. They stay otherwise unchanged until their Pods are
 /// replaced.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(in crate::operator) struct Foreign {
     /// The passwords that their default user may have.
     pub(in crate::operator) passwords: Vec<String>,
@@ -101,4 +105,23 @@ pub(in crate::operator) fn live(group: &RedisGroup, seen: &Observed) -> Option<L
         may_change: group.may_change(),
         foreign,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn an_instance_that_is_not_ready_learns_only_whether_clients_need_a_certificate() {
+        let settings = [(render::AUTH_CLIENTS, "no"), ("maxmemory-policy", "allkeys-lru")];
+        let live = Live {
+            settings: settings.map(|(name, value)| (name.into(), value.into())).into(),
+            ..Live::default()
+        };
+        let pod = |ready: &str| json!({"status": {"conditions": [{"type": "Ready", "status": ready}]}});
+        assert_eq!(live.settings_for(&pod("True")), live.settings);
+        assert_eq!(Vec::from_iter(live.settings_for(&pod("False")).keys()), [render::AUTH_CLIENTS]);
+    }
 }

@@ -31,8 +31,7 @@ use super::types::{GroupStatus, Quantity, RedisGroup};
 use crate::kubernetes::ObjectId;
 use crate::types::objects::POD_KEY;
 
-/// Poll interval while an instance isn't in sync or has an old certificate. After a change of the CA, probes fail until
-/// the server has loaded it, so this is shorter than the period of the readiness probe.
+/// Poll interval while an instance isn't in sync or has an old certificate.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// What the operator is configured with.

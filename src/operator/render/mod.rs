@@ -24,7 +24,7 @@ pub(super) use self::secrets::{
     IDENTITY, OPERATOR, Password, Passwords, password, password_hash, record_keys, text, user_rules,
     user_secret,
 };
-pub(super) use self::server::{FILE as CONFIG_FILE, MAXMEMORY, maxmemory, settings};
+pub(super) use self::server::{AUTH_CLIENTS, FILE as CONFIG_FILE, MAXMEMORY, maxmemory, settings};
 use super::types::{API_GROUP, KIND, RedisGroup, VERSION};
 use crate::protocol::hex::hex;
 

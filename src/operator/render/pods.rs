@@ -26,6 +26,9 @@ pub(in crate::operator) const ADOPTED: &str = "vedette.dev/adopted";
 pub(in crate::operator) const TRUSTED: &str = "vedette.dev/trusted";
 /// User and group of the official images.
 const USER: u32 = 999;
+/// Where the probes and the preStop hook reach the server. With TLS they would fail after a change of the CA, until the
+/// operator lets the server load the new files.
+const SOCKET: &str = "/vedette-socket/redis.sock";
 
 /// The StatefulSet. The operator itself replaces its Pods, so the StatefulSet does so only when one is
 /// deleted.
@@ -132,18 +135,9 @@ fn concerning_pods(spec: &GroupSpec) -> Value {
 }
 
 /// A command of vedette that asks the instance and the fleet.
-fn agent(group: &RedisGroup, words: &[&str]) -> Vec<String> {
-    let tls: &[&str] = if group.spec.is_encrypted() {
-        &["--node", "localhost:6380", "--tls=node", "--cacert", "/tls/ca.crt"]
-    } else {
-        &[]
-    };
-    let presents_certificate = group.spec.is_encrypted() && group.spec.requires_client_certificates();
-    let identity: &[&str] =
-        if presents_certificate { &["--cert", "/tls/tls.crt", "--key", "/tls/tls.key"] } else { &[] };
-    let login = ["--vedettes", "vedette:26379", "--user", "vedette", "--pass-file", "/auth/vedette"];
-    let words = ["/vedette/vedette"].iter().chain(words).chain(&login).chain(tls).chain(identity);
-    words.map(|word| (*word).to_owned()).collect()
+fn agent<'a>(words: &[&'a str]) -> Vec<&'a str> {
+    let node = ["--node-socket", SOCKET, "--user", "vedette", "--pass-file", "/auth/vedette"];
+    [&["/vedette/vedette"], words, &node, &["--vedettes", "vedette:26379"]].concat()
 }
 
 fn render(group: &RedisGroup, vedette_image: &str, image: &str, restart_for: &str) -> Value {
@@ -154,7 +148,7 @@ fn render(group: &RedisGroup, vedette_image: &str, image: &str, restart_for: &st
         "capabilities": {"drop": ["ALL"]},
     });
     let within = LEAVE_SECONDS.to_string();
-    let leave = agent(group, &["leave", name, "--within", &within, "--log", "/proc/1/fd/1"]);
+    let leave = agent(&["leave", name, "--within", &within, "--log", "/proc/1/fd/1"]);
     let ports = group.spec.ports().into_iter();
     let ports: Vec<Value> = ports.map(|(name, port)| json!({"name": name, "containerPort": port})).collect();
     let mut volumes = json!([
@@ -162,6 +156,7 @@ fn render(group: &RedisGroup, vedette_image: &str, image: &str, restart_for: &st
         // 0440
         {"name": "auth", "secret": {"secretName": format!("{name}-users"), "defaultMode": 288}},
         {"name": "vedette", "emptyDir": {}},
+        {"name": "vedette-socket", "emptyDir": {}},
     ]);
     if group.spec.storage.is_none()
         && let Some(volumes) = volumes.as_array_mut()
@@ -199,19 +194,19 @@ fn render(group: &RedisGroup, vedette_image: &str, image: &str, restart_for: &st
                 "image": image,
                 "imagePullPolicy": "IfNotPresent",
                 // At each start the server is a replica without a primary, until the fleet assigns its role.
-                "command": ["/vedette/vedette", "boot", "exec", "redis-server", "/config/redis.conf"],
+                "command": ["/vedette/vedette", "boot", "exec", "redis-server", "/config/redis.conf", "--unixsocket", SOCKET],
                 "ports": ports,
                 "lifecycle": {"preStop": {"exec": {"command": leave}}},
                 // Until the first success, the kubelet asks each second. It must never give up, because a replica may
                 // receive its data for hours.
                 "startupProbe": {
-                    "exec": {"command": agent(group, &["ready", name])},
+                    "exec": {"command": agent(&["ready", name])},
                     "periodSeconds": 1,
                     "timeoutSeconds": 5,
                     "failureThreshold": i32::MAX,
                 },
                 "readinessProbe": {
-                    "exec": {"command": agent(group, &["ready", name])},
+                    "exec": {"command": agent(&["ready", name])},
                     "periodSeconds": 3,
                     "timeoutSeconds": 5,
                     "failureThreshold": 2,
@@ -223,6 +218,7 @@ fn render(group: &RedisGroup, vedette_image: &str, image: &str, restart_for: &st
                     {"name": "auth", "mountPath": "/auth", "readOnly": true},
                     {"name": data_volume(group), "mountPath": "/data"},
                     {"name": "vedette", "mountPath": "/vedette", "readOnly": true},
+                    {"name": "vedette-socket", "mountPath": "/vedette-socket"},
                 ],
             }],
             "volumes": volumes,

@@ -15,6 +15,8 @@ const TLS: &str = "tls-port 6380\n\
 /// Part of the memory limit that the data may use. The rest is for buffers and for the copy that a fork
 /// needs.
 const MAXMEMORY_PERCENT: u64 = 75;
+/// The directive that says whether clients need a certificate.
+pub(in crate::operator) const AUTH_CLIENTS: &str = "tls-auth-clients";
 /// The directive that limits the data's memory.
 pub(in crate::operator) const MAXMEMORY: &str = "maxmemory";
 
@@ -36,7 +38,7 @@ pub(in crate::operator) fn settings(spec: &GroupSpec) -> BTreeMap<String, String
             ClientCertificates::Required | ClientCertificates::Optional => "optional",
             ClientCertificates::None => "no",
         };
-        settings.insert("tls-auth-clients".to_owned(), clients.to_owned());
+        settings.insert(AUTH_CLIENTS.to_owned(), clients.to_owned());
         let replication = if tls.plain { "no" } else { "yes" };
         settings.insert("tls-replication".to_owned(), replication.to_owned());
         // Only a restart closes the port without TLS: when this setting changes, the vedettes still use the port.

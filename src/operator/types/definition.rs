@@ -10,7 +10,7 @@ use super::{API_GROUP, GroupSpec, GroupStatus, KIND, VERSION};
 const FILE: &str =
     concat!(env!("CARGO_MANIFEST_DIR"), "/deploy/helm/vedette-operator/definition/redisgroups.yaml");
 /// Directives that the operator sets itself.
-const OWN_DIRECTIVES: [&str; 30] = [
+const OWN_DIRECTIVES: [&str; 31] = [
     "port",
     "tls-port",
     "tls-replication",
@@ -20,6 +20,7 @@ const OWN_DIRECTIVES: [&str; 30] = [
     "tls-ca-cert-file",
     "tls-ca-cert-dir",
     "bind",
+    "unixsocket",
     "dir",
     "dbfilename",
     "appendfilename",

@@ -124,7 +124,7 @@ pub const PLAIN_PORT: u16 = 6379;
 pub const TLS_PORT: u16 = 6380;
 
 impl GroupSpec {
-    /// Whether replication, the vedettes and the probes use TLS.
+    /// Whether replication and the vedettes use TLS.
     #[must_use]
     pub fn is_encrypted(&self) -> bool {
         self.tls.as_ref().is_some_and(|tls| !tls.plain)
@@ -136,14 +136,14 @@ impl GroupSpec {
         self.tls.as_ref().is_some_and(|tls| tls.clients == ClientCertificates::Required)
     }
 
-    /// The open ports with their names. The first one is that of replication, the vedettes and the probes.
+    /// The open ports with their names. The first one is that of replication and the vedettes.
     #[must_use]
     pub fn ports(&self) -> Vec<(&'static str, u16)> {
         let plain = (!self.is_encrypted()).then_some(("redis", PLAIN_PORT));
         plain.into_iter().chain(self.tls.as_ref().map(|_| ("redis-tls", TLS_PORT))).collect()
     }
 
-    /// The port of replication, the vedettes and the probes.
+    /// The port of replication and the vedettes.
     #[must_use]
     pub fn port(&self) -> u16 {
         if self.is_encrypted() { TLS_PORT } else { PLAIN_PORT }
@@ -313,7 +313,7 @@ pub struct Tls {
     /// Whether port 6379 without TLS stays open beside port 6380. Use it while clients change to TLS. Until it is
     /// false, replication uses no TLS. Default: false.
     pub plain: bool,
-    /// Whether Required must wait, because the vedettes or the probes don't present a certificate yet.
+    /// Whether Required must wait, because the vedettes don't present a certificate yet.
     #[serde(skip)]
     pub is_requirement_postponed: bool,
 }

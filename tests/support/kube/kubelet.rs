@@ -130,6 +130,12 @@ impl Kubelet {
         self.shared.state().pods.get(pod).map_or_else(Vec::new, |pod| pod.host.addresses().to_vec())
     }
 
+    /// Runs a command inside the container of a Pod. Returns whether it succeeds.
+    pub(crate) fn exec(&self, pod: &str, command: &[String]) -> bool {
+        let mut process = self.shared.state().pods[pod].exec("exec", command);
+        process.wait().success()
+    }
+
     /// Sends a signal to the container of a Pod. If the container ends, it is restarted.
     pub(crate) fn signal(&self, pod: &str, signal: Signal) {
         self.shared.state().pods.get(pod).expect("a Pod with that name").signal(signal);

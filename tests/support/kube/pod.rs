@@ -95,6 +95,11 @@ impl Pod {
         self.container.pause();
     }
 
+    /// Starts a command inside the container.
+    pub(super) fn exec(&self, name: &str, command: &[String]) -> Process {
+        self.launch.inside(self.container.pid(), name, command, &self.host, &self.dir)
+    }
+
     /// Restarts a container that has ended, unless the Pod is held or being deleted.
     pub(super) fn keep_running(&mut self) {
         if let Some(status) = self.container.ended()
@@ -116,9 +121,7 @@ impl Pod {
         match self.kill_deadline {
             None => {
                 self.kill_deadline = Some(Instant::now() + grace);
-                let process = self.container.pid();
-                self.hook = (!self.pre_stop.is_empty())
-                    .then(|| self.launch.inside(process, "preStop", &self.pre_stop, &self.host, &self.dir));
+                self.hook = (!self.pre_stop.is_empty()).then(|| self.exec("preStop", &self.pre_stop));
                 if self.hook.is_none() {
                     self.container.signal(Signal::TERM);
                 }

@@ -82,10 +82,10 @@ spec:
                 maxProperties: 128
                 type: object
                 x-kubernetes-validations:
-                - message: "config cannot contain these directives, because the operator sets them: port, tls-port, tls-replication, tls-auth-clients, tls-cert-file, tls-key-file, tls-ca-cert-file, tls-ca-cert-dir, bind, dir, dbfilename, appendfilename, appenddirname, replicaof, slaveof, requirepass, masterauth, masteruser, primaryauth, primaryuser, aclfile, user, cluster-enabled, cluster-config-file, replica-announce-ip, replica-announce-port, include, daemonize, pidfile, rename-command"
+                - message: "config cannot contain these directives, because the operator sets them: port, tls-port, tls-replication, tls-auth-clients, tls-cert-file, tls-key-file, tls-ca-cert-file, tls-ca-cert-dir, bind, unixsocket, dir, dbfilename, appendfilename, appenddirname, replicaof, slaveof, requirepass, masterauth, masteruser, primaryauth, primaryuser, aclfile, user, cluster-enabled, cluster-config-file, replica-announce-ip, replica-announce-port, include, daemonize, pidfile, rename-command"
                   rule: >-
                     self.all(key, !(key in
-                    ['port','tls-port','tls-replication','tls-auth-clients','tls-cert-file','tls-key-file','tls-ca-cert-file','tls-ca-cert-dir','bind','dir','dbfilename','appendfilename','appenddirname','replicaof','slaveof','requirepass','masterauth','masteruser','primaryauth','primaryuser','aclfile','user','cluster-enabled','cluster-config-file','replica-announce-ip','replica-announce-port','include','daemonize','pidfile','rename-command']))
+                    ['port','tls-port','tls-replication','tls-auth-clients','tls-cert-file','tls-key-file','tls-ca-cert-file','tls-ca-cert-dir','bind','unixsocket','dir','dbfilename','appendfilename','appenddirname','replicaof','slaveof','requirepass','masterauth','masteruser','primaryauth','primaryuser','aclfile','user','cluster-enabled','cluster-config-file','replica-announce-ip','replica-announce-port','include','daemonize','pidfile','rename-command']))
                 - message: each key of config must be one directive in lower case, such as maxmemory-policy
                   rule: self.all(key, key.matches('^[a-z0-9._-]+$'))
               failover:

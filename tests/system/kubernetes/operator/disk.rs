@@ -170,30 +170,34 @@ fn an_expired_certificate_is_replaced(site: &Site) {
 }
 
 fn client_certificates_become_required(site: &Site) {
+    let before = site.pods("cache");
     site.apply("cache", spec(2, "2Gi", &json!({"issuer": {"name": "own"}, "clients": "Required"}))).unwrap();
     site.wait_until_ready("cache");
     for (pod, _) in site.pods("cache") {
         assert_eq!(setting(site, &pod, "tls-auth-clients"), "yes", "{pod}");
     }
+    assert_eq!(site.pods("cache"), before, "no instance restarts");
 }
 
-/// The operator is down when the files change, so the probes fail until the next one has loaded them.
+/// The operator is down when the files change, so the servers keep their old certificates for a while.
 fn a_certificate_of_another_ca_takes_effect_without_a_restart(site: &Site) {
     let before = site.pods("cache");
     site.operator.stop_during(|| {
         site.certs.issue();
         write_secret(site);
         before.iter().for_each(|(pod, _)| site.kubelet.refresh_volumes(pod));
-        eventually("no instance is ready", || {
-            site.endpoints("cache").is_empty() && site.endpoints("cache-replicas").is_empty()
-        });
+        for (pod, _) in &before {
+            let probe =
+                &site.get("v1", "Pod", pod)["spec"]["containers"][0]["readinessProbe"]["exec"]["command"];
+            let command: Vec<String> = serde_json::from_value(probe.clone()).unwrap();
+            assert!(site.kubelet.exec(pod, &command), "{pod} stays ready");
+        }
     });
     for (pod, _) in &before {
         poll(&format!("{pod} has the new certificate"), || tls_handshake(site, pod));
     }
     wait_for_certificate(site);
     site.names("v1", "Pod").iter().for_each(|pod| site.kubelet.refresh_volumes(pod));
-    eventually("the Service has the primary again", || !site.endpoints("cache").is_empty());
     site.wait_until_ready("cache");
     assert_eq!(site.pods("cache"), before);
 }
