@@ -6,6 +6,7 @@
 
 pub(crate) mod account;
 pub(crate) mod admin;
+mod agreement;
 pub(crate) mod cluster;
 pub(crate) mod container;
 pub(crate) mod control_plane;
