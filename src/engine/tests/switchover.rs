@@ -161,6 +161,21 @@ fn the_abort_blames_the_primary_only_if_its_reply_is_overdue() {
     }
 }
 
+/// With a short down-after, the primary is down before its reply is overdue.
+#[test]
+fn the_abort_blames_a_primary_that_is_down_although_it_was_just_asked() {
+    let mut settings = settings();
+    settings.groups[0].down_after = Duration::from_millis(300);
+    let mut world = World::new(settings);
+    world.run(11_000);
+    world.fake(PRIMARY).offset = 100 << 20;
+    start(&mut world);
+    world.run(200);
+    world.fake(PRIMARY).up = false;
+    world.run(900);
+    assert!(world.saw("-failover-abort-master-timeout"), "{:#?}", world.events);
+}
+
 #[test]
 fn a_second_command_within_a_second_gets_the_error_inprog() {
     let mut world = ready();

@@ -11,7 +11,7 @@ use crate::engine::switchover::DRAIN_LIMIT;
 use crate::protocol::role::Role;
 use crate::types::ids::ConnId;
 
-/// How long a report of a node counts. It gets older than this only if this daemon was delayed.
+/// How long a report of a node counts. It gets older while this daemon is delayed, or waits for the other node.
 const MAX_REPORT_AGE: Duration = DRAIN_LIMIT;
 
 pub(crate) fn switchover(group: &Group) -> Option<&Switchover> {
