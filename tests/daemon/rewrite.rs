@@ -30,7 +30,7 @@ fn rewritten(program: &Program, dir: &Path, text: &str, arguments: &[&str], time
     }
     process.signal(Signal::TERM);
     assert!(process.wait().success());
-    fs::read_to_string(&conf).unwrap().replace(&port.number().to_string(), "{port}")
+    fs::read_to_string(&conf).unwrap().replace(&format!("port {}\n", port.number()), "port {port}\n")
 }
 
 /// Compares the results of both programs. They run one after the other in the same folder.
