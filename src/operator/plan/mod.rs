@@ -12,6 +12,8 @@ mod passwords;
 mod pods;
 mod recovery;
 mod status;
+#[cfg(test)]
+mod tests;
 mod volumes;
 
 use std::collections::BTreeMap;

@@ -1,0 +1,178 @@
+//! Property tests of the whole plan. Random edits, losses and crashes of the operator bring a group into a random state.
+//! From there it must come to rest, and each step on the way must be safe.
+//!
+//! In the model the operator reaches all instances, and they accept all settings. The system tests cover the rest.
+
+mod cluster;
+
+use proptest::prelude::*;
+use proptest::sample::Index;
+use proptest::test_runner::RngSeed;
+use serde_json::{Value, json};
+
+use self::cluster::{Cluster, State};
+use super::Step;
+
+/// A group must be at rest after this many turns without a disturbance.
+const MAX_TURNS: usize = 500;
+
+#[derive(Clone, Debug)]
+enum Event {
+    /// The user sets this field of the spec.
+    Edit(&'static str, Value),
+    /// The user doubles the size of the volumes.
+    GrowVolumes,
+    /// The user deletes an object of the operator.
+    DeleteObject(Index),
+    /// Another program overwrites the operator's fields of an object.
+    OverwriteObject(Index),
+    /// A Pod gets into this state.
+    Fail(Index, State),
+    /// The volume of a Pod is lost.
+    LoseVolume(Index),
+    /// The operator is killed after this number of writes.
+    Reconcile(usize),
+    /// Kubernetes and the fleet do these of their pending tasks.
+    Advance(Vec<Index>),
+}
+
+fn edit() -> impl Strategy<Value = Event> {
+    let field = |name, values: Vec<Value>| {
+        proptest::sample::select(values).prop_map(move |value| Event::Edit(name, value))
+    };
+    let tls = |plain: bool| json!({"secretName": cluster::TLS_SECRET, "plain": plain});
+    prop_oneof![
+        field("replicas", (0..6).map(Value::from).collect()),
+        field("image", vec![json!("valkey:8"), json!("valkey:9")]),
+        field("config", vec![json!({}), json!({"maxmemory-policy": "allkeys-lru"})]),
+        field("users", vec![json!([]), json!([{"name": "reports"}])]),
+        field("tls", vec![Value::Null, tls(true), tls(false)]),
+        Just(Event::GrowVolumes),
+    ]
+}
+
+fn event() -> impl Strategy<Value = Event> {
+    let failures = vec![State::Pending, State::Starting, State::Unlinked, State::Leaving, State::OnLostNode];
+    prop_oneof![
+        3 => edit(),
+        1 => any::<Index>().prop_map(Event::DeleteObject),
+        1 => any::<Index>().prop_map(Event::OverwriteObject),
+        2 => (any::<Index>(), proptest::sample::select(failures)).prop_map(|(pod, state)| Event::Fail(pod, state)),
+        1 => any::<Index>().prop_map(Event::LoseVolume),
+        5 => prop_oneof![0..4_usize, Just(usize::MAX)].prop_map(Event::Reconcile),
+        5 => proptest::collection::vec(any::<Index>(), 1..12).prop_map(Event::Advance),
+    ]
+}
+
+fn happen(cluster: &mut Cluster, event: Event) {
+    match event {
+        Event::Edit(field, value) => cluster.edit(field, value),
+        Event::GrowVolumes => cluster.grow_volumes(),
+        Event::DeleteObject(object) => cluster.delete_object(object),
+        Event::OverwriteObject(object) => cluster.overwrite_object(object),
+        Event::Fail(pod, state) => cluster.fail(pod, state),
+        Event::LoseVolume(pod) => cluster.lose_volume(pod),
+        Event::Reconcile(writes) => drop(reconcile(cluster, writes)),
+        Event::Advance(tasks) => tasks.into_iter().for_each(|task| _ = cluster.advance(task)),
+    }
+}
+
+/// Makes a plan, and carries out its first steps. Returns whether it had any.
+fn reconcile(cluster: &mut Cluster, writes: usize) -> bool {
+    let steps = cluster.plan().steps;
+    for step in steps.iter().take(writes) {
+        assert_safe(cluster, step);
+        cluster.carry_out(step);
+    }
+    !steps.is_empty()
+}
+
+fn assert_safe(cluster: &Cluster, step: &Step) {
+    let others_are_in_sync = |count: usize, except: usize| {
+        (0..count).all(|other| other == except || cluster.state(other) == Some(State::InSync))
+    };
+    let assert_ready_primary =
+        || assert!(cluster.has_ready_primary(), "the only copy may be lost: {cluster}");
+    match step {
+        Step::Evict(pod, _) => {
+            let ordinal = cluster::ordinal(pod);
+            let state = cluster.pods[&ordinal].state;
+            if state != State::Pending {
+                assert_ready_primary();
+            }
+            if state.is_ready() {
+                assert!(
+                    others_are_in_sync(cluster.replicas(), ordinal),
+                    "a second instance is away: {cluster}"
+                );
+                assert!(cluster.has_volumes() || cluster.replicas() > 1, "the only copy is lost: {cluster}");
+                let is_last = cluster.outdated() == [ordinal];
+                assert!(
+                    cluster.primary() != Some(ordinal) || is_last,
+                    "the primary is not the last: {cluster}"
+                );
+            }
+        }
+        Step::Apply(set) if set["kind"] == "StatefulSet" && set["metadata"]["name"] == "cache" => {
+            let wanted = usize::try_from(set["spec"]["replicas"].as_u64().unwrap()).unwrap();
+            let stops_all = wanted == 0 && cluster.has_volumes();
+            if wanted < cluster.replicas() && !stops_all {
+                assert_eq!(wanted + 1, cluster.replicas(), "two instances are removed at once: {cluster}");
+                assert!(others_are_in_sync(wanted, wanted), "a second instance is away: {cluster}");
+            }
+        }
+        Step::Abandon(pod, _) => {
+            assert_ready_primary();
+            assert_eq!(cluster.state(cluster::ordinal(pod)), Some(State::OnLostNode));
+        }
+        Step::DeleteClaim(claim, _) => {
+            assert_ready_primary();
+            assert!(cluster.claims[&cluster::ordinal(claim)].is_lost, "data is deleted: {cluster}");
+        }
+        Step::Create(_)
+        | Step::Apply(_)
+        | Step::SetPassword(..)
+        | Step::Leave(_)
+        | Step::Grow(..)
+        | Step::Replace(..) => {}
+    }
+}
+
+/// Lets the operator and Kubernetes take turns until neither has anything left to do.
+fn settle(cluster: &mut Cluster, order: &[Index]) {
+    for task in order.iter().cycle().take(MAX_TURNS) {
+        let has_written = reconcile(cluster, usize::MAX);
+        if !cluster.advance(*task) && !has_written && !cluster.repair_by_hand() {
+            return;
+        }
+    }
+    panic!("the group doesn't come to rest: {cluster} {:?}", cluster.plan().steps);
+}
+
+proptest! {
+    // The variables PROPTEST_CASES and PROPTEST_RNG_SEED choose other cases.
+    #![proptest_config(ProptestConfig { cases: 100, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+    #[test]
+    fn from_any_state_a_group_comes_to_rest_by_safe_steps(
+        has_volumes: bool,
+        starts_at_rest: bool,
+        events in proptest::collection::vec(event(), 0..30),
+        order in proptest::collection::vec(any::<Index>(), 1..8),
+    ) {
+        let mut cluster = Cluster::new(has_volumes);
+        if starts_at_rest {
+            settle(&mut cluster, &order);
+        }
+        for event in events {
+            happen(&mut cluster, event);
+        }
+        settle(&mut cluster, &order);
+
+        let status = cluster.plan().status;
+        prop_assert_eq!(&status.condition("Ready").unwrap().reason, "Ready", "{}", cluster);
+        prop_assert_eq!(status.replicas, cluster.group.spec.replicas);
+        prop_assert_eq!(cluster.outdated(), [0; 0]);
+        cluster.assert_all_follows_the_spec();
+    }
+}
