@@ -6,7 +6,7 @@ use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
+use rcgen::{BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
@@ -35,6 +35,15 @@ impl Certs {
 
     /// As [`Certs::issue`], with a certificate that expires at the beginning of this year.
     pub(crate) fn issue_until(&self, year: i32) {
+        self.issue_with(|params| params.not_after = rcgen::date_time_ymd(year, 1, 1));
+    }
+
+    /// As [`Certs::issue`], with a certificate that servers refuse from a client.
+    pub(crate) fn issue_for_servers_only(&self) {
+        self.issue_with(|params| params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth]);
+    }
+
+    fn issue_with(&self, change: impl FnOnce(&mut CertificateParams)) {
         let dir = self.dir.path();
         let ca_key = KeyPair::generate().unwrap();
         let mut params = CertificateParams::new(vec!["vedette test authority".to_owned()]).unwrap();
@@ -46,7 +55,7 @@ impl Certs {
         let names = ["localhost", "127.0.0.1", "::1"].map(str::to_owned);
         let mut params = CertificateParams::new(names).unwrap();
         params.distinguished_name.push(DnType::CommonName, "vedette test node");
-        params.not_after = rcgen::date_time_ymd(year, 1, 1);
+        change(&mut params);
         let cert = params.signed_by(&key, &issuer).unwrap();
         fs::write(dir.join("ca.crt"), ca.pem()).unwrap();
         fs::write(dir.join("node.crt"), cert.pem()).unwrap();

@@ -113,6 +113,12 @@ pub fn trusting(
     with_verifier(verifier, identity.map(parse).transpose()?, "")
 }
 
+/// When the first certificate in `pem` expires, in seconds since the Unix epoch. `None` if it can't be read.
+pub(crate) fn expiry(pem: &[u8]) -> Option<i64> {
+    let der = CertificateDer::from_pem_slice(pem).ok()?;
+    Some(Certificate::parse(&der)?.not_after)
+}
+
 fn with_verifier(
     verifier: CaVerifier,
     identity: Option<Arc<CertifiedKey>>,

@@ -13,6 +13,7 @@ use crate::link::tls;
 use crate::operator::plan::{
     Applied, Certificates, Foreign, Live, has_certificates, is_foreign, is_leaving, is_ready, may_run,
 };
+use crate::operator::render::AUTH_CLIENTS;
 use crate::operator::types::{PLAIN_PORT, TLS_PORT};
 use crate::protocol::info::Info;
 use crate::protocol::resp::Reply;
@@ -121,8 +122,15 @@ async fn configure(
     applied: &mut Applied,
     log_change: impl Fn(&str),
 ) -> Result<(), Error> {
+    let mut settings = live.settings_for(pod);
     if let Some(certificates) = certificates {
-        connect_with_tls(client, certificates).await?;
+        let accepts_certificate = connect_with_tls(client, certificates).await?;
+        if !accepts_certificate && settings.get(AUTH_CLIENTS).is_some_and(|value| value != "no") {
+            // A server that required a certificate would refuse the operator, which then couldn't undo that.
+            settings.remove(AUTH_CLIENTS);
+            let why = "the group's certificate must be valid and have the usage 'client auth'";
+            applied.refused.insert(AUTH_CLIENTS.to_owned(), why.to_owned());
+        }
         load_certificate(client, certificates, applied).await?;
     }
     let before = list_users(client).await?;
@@ -141,7 +149,7 @@ async fn configure(
     if list_users(client).await? != before {
         log_change("the users");
     }
-    for (name, value) in &live.settings_for(pod) {
+    for (name, value) in &settings {
         let reply = client.ask(&["CONFIG", "GET", name]).await?;
         let known = reply.field(name);
         if known == Some(value.as_str()) {
@@ -162,8 +170,8 @@ async fn configure(
     Ok(())
 }
 
-/// Connects with the first client certificate that the server accepts, or without one.
-async fn connect_with_tls(client: &mut Client, certificates: &Certificates) -> Result<(), Error> {
+/// Connects with the first client certificate that the server accepts, or without one. Returns whether it accepts one.
+async fn connect_with_tls(client: &mut Client, certificates: &Certificates) -> Result<bool, Error> {
     // A certificate can only be replaced after its expiry if the operator still accepts it.
     let pinned = certificates.identities.join("\n");
     let mut result = Ok(());
@@ -177,13 +185,13 @@ async fn connect_with_tls(client: &mut Client, certificates: &Certificates) -> R
         };
         // A replica without a primary replies with an error, but keeps the connection.
         if client.certificate().is_some() {
-            return Ok(());
+            return Ok(identity.is_some());
         }
         if matches!(&result, Err(Error::Silent(error)) if error.kind() == ErrorKind::TimedOut) {
             break;
         }
     }
-    result
+    result.map(|()| false)
 }
 
 /// Lets the server read its files again if it doesn't present the newest certificate.

@@ -1,8 +1,12 @@
 //! The certificates of a group. Another program, such as cert-manager, writes them into a Secret.
 
+use std::time::Duration;
+
+use jiff::Timestamp;
 use serde_json::Value;
 
 use super::{Observed, Problem, id, passwords, pods};
+use crate::link::tls;
 use crate::operator::render::{self, CONFIG_FILE, IDENTITY, TRUSTED, fleet};
 use crate::operator::types::RedisGroup;
 use crate::types::objects::TLS_CLIENT_FILE;
@@ -24,6 +28,26 @@ pub(in crate::operator) struct Certificates {
     /// What the operator presents, each a certificate with its private key: the new one, then the previous one until all
     /// instances have loaded the new one.
     pub(in crate::operator) identities: Vec<String>,
+}
+
+impl Certificates {
+    /// The time until the certificate expires. `None` if it has expired.
+    pub(super) fn valid_for(&self, now: Timestamp) -> Option<Duration> {
+        self.expiry()?.duration_since(now).try_into().ok()
+    }
+
+    /// Reports an expired certificate. The probes use no TLS, so the instances stay ready.
+    pub(super) fn expired(&self, now: Timestamp) -> Option<Problem> {
+        let expiry = self.expiry().filter(|expiry| *expiry < now)?;
+        let message = format!(
+            "The certificate of spec.tls expired at {expiry}, so clients refuse the instances. Renew it in its Secret"
+        );
+        Some(Problem { reason: "CertificateExpired", message, is_stalled: true })
+    }
+
+    fn expiry(&self) -> Option<Timestamp> {
+        Timestamp::from_second(tls::expiry(self.certificate.as_bytes())?).ok()
+    }
 }
 
 /// Whether an instance has certificates, and so the port with TLS.

@@ -196,7 +196,7 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
     };
 
     let passwords = passwords::passwords(group, seen, fleet_password);
-    let again = due_in(group, seen, next, &passwords);
+    let again = due_in(seen, next, &passwords, certificates.as_ref());
     let replicas = match next {
         Next::Scale(replicas) => replicas,
         Next::Rest | Next::Wait(_) | Next::Evict(_) => instances.replicas,
@@ -281,16 +281,28 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
     if !steps.is_empty() && next == Next::Rest {
         next = Next::Wait(Waiting::Controller);
     }
-    let problem = certificates::member_without_certificate(group, seen).or_else(|| unreachable(group, seen));
+    let expired = certificates.and_then(|certificates| certificates.expired(seen.now));
+    let problem = expired
+        .or_else(|| certificates::member_without_certificate(group, seen))
+        .or_else(|| unreachable(group, seen));
     Plan { steps, status: report(next, problem), again }
 }
 
 /// The time until something changes that no watch reports.
-fn due_in(group: &RedisGroup, seen: &Observed, next: Next, passwords: &Passwords) -> Option<Duration> {
-    let awaits_certificate = group.spec.tls.is_some() && !seen.applied.has_new_certificates;
+fn due_in(
+    seen: &Observed,
+    next: Next,
+    passwords: &Passwords,
+    certificates: Option<&Certificates>,
+) -> Option<Duration> {
+    let awaits_certificate = certificates.is_some() && !seen.applied.has_new_certificates;
     let awaits_link = matches!(next, Next::Wait(Waiting::Link(_)));
     let poll = (awaits_certificate || awaits_link).then_some(POLL_INTERVAL);
-    [poll, passwords::next_expiry(passwords, seen.now), recovery::due_in(seen)].into_iter().flatten().min()
+    let expiry = certificates.and_then(|certificates| certificates.valid_for(seen.now));
+    [poll, expiry, passwords::next_expiry(passwords, seen.now), recovery::due_in(seen)]
+        .into_iter()
+        .flatten()
+        .min()
 }
 
 /// Without the certificate, nothing is created but the request for it.

@@ -107,7 +107,8 @@ fn a_group_with_volumes_keeps_its_data_and_changes_to_tls_under_writes() {
     tls_is_added_while_clients_write(&site);
     the_port_without_tls_is_closed_last(&site);
     writers.wait_for_writes();
-    an_expired_certificate_is_replaced(&site);
+    an_expired_certificate_is_reported_and_replaced(&site);
+    a_certificate_for_servers_only_does_not_lock_the_operator_out(&site);
     client_certificates_become_required(&site);
     writers.wait_for_writes();
     a_certificate_of_another_ca_takes_effect_without_a_restart(&site);
@@ -157,16 +158,34 @@ fn the_port_without_tls_is_closed_last(site: &Site) {
     assert!(site.secret("cache-auth", "uri").starts_with("rediss://"));
 }
 
-fn an_expired_certificate_is_replaced(site: &Site) {
+/// Gives the Secret and the Pods the certificate that was issued last, and waits until the servers have loaded it.
+fn renew(site: &Site) {
+    write_secret(site);
+    site.pods("cache").iter().for_each(|(pod, _)| site.kubelet.refresh_volumes(pod));
+    wait_for_certificate(site);
+}
+
+fn an_expired_certificate_is_reported_and_replaced(site: &Site) {
     let before = site.pods("cache");
-    for year in [2020, 4096] {
-        site.certs.issue_until(year);
-        write_secret(site);
-        before.iter().for_each(|(pod, _)| site.kubelet.refresh_volumes(pod));
-        wait_for_certificate(site);
-    }
+    site.certs.issue_until(2020);
+    renew(site);
+    site.wait_for_reason("cache", "CertificateExpired");
+    site.certs.issue();
+    renew(site);
     site.wait_until_ready("cache");
     assert_eq!(site.pods("cache"), before);
+}
+
+fn a_certificate_for_servers_only_does_not_lock_the_operator_out(site: &Site) {
+    site.certs.issue_for_servers_only();
+    renew(site);
+    site.apply("cache", spec(2, "2Gi", &json!({"issuer": {"name": "own"}, "clients": "Required"}))).unwrap();
+    site.wait_for_reason("cache", "SettingRefused");
+    assert!(site.status("cache").to_string().contains("'client auth'"));
+    site.apply("cache", spec(2, "2Gi", &json!({"issuer": {"name": "own"}}))).unwrap();
+    site.wait_until_ready("cache");
+    site.certs.issue();
+    renew(site);
 }
 
 fn client_certificates_become_required(site: &Site) {
