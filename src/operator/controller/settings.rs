@@ -54,7 +54,7 @@ impl Operator {
                 continue;
             } else {
                 client.user = Some("vedette-operator".to_owned());
-                client.passwords = vec![live.password.clone().into()];
+                client.passwords = live.passwords.clone().map(Into::into).into();
                 configure(&mut client, live, pod, certificates, &mut applied, log_change).await
             };
             let answer = match configured {

@@ -11,9 +11,9 @@ use crate::operator::types::RedisGroup;
 /// The configuration that the operator sends to running instances.
 #[derive(Clone, Default)]
 pub(in crate::operator) struct Live {
-    /// The password of the user `vedette-operator`.
-    pub(in crate::operator) password: String,
-    /// All users except the operator's own, and their rules.
+    /// The passwords of the user `vedette-operator`.
+    pub(in crate::operator) passwords: [String; 2],
+    /// All users, and their rules.
     pub(in crate::operator) users: BTreeMap<String, String>,
     /// Directives and their values.
     pub(in crate::operator) settings: BTreeMap<String, String>,
@@ -98,7 +98,7 @@ pub(in crate::operator) fn live(group: &RedisGroup, seen: &Observed) -> Option<L
     let certificates = certificates::certificates(group, seen).ok()?;
     Some(Live {
         users: passwords::live_users(group, seen, &passwords),
-        password: passwords.operator,
+        passwords: [passwords.operator, passwords.recovery],
         settings,
         derives_maxmemory: !group.spec.config.contains_key(render::MAXMEMORY),
         certificates,

@@ -389,7 +389,7 @@ fn unreachable(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
     let (pod, why) = seen.applied.unreachable.first_key_value()?;
     let message = format!(
         "The operator can't log in to Pod '{pod}': {why}. NetworkPolicies must admit the operator. If the Secret \
-         '{}-users' was deleted, delete the Pods one by one",
+         '{}-users' was deleted while the password changed, delete the Pods one by one",
         group.name()
     );
     Some(Problem { reason: "InstanceUnreachable", message, is_stalled: false })

@@ -6,7 +6,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde_json::Value;
 
-use super::{Observed, Problem, Step, id};
+use super::{Observed, Problem, Step, id, pods};
 use crate::operator::render::{self, Password, Passwords, fleet};
 use crate::operator::types::{RedisGroup, User};
 
@@ -88,8 +88,10 @@ pub(super) fn passwords(group: &RedisGroup, seen: &Observed, fleet: &str) -> Pas
     let source = source_password(group, seen);
     let current = Login::of_default_user(group, seen).password().or_else(|| source.clone());
     let current = current.unwrap_or_else(|| seen.new_passwords.default_user.clone());
+    let has_foreign_pods = seen.pods.iter().any(pods::is_foreign);
     Passwords {
-        default_user: with_previous("default", current, source),
+        recovery: render::password_hash(&format!("{}{current}", group.uid())),
+        default_user: with_previous("default", current, source.filter(|_| has_foreign_pods)),
         is_open: !group.spec.auth.enabled,
         users: group.spec.users.iter().map(of_user).collect(),
         fleet: fleet.to_owned(),
@@ -118,9 +120,12 @@ pub(super) fn live_users(
     seen: &Observed,
     passwords: &Passwords,
 ) -> BTreeMap<String, String> {
-    let stored = Login::of_default_user(group, seen).password();
-    let default_rules = stored.map(|_| format!("resetpass {}", passwords.default_rules()));
-    let mut users = BTreeMap::from([("default".to_owned(), default_rules.unwrap_or_default())]);
+    let is_stored = Login::of_default_user(group, seen).password().is_some();
+    let replace = |hashes: String| if is_stored { format!("resetpass {hashes}") } else { String::new() };
+    let mut users = BTreeMap::from([
+        ("default".to_owned(), replace(passwords.default_rules())),
+        ("vedette-operator".to_owned(), replace(passwords.operator_hashes())),
+    ]);
     // This user keeps its former passwords until a restart: the files in the Pods change only after a while.
     users.insert("vedette".to_owned(), passwords.fleet_rules());
     for (user, password) in group.spec.users.iter().zip(&passwords.users) {

@@ -56,12 +56,20 @@ pub(in crate::operator) struct Passwords {
     pub(in crate::operator) fleet: String,
     /// The password of the user `vedette-operator`.
     pub(in crate::operator) operator: String,
+    /// A second password of that user, for the case that the Secret `NAME-users` is deleted. It is derived from the
+    /// group's uid and the password of the default user, who has all rights anyway.
+    pub(in crate::operator) recovery: String,
 }
 
 impl Passwords {
     /// The passwords of the default user, as ACL rules.
     pub(in crate::operator) fn default_rules(&self) -> String {
         if self.is_open { "nopass".to_owned() } else { self.default_user.hashes() }
+    }
+
+    /// The passwords of the user `vedette-operator`, as ACL rules.
+    pub(in crate::operator) fn operator_hashes(&self) -> String {
+        format!("#{} #{}", password_hash(&self.operator), password_hash(&self.recovery))
     }
 
     /// The ACL rules of the user `vedette`.
@@ -134,7 +142,7 @@ pub(super) fn users(group: &RedisGroup, inputs: &Inputs<'_>) -> Wanted {
     let fixed = [
         ("default", format!("on {} ~* &* +@all", passwords.default_rules())),
         ("vedette", passwords.fleet_rules()),
-        ("vedette-operator", format!("on #{} {OPERATOR_RIGHTS}", password_hash(&passwords.operator))),
+        ("vedette-operator", format!("on {} {OPERATOR_RIGHTS}", passwords.operator_hashes())),
     ];
     let users = additional().map(|(user, password)| (&*user.name, user_rules(&user.rules, password)));
     let users = fixed.into_iter().chain(users);

@@ -52,6 +52,18 @@ pub(super) fn a_missing_password_locks_no_client_out(site: &Site) {
     }
 }
 
+/// The new Secret has another password for the operator.
+pub(super) fn a_deleted_secret_of_the_users_does_not_lock_the_operator_out(site: &Site) {
+    let old = site.secret("cache-users", "operator");
+    site.delete_object("v1", "Secret", "cache-users");
+    eventually("the Secret exists again", || site.names("v1", "Secret").contains(&"cache-users".to_owned()));
+    let new = site.secret("cache-users", "operator");
+    for (pod, _) in site.pods("cache") {
+        poll(&format!("{pod} accepts the new password"), || log_in(site, &pod, "vedette-operator", &new));
+        log_in(site, &pod, "vedette-operator", &old).unwrap_err();
+    }
+}
+
 /// The user's Secret has no label of the operator, as if another program wrote it.
 pub(super) fn passwords_come_from_a_secret_of_the_user(site: &Site) {
     let users = json!([{"name": "reports", "secretName": "shop"}]);
