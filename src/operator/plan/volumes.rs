@@ -22,14 +22,12 @@ pub(super) fn growth(group: &RedisGroup, set: Option<&Value>, claims: &[Value]) 
     let (Some(storage), Some(set)) = (&group.spec.storage, set) else { return Vec::new() };
     let units = |size: Option<&Value>| Quantity(size?.as_str()?.to_owned()).units();
     let (Some(wanted), Some(known)) = (storage.size.units(), units(size(set))) else { return Vec::new() };
-    if wanted <= known {
-        return Vec::new();
-    }
-    let small = claims.iter().filter(|claim| {
+    // Claims may be older than the StatefulSet. The API server enlarges only those that are bound.
+    let small = claims.iter().filter(|claim| claim["status"]["phase"] == "Bound").filter(|claim| {
         units(claim.pointer("/spec/resources/requests/storage")).is_some_and(|known| known < wanted)
     });
     let steps: Vec<Step> = small.map(|claim| Step::Grow(id(claim), storage.size.clone())).collect();
-    if !steps.is_empty() {
+    if !steps.is_empty() || wanted <= known {
         return steps;
     }
     let uid = set["metadata"]["uid"].as_str().unwrap_or_default();
@@ -39,4 +37,23 @@ pub(super) fn growth(group: &RedisGroup, set: Option<&Value>, claims: &[Value]) 
 /// The items of a list lack their kind.
 fn id(claim: &Value) -> ObjectId {
     ObjectId { api_version: "v1".to_owned(), kind: "PersistentVolumeClaim".to_owned(), ..ObjectId::of(claim) }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::operator::types::Storage;
+
+    #[test]
+    fn a_bound_claim_from_an_earlier_stateful_set_is_enlarged() {
+        let size = Quantity("2Gi".to_owned());
+        let mut group = RedisGroup::default();
+        group.spec.storage = Some(Storage { size: size.clone(), ..Storage::default() });
+        let claim = |size: &str, phase: &str| json!({"spec": {"resources": {"requests": {"storage": size}}}, "status": {"phase": phase}});
+        let set = json!({"spec": {"volumeClaimTemplates": [claim("2Gi", "Pending")]}});
+        let claims = [claim("1Gi", "Bound"), claim("1Gi", "Pending"), claim("2Gi", "Bound")];
+        assert_eq!(growth(&group, Some(&set), &claims), [Step::Grow(id(&claims[0]), size)]);
+    }
 }
