@@ -39,7 +39,7 @@ STATIC = $(TARGET)/$(HOST)/release/vedette
 PREFIX ?= /usr/local
 DESTDIR ?=
 
-.PHONY: help build test soak fmt fmt-check lint doc deny unit daemon simulation system conformance fuzz static-build static dist bench bench-table bench-console bench-kubernetes demo install clean
+.PHONY: help build test soak fmt fmt-check lint doc deny unit daemon simulation system conformance fuzz static-build static dist bench bench-table bench-console bench-static bench-kubernetes demo install clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -107,6 +107,9 @@ static-build: ## build a static program; takes minutes
 
 static: static-build ## also test it without shared libraries; needs root, not part of `make test`
 	tests/static $(STATIC)
+
+bench-static: static-build ## compare the CPU time per query of the static and the dynamic program
+	$(CARGO) $(RUN) bench --bench static -- $(STATIC)
 
 dist: static ## build the files of a release in target/dist: archive, package, image, chart, SBOM, checksums
 	tests/needs dist
