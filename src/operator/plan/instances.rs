@@ -3,7 +3,7 @@
 //! Three rules hold for every sequence of steps:
 //!
 //! - At most one instance is unavailable because of the operator. The next is evicted only when all are in sync.
-//! - The primary is replaced last. The fleet sees its eviction and moves the role before it ends.
+//! - The primary is replaced last. The fleet moves its role before that.
 //! - A Pod that may have the only copy of the data is never evicted.
 
 /// An instance's Pod.
@@ -11,7 +11,7 @@
 pub(crate) struct Pod {
     /// Its number in the StatefulSet.
     pub(crate) ordinal: i32,
-    /// Whether it was created from the newest Pod template.
+    /// Whether it was created from the newest Pod template, and wasn't asked to leave.
     pub(crate) is_updated: bool,
     /// Whether the kubelet reports it as ready. A replica is ready after its first synchronization, but also while
     /// the fleet knows no primary.

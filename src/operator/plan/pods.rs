@@ -23,7 +23,8 @@ pub(super) fn instances(
     let found = pods.iter().filter_map(|pod| {
         Some(Pod {
             ordinal: ordinal(group, name(pod))?,
-            is_updated: revision.is_some()
+            is_updated: !is_asked_to_leave(pod)
+                && revision.is_some()
                 && pod["metadata"]["labels"].get("controller-revision-hash") == revision,
             is_ready: is_ready(pod),
             is_in_sync: seen.applied.in_sync.contains(name(pod)),
@@ -82,8 +83,8 @@ fn ordinal(group: &RedisGroup, pod: &str) -> Option<i32> {
 
 /// The next step that replaces a Pod.
 ///
-/// The operator's own Pods switch over in their preStop hook, after the eviction. Adopted Pods have no such hook,
-/// so their switchover must come before the eviction.
+/// A primary first hands over its role, and is evicted as a replica. So the switchover doesn't compete with the kubelet
+/// for the CPU, the primary stays while the fleet is down, and adopted Pods need no preStop hook.
 pub(super) fn replacement(
     group: &RedisGroup,
     pods: &[Value],
@@ -92,11 +93,15 @@ pub(super) fn replacement(
 ) -> Option<Step> {
     let pod = pods.iter().find(|pod| ordinal(group, name(pod)) == Some(wanted))?;
     let named = id(group, "v1", "Pod", name(pod));
-    if is_foreign(pod) && primary == Some(wanted) && pods.len() > 1 {
-        let is_asked = pod["metadata"]["annotations"].get(LEAVING).is_some();
-        return (!is_asked).then_some(Step::Leave(named));
+    if primary == Some(wanted) && is_ready(pod) && pods.len() > 1 {
+        return (!is_asked_to_leave(pod)).then_some(Step::Leave(named));
     }
     Some(Step::Evict(named, pod["metadata"]["uid"].as_str()?.to_owned()))
+}
+
+/// The fleet never promotes such a Pod, so it must be replaced even if the update is taken back.
+fn is_asked_to_leave(pod: &Value) -> bool {
+    pod["metadata"]["annotations"].get(LEAVING).is_some()
 }
 
 fn condition<'p>(pod: &'p Value, kind: &str) -> Option<&'p Value> {

@@ -77,7 +77,11 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
         Next::Rest => return None,
         Next::Scale(count) => ("Scaling", format!("The number of instances changes to {count}")),
         Next::Evict(ordinal) if instances.primary == Some(ordinal) => {
-            ("UpdatingPrimary", format!("The primary '{}' hands over its role and is replaced", pod(ordinal)))
+            let message = format!(
+                "The primary '{}' hands over its role and is replaced. If this takes long, see 'kubectl logs vedette-0'",
+                pod(ordinal)
+            );
+            ("UpdatingPrimary", message)
         }
         Next::Evict(ordinal) => ("UpdatingReplicas", format!("The replica '{}' is replaced", pod(ordinal))),
         Next::Wait(Waiting::Instance(ordinal)) if instances.pods.iter().all(|pod| pod.ordinal != ordinal) => {
@@ -113,9 +117,7 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
         }
         Next::Wait(Waiting::Switchover(ordinal)) => {
             let name = pod(ordinal);
-            // Only the operator's own Pods hand over their role when they are deleted.
-            let is_foreign = seen.pods.iter().any(|pod| pods::name(pod) == name && pods::is_foreign(pod));
-            let command = if is_foreign && seen.pods.len() > 1 {
+            let command = if seen.pods.len() > 1 {
                 format!("annotate pod {name} {LEAVING}=yes")
             } else {
                 format!("delete pod {name}")

@@ -14,7 +14,7 @@ use crate::operator::plan::{
 };
 use crate::operator::render::{MANAGER, digest};
 use crate::operator::types::{Quantity, RedisGroup};
-use crate::types::objects::POD_KEY;
+use crate::types::objects::{LEAVING, POD_KEY};
 
 /// A Secret with a certificate, which the user has created.
 pub(super) const TLS_SECRET: &str = "certificate";
@@ -46,6 +46,7 @@ impl State {
 
 pub(super) struct Pod {
     pub(super) state: State,
+    is_asked_to_leave: bool,
     /// The template from which it was created.
     template: Value,
     /// The digest of this template.
@@ -120,12 +121,12 @@ impl Cluster {
         self.primary().and_then(|primary| self.state(primary)).is_some_and(State::is_ready)
     }
 
-    /// The Pods whose template isn't that of the StatefulSet.
+    /// The Pods whose template isn't that of the StatefulSet, or that were asked to leave.
     pub(super) fn outdated(&self) -> Vec<usize> {
         let template = self.set().map(|set| &set["spec"]["template"]);
         self.pods
             .iter()
-            .filter(|(_, pod)| Some(&pod.template) != template)
+            .filter(|(_, pod)| pod.is_asked_to_leave || Some(&pod.template) != template)
             .map(|(ordinal, _)| *ordinal)
             .collect()
     }
@@ -266,7 +267,8 @@ impl Cluster {
             Step::DeleteClaim(claim, _) => self.claims.get_mut(&ordinal(claim)).unwrap().is_deleted = true,
             Step::Grow(claim, size) => self.claims.get_mut(&ordinal(claim)).unwrap().size = json!(size),
             Step::Replace(set, _) => drop(self.objects.remove(set).unwrap()),
-            Step::SetPassword(..) | Step::Leave(_) => panic!("only for objects of the user: {step:?}"),
+            Step::Leave(pod) => self.pods.get_mut(&ordinal(pod)).unwrap().is_asked_to_leave = true,
+            Step::SetPassword(..) => panic!("only for objects of the user: {step:?}"),
         }
     }
 
@@ -295,6 +297,9 @@ impl Cluster {
         metadata["name"] = format!("cache-{ordinal}").into();
         metadata["uid"] = "u".into();
         metadata["labels"]["controller-revision-hash"] = pod.revision.as_str().into();
+        if pod.is_asked_to_leave {
+            metadata["annotations"][LEAVING] = "yes".into();
+        }
         if pod.state.is_deleted() {
             // The present time is the beginning of 1970.
             let year = if pod.state == State::OnLostNode { 1969 } else { 1971 };
@@ -343,6 +348,8 @@ impl Cluster {
             );
         }
         let has_primary = self.has_ready_primary();
+        let needs_primary =
+            !has_primary || self.primary().is_some_and(|primary| self.pods[&primary].is_asked_to_leave);
         for (&ordinal, pod) in &self.pods {
             let is_surplus = self.set().is_some() && ordinal >= self.replicas();
             let has_lost_volume = self.claims.get(&ordinal).is_some_and(|claim| claim.is_lost);
@@ -355,7 +362,7 @@ impl Cluster {
                 State::Unlinked if has_primary => Some(Task::ChangePod(ordinal, State::InSync)),
                 State::Unlinked | State::InSync => {
                     let has_service = self.objects.contains_key(&self.service_id());
-                    (has_service && !has_primary).then_some(Task::Promote(ordinal))
+                    (has_service && needs_primary && !pod.is_asked_to_leave).then_some(Task::Promote(ordinal))
                 }
             });
         }
@@ -376,8 +383,15 @@ impl Cluster {
                 if let Some(size) = size {
                     self.claims.entry(ordinal).or_insert(Claim { size, is_lost: false, is_deleted: false });
                 }
-                self.pods
-                    .insert(ordinal, Pod { state: State::Pending, revision: digest(&template), template });
+                self.pods.insert(
+                    ordinal,
+                    Pod {
+                        state: State::Pending,
+                        is_asked_to_leave: false,
+                        revision: digest(&template),
+                        template,
+                    },
+                );
             }
             Task::ChangePod(ordinal, state) => self.pods.get_mut(&ordinal).unwrap().state = state,
             Task::RemovePod(ordinal) => {

@@ -94,7 +94,7 @@ fn assert_safe(cluster: &Cluster, step: &Step) {
     let assert_ready_primary =
         || assert!(cluster.has_ready_primary(), "the only copy may be lost: {cluster}");
     match step {
-        Step::Evict(pod, _) => {
+        Step::Evict(pod, _) | Step::Leave(pod) => {
             let ordinal = cluster::ordinal(pod);
             let state = cluster.pods[&ordinal].state;
             if state != State::Pending {
@@ -129,12 +129,7 @@ fn assert_safe(cluster: &Cluster, step: &Step) {
             assert_ready_primary();
             assert!(cluster.claims[&cluster::ordinal(claim)].is_lost, "data is deleted: {cluster}");
         }
-        Step::Create(_)
-        | Step::Apply(_)
-        | Step::SetPassword(..)
-        | Step::Leave(_)
-        | Step::Grow(..)
-        | Step::Replace(..) => {}
+        Step::Create(_) | Step::Apply(_) | Step::SetPassword(..) | Step::Grow(..) | Step::Replace(..) => {}
     }
 }
 

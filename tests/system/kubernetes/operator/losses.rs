@@ -47,8 +47,9 @@ fn an_update_waits_for_the_fleet_and_for_a_manual_switchover(site: &Site) {
     site.wait_for_reason("cache", "WaitingForSwitchover");
     let kept = site.pods("cache").into_iter().filter(|pod| before.contains(pod));
     assert_eq!(kept.map(|(name, _)| name).collect::<Vec<_>>(), [primary.as_str()]);
-    assert!(site.status("cache").to_string().contains(&format!("'kubectl delete pod {primary}'")));
-    site.delete_object("v1", "Pod", &primary);
+    let command = format!("'kubectl annotate pod {primary} vedette.dev/leaving=yes'");
+    assert!(site.status("cache").to_string().contains(&command));
+    site.patch("v1", "Pod", &primary, json!({"metadata": {"annotations": {"vedette.dev/leaving": "yes"}}}));
     site.wait_until_ready("cache");
     assert_ne!(site.primary("cache"), Some(primary));
 }

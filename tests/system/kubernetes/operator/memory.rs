@@ -76,6 +76,7 @@ fn an_update_replaces_the_primary_last(site: &Site) {
     assert!(site.pods("cache").iter().all(|pod| !before.contains(pod)), "all Pods are new");
     let evicted = site.evictions().split_off(evictions);
     assert_eq!(evicted.last(), Some(&first), "the primary is evicted last: {evicted:?}");
+    assert!(site.operator.log().contains(&format!("requested a switchover away from the Pod '{first}'")));
     let primary = site.primary("cache").unwrap();
     poll("the new setting is active", || match changes::setting(site, &primary, "databases") {
         value if value == "32" => Ok(()),
