@@ -1,5 +1,5 @@
 # Makes a release of a tag such as v0.2.0: the files of `make dist` for both architectures on the page of the
-# release, and image and charts in GitHub's registry.
+# release, and image and charts in GitHub's registry. tests/system/release.rs runs these steps with a local registry.
 name: release
 on:
   push:
@@ -23,7 +23,7 @@ jobs:
       - uses: actions/checkout@v4
       - name: Let root use git in the folder of the runner's user
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - name: The tag, the program and the charts must have the same version, and the charts must name this image
+      - name: Check that tag, program and charts have the same version, and that the charts name this image
         run: |
           version=${GITHUB_REF_NAME#v}
           grep -qx "version = \"$version\"" Cargo.toml
@@ -47,13 +47,13 @@ jobs:
           merge-multiple: true
       - name: Publish the image under one name for both architectures
         run: |
-          echo "$TOKEN" | skopeo login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
-          echo "$TOKEN" | docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
           version=${GITHUB_REF_NAME#v}
+          echo "$TOKEN" | buildah login --username "$GITHUB_ACTOR" --password-stdin ghcr.io
+          buildah manifest create release
           for arch in amd64 arm64; do
-            skopeo copy "oci-archive:dist/vedette-$version-image-$arch.tar" "docker://$IMAGE:$version-$arch"
+            buildah manifest add release "oci-archive:dist/vedette-$version-image-$arch.tar"
           done
-          docker buildx imagetools create --tag "$IMAGE:$version" "$IMAGE:$version-amd64" "$IMAGE:$version-arm64"
+          buildah manifest push --all release "docker://$IMAGE:$version"
         env:
           TOKEN: ${{ github.token }}
       - name: Publish the charts
@@ -64,12 +64,13 @@ jobs:
           done
         env:
           TOKEN: ${{ github.token }}
-      - name: Publish the files
+      - name: List the checksums of both architectures in one file
         run: |
           cd dist
           rm -f SHA256SUMS
           sha256sum -- * >SHA256SUMS
-          gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes -- *
+      - name: Publish the files
+        run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes dist/*
         env:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}

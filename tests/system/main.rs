@@ -17,3 +17,4 @@ mod guides;
 mod kubernetes;
 mod packages;
 mod real;
+mod release;

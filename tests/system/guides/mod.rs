@@ -18,7 +18,7 @@ use crate::support::{Network, external};
 const FOR_DEVELOPERS: [&str; 4] =
     ["CONTRIBUTING.md", "docs/architecture.md", "docs/benchmarks.md", "docs/simulation.md"];
 
-/// The tests `packages` and `kubernetes::chart` run the commands of this page in fresh systems.
+/// The tests `packages`, `release` and `kubernetes::chart` run the commands of this page in fresh systems.
 const PACKAGES: &str = "docs/packages.md";
 
 fn follow(guide: &str) {
