@@ -18,6 +18,7 @@
 mod audit;
 #[path = "../common/mod.rs"]
 mod common;
+mod create;
 mod endpoints;
 mod faults;
 mod fleet;

@@ -1,7 +1,7 @@
 //! The rows of the table, and the functions that measure them.
 
 use crate::common::{Chapter, Figure, Limit, Measure, Row};
-use crate::{faults, scale, update};
+use crate::{create, faults, scale, update};
 
 /// A row that only vedette has.
 const fn own(id: &'static str, title: &'static str, unit: &'static str, figure: Figure, limit: f64) -> Row {
@@ -88,6 +88,23 @@ pub(crate) const CHAPTERS: &[Chapter] = &[
             ),
         ],
         measure: Measure::Rounds(faults::delete_pod),
+    },
+    Chapter {
+        id: "create",
+        rows: &[
+            Row {
+                digits: 1,
+                ..own(
+                    "create-write",
+                    "RedisGroup applied: first write through the Service",
+                    "s",
+                    Figure::Median,
+                    10.0,
+                )
+            },
+            own("create-pods", "Pods for ten RedisGroups of three", "", Figure::Worst, 33.0),
+        ],
+        measure: Measure::Rounds(create::create),
     },
     Chapter {
         id: "update",
