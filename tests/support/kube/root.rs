@@ -43,7 +43,8 @@ impl Root {
         for (source, target) in &self.mounts {
             command.arg(source).arg(target);
         }
-        command.arg("--").args(self.expanded(words)).envs(&self.environment);
+        command.arg("--");
+        self.add_words(&mut command, words);
         command
     }
 
@@ -51,8 +52,13 @@ impl Root {
     pub(super) fn enter(&self, process: u32, words: &[String]) -> Command {
         let mut command = Command::new("nsenter");
         command.args(["--mount", "--root", "--wd", "--target", &process.to_string(), "--"]);
-        command.args(self.expanded(words)).envs(&self.environment);
+        self.add_words(&mut command, words);
         command
+    }
+
+    fn add_words(&self, command: &mut Command, words: &[String]) {
+        // The developer's KUBECONFIG would take priority over the Pod's ServiceAccount.
+        command.args(self.expanded(words)).env_remove("KUBECONFIG").envs(&self.environment);
     }
 
     /// The words with `$(NAME)` replaced by the variable, as a kubelet does it.
