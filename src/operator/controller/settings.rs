@@ -13,7 +13,7 @@ use crate::link::tls;
 use crate::operator::plan::{
     Applied, Certificates, Foreign, Live, has_certificates, is_foreign, is_leaving, is_ready, may_run,
 };
-use crate::operator::render::AUTH_CLIENTS;
+use crate::operator::render::{AUTH_CLIENTS, OPERATOR_USER};
 use crate::operator::types::{PLAIN_PORT, TLS_PORT};
 use crate::protocol::info::Info;
 use crate::protocol::resp::Reply;
@@ -26,8 +26,6 @@ const LIMIT: Duration = Duration::from_secs(2);
 const CERT_FILE: &str = "tls-cert-file";
 /// Two spellings of the same path, because Redis 6.2 ignores a value that hasn't changed.
 const CERT_PATHS: [&str; 2] = ["/tls/tls.crt", "/tls/./tls.crt"];
-/// Redis 6.2 refuses CONFIG SET with these words while it loads its data. The next attempt comes after that.
-const LOADING: &str = "during loading";
 
 impl Operator {
     /// Sends the certificates, users and settings to the instances, and asks whether they are in sync. This is
@@ -53,7 +51,7 @@ impl Operator {
             } else if !live.may_change {
                 continue;
             } else {
-                client.user = Some("vedette-operator".to_owned());
+                client.user = Some(OPERATOR_USER.to_owned());
                 client.passwords = live.passwords.clone().map(Into::into).into();
                 configure(&mut client, live, pod, certificates, &mut applied, log_change).await
             };
@@ -159,11 +157,10 @@ async fn configure(
             // The server may already have this value in another notation, such as bytes for `1gb`.
             Ok(_) if client.ask(&["CONFIG", "GET", name]).await? == reply => {}
             Ok(_) => log_change(&format!("the setting '{name}'")),
-            Err(Error::Refused(text)) if text.contains(LOADING) => {}
             Err(Error::Refused(text)) if needs_restart(name, known.is_some(), &text) => {
                 applied.needs_restart.insert(name.clone(), value.clone());
             }
-            Err(Error::Refused(text)) => drop(applied.refused.insert(name.clone(), text)),
+            Err(Error::Refused(text)) => record_refusal(applied, name, text),
             Err(error) => return Err(error),
         }
     }
@@ -209,11 +206,18 @@ async fn load_certificate(
     let path = CERT_PATHS[usize::from(known.field(CERT_FILE) == Some(CERT_PATHS[0]))];
     match client.ask(&["CONFIG", "SET", CERT_FILE, path]).await {
         Ok(_) => {}
-        Err(Error::Refused(text)) if text.contains(LOADING) => {}
-        Err(Error::Refused(text)) => drop(applied.refused.insert(CERT_FILE.to_owned(), text)),
+        Err(Error::Refused(text)) => record_refusal(applied, CERT_FILE, text),
         Err(error) => return Err(error),
     }
     Ok(())
+}
+
+/// Records that a server refused CONFIG SET, unless a later attempt will succeed.
+fn record_refusal(applied: &mut Applied, name: &str, error: String) {
+    // Redis 6.2 refuses every setting while it loads its data.
+    if !error.contains("during loading") {
+        applied.refused.insert(name.to_owned(), error);
+    }
 }
 
 /// Whether a server that refuses CONFIG SET with this `error` accepts the directive at its start. An unknown
@@ -223,4 +227,18 @@ fn needs_restart(name: &str, is_known: bool, error: &str) -> bool {
     let is_fixed = error.contains("immutable") || error.contains("Unsupported");
     // CONFIG knows no `loadmodule`.
     (is_known && is_fixed) || name == "loadmodule"
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The errors are those of Redis 6.2.6. The system tests use newer servers.
+    #[test]
+    fn a_refusal_while_the_server_loads_is_not_reported() {
+        let mut applied = Applied::default();
+        record_refusal(&mut applied, "maxmemory", "ERR Only CONFIG GET is allowed during loading".to_owned());
+        record_refusal(&mut applied, "hz", "ERR Invalid argument 'x' for CONFIG SET 'hz'".to_owned());
+        assert_eq!(Vec::from_iter(applied.refused.keys()), ["hz"]);
+    }
 }

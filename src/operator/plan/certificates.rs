@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::{Observed, Problem, id, passwords, pods};
 use crate::link::tls;
-use crate::operator::render::{self, CONFIG_FILE, IDENTITY, TRUSTED, fleet};
+use crate::operator::render::{self, AUTH_CLIENTS, CONFIG_FILE, IDENTITY, TRUSTED, fleet};
 use crate::operator::types::RedisGroup;
 use crate::types::objects::TLS_CLIENT_FILE;
 
@@ -67,7 +67,7 @@ pub(in crate::operator) fn keep_plain_port(group: &mut RedisGroup, pods: &[Value
 pub(in crate::operator) fn postpone_requirement(group: &mut RedisGroup, seen: &Observed) {
     let get = |kind| seen.objects.get(&id(group, "v1", kind, group.name())).unwrap_or(&Value::Null);
     let config = get("ConfigMap")["data"][CONFIG_FILE].as_str().unwrap_or_default();
-    let is_required = config.lines().any(|line| line == "tls-auth-clients yes");
+    let is_required = config.lines().any(|line| line.split_once(' ') == Some((AUTH_CLIENTS, "yes")));
     let is_prepared = get("Service")["metadata"]["annotations"][TLS_CLIENT_FILE].is_string()
         && member_without_certificate(group, seen).is_none();
     if let Some(tls) = &mut group.spec.tls {
@@ -129,5 +129,29 @@ fn trusted(group: &RedisGroup, seen: &Observed, wanted: &str) -> String {
         Some(known) if known.contains(wanted) => known.to_owned(),
         Some(known) => format!("{wanted}\n{known}"),
         None => wanted.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::operator::plan::due_in;
+    use crate::operator::plan::instances::Next;
+    use crate::operator::render::Passwords;
+
+    #[test]
+    fn a_group_at_rest_is_reconciled_when_its_certificate_expires() {
+        let mut params = rcgen::CertificateParams::default();
+        params.not_after = rcgen::date_time_ymd(2030, 1, 2);
+        let certificate = params.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap().pem();
+        let certificates = Certificates { certificate, authority: String::new(), identities: Vec::new() };
+        let at = |time: &str| {
+            let mut seen = Observed { now: time.parse().unwrap(), ..Observed::default() };
+            seen.applied.has_new_certificates = true;
+            let due = due_in(&seen, Next::Rest, &Passwords::default(), Some(&certificates));
+            (due, certificates.expired(seen.now).map(|problem| problem.reason))
+        };
+        assert_eq!(at("2030-01-01T23:00:00Z"), (Some(Duration::from_secs(3600)), None));
+        assert_eq!(at("2030-01-02T00:00:01Z"), (None, Some("CertificateExpired")));
     }
 }

@@ -124,7 +124,7 @@ pub(super) fn live_users(
     let replace = |hashes: String| if is_stored { format!("resetpass {hashes}") } else { String::new() };
     let mut users = BTreeMap::from([
         ("default".to_owned(), replace(passwords.default_rules())),
-        ("vedette-operator".to_owned(), replace(passwords.operator_hashes())),
+        (render::OPERATOR_USER.to_owned(), replace(passwords.operator_hashes())),
     ]);
     // This user keeps its former passwords until a restart: the files in the Pods change only after a while.
     users.insert("vedette".to_owned(), passwords.fleet_rules());
@@ -178,4 +178,32 @@ fn parse(text: &str) -> Option<(String, i64)> {
 /// Formats a time as metav1.Time.
 pub(super) fn written(time: Timestamp) -> String {
     format!("{time:.0}")
+}
+
+#[cfg(test)]
+mod tests {
+    use k8s_openapi::ByteString;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_password_of_the_source_is_added_only_while_its_pods_exist() {
+        let source = json!({"name": "redis", "password": {"secretName": "old", "key": "password"}});
+        let spec = json!({"source": {"statefulSet": source}, "auth": {"secretName": "new"}});
+        let group: RedisGroup =
+            serde_json::from_value(json!({"metadata": {"name": "cache"}, "spec": spec})).unwrap();
+        let secret = |name: &str| {
+            (id(&group, "v1", "Secret", name), json!({"data": {"password": ByteString(name.into())}}))
+        };
+        let previous = |labels: Value| {
+            let pods = vec![json!({"metadata": {"labels": labels}})];
+            let seen = Observed { objects: ["old", "new"].map(secret).into(), pods, ..Observed::default() };
+            let password = passwords(&group, &seen, "fleet").default_user;
+            assert_eq!(password.current, "new");
+            password.previous.map(|(hash, _)| hash)
+        };
+        assert_eq!(previous(json!({})), Some(render::password_hash("old")));
+        assert_eq!(previous(json!({render::GROUP_LABEL: "cache"})), None);
+    }
 }

@@ -21,8 +21,8 @@ pub(super) use self::lease::{first_lease, lease_name};
 pub(super) use self::network::milliseconds;
 pub(super) use self::pods::{ADOPTED, TRUSTED};
 pub(super) use self::secrets::{
-    IDENTITY, OPERATOR, Password, Passwords, password, password_hash, record_keys, text, user_rules,
-    user_secret,
+    IDENTITY, OPERATOR, OPERATOR_USER, Password, Passwords, password, password_hash, record_keys, text,
+    user_rules, user_secret,
 };
 pub(super) use self::server::{AUTH_CLIENTS, FILE as CONFIG_FILE, MAXMEMORY, maxmemory, settings};
 use super::types::{API_GROUP, KIND, RedisGroup, VERSION};

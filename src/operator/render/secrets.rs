@@ -8,7 +8,9 @@ use super::{Inputs, Wanted, object, secret_data};
 use crate::operator::types::RedisGroup;
 use crate::protocol::hex::hex;
 
-/// The key of the Secret `NAME-users` with the password of the user `vedette-operator`.
+/// The ACL user by which the operator logs in to the instances.
+pub(in crate::operator) const OPERATOR_USER: &str = "vedette-operator";
+/// The key of the Secret `NAME-users` with the password of that user.
 pub(in crate::operator) const OPERATOR: &str = "operator";
 /// The key with the last certificate that all instances had loaded, and its private key.
 pub(in crate::operator) const IDENTITY: &str = "identity";
@@ -142,7 +144,7 @@ pub(super) fn users(group: &RedisGroup, inputs: &Inputs<'_>) -> Wanted {
     let fixed = [
         ("default", format!("on {} ~* &* +@all", passwords.default_rules())),
         ("vedette", passwords.fleet_rules()),
-        ("vedette-operator", format!("on {} {OPERATOR_RIGHTS}", passwords.operator_hashes())),
+        (OPERATOR_USER, format!("on {} {OPERATOR_RIGHTS}", passwords.operator_hashes())),
     ];
     let users = additional().map(|(user, password)| (&*user.name, user_rules(&user.rules, password)));
     let users = fixed.into_iter().chain(users);
