@@ -1,0 +1,115 @@
+//! Tests of the records of failovers.
+
+use super::*;
+use crate::types::action::Level;
+use crate::types::ids::GroupName;
+
+const PRIMARY: &str = "master m 10.0.0.1 6379";
+const REPLICA: &str = "slave 10.0.0.2:6379 10.0.0.2 6379 @ m 10.0.0.1 6379";
+const SWITCH: &str = "m 10.0.0.1 6379 10.0.0.2 6379";
+
+fn play(recorder: &mut Recorder, events: &[(u64, &'static str, &str)]) {
+    for (at, name, payload) in events {
+        let group = Some(GroupName::from("m"));
+        let event = Event {
+            level: Level::Warning,
+            name,
+            payload: (*payload).to_owned(),
+            group,
+            run_id: None,
+            epoch: 4,
+        };
+        let now = Time::from_millis(*at);
+        recorder.record(&event, &Circumstances { now, wall: 1_000_000 + at, facts: &|| None });
+    }
+}
+
+#[test]
+fn the_leader_sees_every_phase() {
+    let mut recorder = Recorder::default();
+    let first = [(1000, "+sdown", PRIMARY), (1004, "+odown", "master m 10.0.0.1 6379 #quorum 2/3")];
+    play(&mut recorder, &first);
+    assert_eq!(recorder.records("m")[0].result, None, "it runs");
+    play(
+        &mut recorder,
+        &[
+            (1005, "+try-failover", PRIMARY),
+            (1015, "+elected-leader", PRIMARY),
+            (1016, "+selected-slave", REPLICA),
+            (1038, "+promoted-slave", REPLICA),
+            (1097, "+switch-master", SWITCH),
+        ],
+    );
+    let records = recorder.records("m");
+    assert_eq!(records.len(), 1);
+    let record = &records[0];
+    let steps: Vec<_> = record.steps.iter().map(|step| (step.phase.name(), step.took_us.unwrap())).collect();
+    let expected = [
+        ("detect", 0),
+        ("agree", 4000),
+        ("elect", 10_000),
+        ("select", 1000),
+        ("promote", 22_000),
+        ("reconfigure", 59_000),
+    ];
+    assert_eq!(steps, expected);
+    assert_eq!((record.epoch, record.to.as_deref()), (4, Some("10.0.0.2:6379")));
+    assert_eq!((record.without_primary_us, record.took_us), (Some(38_000), Some(97_000)));
+    assert_eq!(record.result.as_deref(), Some("switched"));
+}
+
+#[test]
+fn an_attempt_without_a_replica_is_followed_by_another() {
+    let mut recorder = Recorder::default();
+    play(
+        &mut recorder,
+        &[
+            (1000, "+sdown", PRIMARY),
+            (1004, "+odown", "master m 10.0.0.1 6379 #quorum 2/3"),
+            (1005, "+try-failover", PRIMARY),
+            (1015, "+elected-leader", PRIMARY),
+            (1265, "-failover-abort-no-good-slave", PRIMARY),
+        ],
+    );
+    let results = |recorder: &Recorder| {
+        recorder.records("m").into_iter().map(|record| record.result.clone()).collect::<Vec<_>>()
+    };
+    assert_eq!(results(&recorder), [None, Some("no_good_replica".to_owned())]);
+    play(&mut recorder, &[(9000, "-sdown", PRIMARY)]);
+    assert_eq!(results(&recorder), [Some("no_good_replica".to_owned())], "the primary came back");
+}
+
+#[test]
+fn a_follower_knows_the_leader_and_the_new_primary() {
+    let mut recorder = Recorder::default();
+    play(
+        &mut recorder,
+        &[(1000, "+sdown", PRIMARY), (1010, "+vote-for-leader", "abc 9"), (1030, "+switch-master", SWITCH)],
+    );
+    let record = recorder.records("m").remove(0);
+    assert_eq!((record.leader.as_str(), record.epoch, record.without_primary_us), ("abc", 9, Some(30_000)));
+}
+
+#[test]
+fn no_record_keeps_running_after_the_outage() {
+    let endings: [&[&str]; 3] =
+        [&["-monitor"], &["+reset-master"], &["-sdown", "-failover-abort-not-elected"]];
+    for ending in endings {
+        let mut recorder = Recorder::default();
+        for name in ["+sdown", "+try-failover"].iter().chain(ending) {
+            play(&mut recorder, &[(1000, name, PRIMARY)]);
+        }
+        assert!(recorder.running.is_empty(), "{ending:?}");
+    }
+}
+
+#[test]
+fn old_records_are_removed() {
+    let mut recorder = Recorder::default();
+    for number in 0..MOST_PER_GROUP as u64 + 5 {
+        play(&mut recorder, &[(number * 10, "+sdown", PRIMARY), (number * 10 + 5, "+switch-master", SWITCH)]);
+    }
+    let records = recorder.records("m");
+    assert_eq!((records.len(), records[99].started_at), (MOST_PER_GROUP, 1_000_050));
+    assert_eq!(recorder.order.len(), MOST_PER_GROUP);
+}

@@ -1,0 +1,88 @@
+//! Scenarios in which another program changes the Service of a group.
+
+use std::time::Duration;
+
+use super::{QUICK, SIZE, world};
+
+#[test]
+fn an_administrators_change_of_the_selector_is_reverted() {
+    let mut world = world(10, QUICK);
+    world.wait_until_started();
+    let mut service = world.api.services["redis"].clone();
+    service.selector.insert("statefulset.kubernetes.io/pod-name".to_owned(), "redis-2".to_owned());
+    let seen = world.api.put_service(service);
+    world.notify_watches(&seen);
+    world.wait_for("the selector is reverted", 5, |world| world.agree_on(0));
+    assert!(
+        world.api.events.iter().any(|event| event.contains("'kubectl' changed Service")),
+        "{:?}",
+        world.api.events
+    );
+}
+
+#[test]
+fn repeated_changes_of_the_selector_are_reverted_more_slowly() {
+    let mut world = world(17, QUICK);
+    world.wait_until_started();
+    let mut last = Duration::ZERO;
+    for _ in 0..4 {
+        let mut service = world.api.services["redis"].clone();
+        service.selector.insert("statefulset.kubernetes.io/pod-name".to_owned(), "redis-2".to_owned());
+        let seen = world.api.put_service(service);
+        world.notify_watches(&seen);
+        let since = world.now;
+        world.wait_for("the selector is reverted", 70, |world| world.agree_on(0));
+        last = world.now.since(since);
+    }
+    assert!(last > Duration::from_secs(30), "{last:?}");
+    // A commit still changes the selector at once.
+    world.kill_container(0);
+    world.wait_for("a new primary", 10, |world| world.agree_on(1) || world.agree_on(2));
+    world.run_for(Duration::from_millis(100));
+    let reasons = ["FailoverStarted", "ReplicaChosen", "PrimaryChanged", "FailoverEnded"];
+    for reason in reasons {
+        assert!(
+            world.api.events.iter().any(|event| event.starts_with(reason)),
+            "{reason}: {:?}",
+            world.api.events
+        );
+    }
+}
+
+#[test]
+fn changes_that_remove_the_epoch_are_reverted_more_slowly_too() {
+    let mut world = world(19, QUICK);
+    world.wait_until_started();
+    let mut last = Duration::ZERO;
+    for _ in 0..4 {
+        let mut service = world.api.services["redis"].clone();
+        service.selector.remove("statefulset.kubernetes.io/pod-name");
+        service.annotations.remove("vedette.dev/epoch");
+        world.rules.allow_lower_epochs();
+        let seen = world.api.put_service(service);
+        world.notify_watches(&seen);
+        let since = world.now;
+        world.wait_for("the selector is reverted", 70, |world| world.agree_on(0));
+        last = world.now.since(since);
+    }
+    assert!(last > Duration::from_secs(30), "{last:?}");
+    assert!(world.api.events.iter().any(|event| event.contains("'kubectl' changed Service")));
+    world.kill_container(0);
+    world.wait_for("a new primary", 10, |world| world.agree_on(1) || world.agree_on(2));
+}
+
+#[test]
+fn a_service_with_an_unknown_epoch_follows_the_next_failover() {
+    let mut world = world(20, QUICK);
+    world.wait_until_started();
+    let mut service = world.api.services["redis"].clone();
+    service.annotations.insert("vedette.dev/epoch".to_owned(), "1040".to_owned());
+    let seen = world.api.put_service(service);
+    world.notify_watches(&seen);
+    world.run_for(Duration::from_secs(30));
+    let reported = world.api.events.iter().filter(|event| event.starts_with("ServiceEpochUnknown")).count();
+    assert!((1..=SIZE).contains(&reported), "{:?}", world.api.events);
+    world.kill_container(0);
+    world.wait_for("a new primary", 10, |world| world.agree_on(1) || world.agree_on(2));
+    assert_eq!(world.lease().unwrap().epoch(), 1041);
+}
