@@ -6,7 +6,7 @@ use std::process::Command;
 use std::thread;
 use std::time::Duration;
 
-use k8s_openapi::api::core::v1::{Pod, Service};
+use k8s_openapi::api::core::v1::{Pod, Secret, Service};
 use kube::Api;
 use kube::api::{DynamicObject, ListParams, Patch, PatchParams};
 use kube::core::{ApiResource, GroupVersionKind};
@@ -27,7 +27,7 @@ const IN_EACH: usize = 20;
 fn a_thousand_groups_need_little_memory_and_no_writes_at_rest() {
     let site = Site::with_control_plane(0, ControlPlane::audited);
     let (host, dir) = (site.client(), TempDir::new().unwrap());
-    // No kubelet runs these Pods. One server, which accepts every password, answers for all of them.
+    // No kubelet runs these Pods. One server answers for all of them.
     let mut command = Command::new(REDIS);
     command.args(["--bind", host.address(), "--protected-mode", "no", "--save", ""]);
     command.args(["--user", "vedette-operator", "on", "nopass", "~*", "&*", "+@all"]);
@@ -69,16 +69,20 @@ fn run_pods(site: &Site, address: &str) -> usize {
         let runs = |pod: &Pod| pod.status.as_ref().is_some_and(|status| status.pod_ip.is_some());
         for pod in pods.items.into_iter().filter(|pod| !runs(pod)) {
             let (name, namespace) = (pod.metadata.name.unwrap(), pod.metadata.namespace.unwrap());
+            let group = name.rsplit_once('-').unwrap().0;
+            // The operator sets its password on the server, so groups that share a server must share it, too.
+            let password = Patch::Merge(json!({"stringData": {"operator": "shared"}}));
+            let secrets = Api::<Secret>::namespaced(client.clone(), &namespace);
+            secrets.patch(&format!("{group}-users"), &PatchParams::default(), &password).await.unwrap();
             let status = Patch::Merge(json!({"status": {
                 "phase": "Running", "podIP": address, "podIPs": [{"ip": address}],
                 "conditions": [{"type": "Ready", "status": "True"}],
             }}));
             let pods = Api::<Pod>::namespaced(client.clone(), &namespace);
             pods.patch_status(&name, &PatchParams::default(), &status).await.unwrap();
-            let service = name.rsplit_once('-').unwrap().0;
             let selector = Patch::Merge(json!({"spec": {"selector": {POD: name}}}));
             let services = Api::<Service>::namespaced(client.clone(), &namespace);
-            services.patch(service, &PatchParams::default(), &selector).await.unwrap();
+            services.patch(group, &PatchParams::default(), &selector).await.unwrap();
         }
         let groups = groups(client).list(&ListParams::default()).await.unwrap();
         let is_ready = |group: &&DynamicObject| {
