@@ -3,7 +3,6 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::LazyLock;
 
 use tempfile::TempDir;
 
@@ -14,13 +13,7 @@ const FILES: &str = "find / -xdev \\( -path /proc -o -path /root -o -path /run -
                      -o -path /var/lib/apt -o -path /var/log/apt -o -path /var/log/journal \\) -prune \
                      -o ! -path /var/log/dpkg.log -print | sort";
 
-/// A package of the program under test, in a folder of its own.
-static PACKAGE: LazyLock<(TempDir, PathBuf)> = LazyLock::new(|| {
-    let folder = TempDir::with_prefix("vedette-package").unwrap();
-    let package = pack(folder.path());
-    (folder, package)
-});
-
+/// Builds a package of the program under test, and returns its path.
 fn pack(folder: &Path) -> PathBuf {
     let program = folder.join("vedette");
     run(Command::new("strip").arg("-o").arg(&program).arg(env!("CARGO_BIN_EXE_vedette")));
@@ -101,7 +94,8 @@ fn check_redis_sentinel(debian: &Debian) {
 fn check(name: &str) {
     // The variable selects another package to test, for example a released one.
     let other = std::env::var_os("VEDETTE_TEST_PACKAGE").map(PathBuf::from);
-    let package = other.unwrap_or_else(|| PACKAGE.1.clone());
+    let folder = TempDir::with_prefix("vedette-package").unwrap();
+    let package = other.unwrap_or_else(|| pack(folder.path()));
     for check in [check_service, check_redis_sentinel] {
         let debian = Debian::new(name);
         prepare(&debian, &package);
