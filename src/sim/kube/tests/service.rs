@@ -2,16 +2,25 @@
 
 use std::time::Duration;
 
-use super::{QUICK, SIZE, world};
+use super::{QUICK, SIZE, World, world};
+use crate::types::objects::Service;
+
+const POD_KEY: &str = "statefulset.kubernetes.io/pod-name";
+
+fn change_service(world: &mut World, change: impl FnOnce(&mut Service)) {
+    let mut service = world.api.services["redis"].clone();
+    change(&mut service);
+    let seen = world.api.put_service(service);
+    world.notify_watches(&seen);
+}
 
 #[test]
 fn an_administrators_change_of_the_selector_is_reverted() {
     let mut world = world(10, QUICK);
     world.wait_until_started();
-    let mut service = world.api.services["redis"].clone();
-    service.selector.insert("statefulset.kubernetes.io/pod-name".to_owned(), "redis-2".to_owned());
-    let seen = world.api.put_service(service);
-    world.notify_watches(&seen);
+    change_service(&mut world, |service| {
+        service.selector.insert(POD_KEY.to_owned(), "redis-2".to_owned());
+    });
     world.wait_for("the selector is reverted", 5, |world| world.agree_on(0));
     assert!(
         world.api.events.iter().any(|event| event.contains("'kubectl' changed Service")),
@@ -26,10 +35,9 @@ fn repeated_changes_of_the_selector_are_reverted_more_slowly() {
     world.wait_until_started();
     let mut last = Duration::ZERO;
     for _ in 0..4 {
-        let mut service = world.api.services["redis"].clone();
-        service.selector.insert("statefulset.kubernetes.io/pod-name".to_owned(), "redis-2".to_owned());
-        let seen = world.api.put_service(service);
-        world.notify_watches(&seen);
+        change_service(&mut world, |service| {
+            service.selector.insert(POD_KEY.to_owned(), "redis-2".to_owned());
+        });
         let since = world.now;
         world.wait_for("the selector is reverted", 70, |world| world.agree_on(0));
         last = world.now.since(since);
@@ -55,12 +63,11 @@ fn changes_that_remove_the_epoch_are_reverted_more_slowly_too() {
     world.wait_until_started();
     let mut last = Duration::ZERO;
     for _ in 0..4 {
-        let mut service = world.api.services["redis"].clone();
-        service.selector.remove("statefulset.kubernetes.io/pod-name");
-        service.annotations.remove("vedette.dev/epoch");
         world.rules.allow_lower_epochs();
-        let seen = world.api.put_service(service);
-        world.notify_watches(&seen);
+        change_service(&mut world, |service| {
+            service.selector.remove(POD_KEY);
+            service.annotations.remove("vedette.dev/epoch");
+        });
         let since = world.now;
         world.wait_for("the selector is reverted", 70, |world| world.agree_on(0));
         last = world.now.since(since);
@@ -75,10 +82,9 @@ fn changes_that_remove_the_epoch_are_reverted_more_slowly_too() {
 fn a_service_with_an_unknown_epoch_follows_the_next_failover() {
     let mut world = world(20, QUICK);
     world.wait_until_started();
-    let mut service = world.api.services["redis"].clone();
-    service.annotations.insert("vedette.dev/epoch".to_owned(), "1040".to_owned());
-    let seen = world.api.put_service(service);
-    world.notify_watches(&seen);
+    change_service(&mut world, |service| {
+        service.annotations.insert("vedette.dev/epoch".to_owned(), "1040".to_owned());
+    });
     world.run_for(Duration::from_secs(30));
     let reported = world.api.events.iter().filter(|event| event.starts_with("ServiceEpochUnknown")).count();
     assert!((1..=SIZE).contains(&reported), "{:?}", world.api.events);
