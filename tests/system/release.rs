@@ -39,6 +39,8 @@ struct Runner {
     _registry: Process,
     network: Network,
     dir: TempDir,
+    /// The value of `PATH`, with Helm.
+    path: String,
 }
 
 impl Runner {
@@ -69,16 +71,16 @@ impl Runner {
         command.args(["serve", "registry.json"]).current_dir(&dir);
         let registry = Process::spawn_at(Some(network.host(0)), "registry", command, dir.path());
         network.host(0).run(|| poll("the registry listens", || TcpStream::connect("127.0.0.1:443")));
-        Self { _registry: registry, network, dir }
+        let path = format!("{}:{}", external("deploy-tools").display(), std::env::var("PATH").unwrap());
+        Self { _registry: registry, network, dir, path }
     }
 
     /// Runs a step of the workflow for a tag, with the variables that GitHub would set.
     fn try_step(&self, step: &Value, tag: &str) -> Output {
         let file = |name: &str| self.dir.path().join(name);
-        let path = format!("{}:{}", external("deploy-tools").display(), std::env::var("PATH").unwrap());
         let mut command = with_hosts(&file("hosts"), Path::new("bash"));
         command.args(["-e", "-c", step["run"].as_str().unwrap()]).current_dir(&self.dir).env_clear();
-        command.env("PATH", path).env("HOME", self.dir.path()).env("TMPDIR", self.dir.path());
+        command.env("PATH", &self.path).env("HOME", self.dir.path()).env("TMPDIR", self.dir.path());
         command.env("SSL_CERT_FILE", file("registry.crt")).env("XDG_RUNTIME_DIR", self.dir.path());
         command.env("CONTAINERS_STORAGE_CONF", file("storage.conf"));
         command.env("VEDETTE", env!("CARGO_BIN_EXE_vedette")).env("SOURCE_DATE_EPOCH", "1");
