@@ -22,7 +22,7 @@ pub(super) fn growth(group: &RedisGroup, set: Option<&Value>, claims: &[Value]) 
     let (Some(storage), Some(set)) = (&group.spec.storage, set) else { return Vec::new() };
     let units = |size: Option<&Value>| Quantity(size?.as_str()?.to_owned()).units();
     let (Some(wanted), Some(known)) = (storage.size.units(), units(size(set))) else { return Vec::new() };
-    // An earlier StatefulSet may have left smaller claims. The API server enlarges only those that are bound.
+    // Claims from an earlier StatefulSet may be too small. The API server enlarges only bound claims.
     let small = claims.iter().filter(|claim| claim["status"]["phase"] == "Bound").filter(|claim| {
         units(claim.pointer("/spec/resources/requests/storage")).is_some_and(|known| known < wanted)
     });
