@@ -115,6 +115,7 @@ dist: static ## build the files of a release in target/dist: archive, package, i
 	tests/needs dist
 	rm -rf $(TARGET)/dist
 	deploy/dist $(STATIC) $(TARGET)/dist
+	tests/dist $(STATIC) $(TARGET)/dist
 
 bench-kubernetes: ## compare a fleet on Kubernetes with redis-sentinel; ROWS=kill,rest measures only these; needs root
 	$(CARGO) $(call RUN,--root) bench $(FEATURES) --bench kubernetes -- $(if $(ROWS),--rows $(ROWS))
