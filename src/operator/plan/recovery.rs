@@ -46,9 +46,11 @@ pub(super) fn is_abandoned(pod: &Value, now: Timestamp) -> bool {
 /// `deletionTimestamp` is the end of the grace period.
 fn deadline(pod: &Value) -> Option<Timestamp> {
     let end: Timestamp = pod["metadata"]["deletionTimestamp"].as_str()?.parse().ok()?;
-    // Only a finalizer keeps a Pod that was deleted by force.
+    // The API server first sets the grace period to 0, and then removes the Pod. If the request ends in between, it must
+    // be repeated. Repeating it doesn't help against a finalizer.
     let is_forced = pod["metadata"]["deletionGracePeriodSeconds"] == 0;
-    end.checked_add(KUBELET_DELAY).ok().filter(|_| !is_forced)
+    let awaits_finalizer = is_forced && pod["metadata"]["finalizers"].get(0).is_some();
+    end.checked_add(KUBELET_DELAY).ok().filter(|_| !awaits_finalizer)
 }
 
 /// A claim in the phase `Lost` has no volume any more, so its deletion deletes no data. It stays until its Pod is
@@ -110,6 +112,8 @@ mod tests {
         let mut late = at(91, pods);
         assert_eq!((plan(&late), due_in(&late)), (vec![Step::Abandon(named("Pod", "b"), "u".into())], None));
         late.pods[1]["metadata"]["deletionGracePeriodSeconds"] = 0.into();
+        assert_eq!(plan(&late).len(), 1, "an interrupted deletion must be repeated");
+        late.pods[1]["metadata"]["finalizers"] = json!(["example.com/keep"]);
         assert_eq!(plan(&late), [], "the step must not be repeated without end");
     }
 
