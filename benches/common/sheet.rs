@@ -124,8 +124,10 @@ impl Sheet {
         let samples = self.sorted(row, kind);
         let broken = self.broken.contains(&(row.id, kind));
         let Some(worst) = samples.last() else {
-            let none = if row.comparable || kind == Kind::Vedette { "-" } else { "not available" };
-            return if broken { "failed" } else { none }.to_owned();
+            if !row.comparable && !matches!(kind, Kind::Before | Kind::Vedette) {
+                return "not available".to_owned();
+            }
+            return if broken { "a round did not finish" } else { "-" }.to_owned();
         };
         let show = |value: f64| format!("{value:.*}", row.digits);
         let unit = if row.unit.is_empty() { String::new() } else { format!(" {}", row.unit) };
@@ -139,7 +141,7 @@ impl Sheet {
             Figure::Worst => format!("{}{unit} (median {middle})", show(*worst)),
             Figure::Always(_) => format!("{} to {} (median {middle})", show(samples[0]), show(*worst)),
         };
-        if broken { format!("{cell}, then failed") } else { cell }
+        if broken { format!("{cell}; a round did not finish") } else { cell }
     }
 
     fn limit(row: &Row) -> String {
