@@ -27,6 +27,17 @@ rules:
   - level: None
 ";
 
+/// The controllers that the tests need. Others would change Nodes, Pods and volumes, which the tests simulate.
+const CONTROLLERS: [&str; 7] = [
+    "cronjob-controller",
+    "disruption-controller",
+    "endpointslice-controller",
+    "garbage-collector-controller",
+    "job-controller",
+    "persistentvolumeclaim-protection-controller",
+    "statefulset-controller",
+];
+
 /// A running control plane. Dropping it ends all its processes.
 #[derive(Debug)]
 pub(crate) struct ControlPlane {
@@ -105,10 +116,19 @@ impl ControlPlane {
         plane
     }
 
-    /// Starts the controllers for EndpointSlices and StatefulSets.
+    /// Starts kube-controller-manager with [`CONTROLLERS`]. Its garbage collector looks for new kinds only every 30
+    /// seconds, so install definitions first.
     pub(crate) fn with_controllers(mut self) -> Self {
-        let mut command = Command::new(built());
-        command.args(["controllers", "--kubeconfig"]).arg(self.kubeconfig());
+        let mut command = Command::new(program("kube-controller-manager"));
+        command.env("GOGC", "400").arg("--kubeconfig").arg(self.kubeconfig());
+        command.arg(format!("--controllers={}", CONTROLLERS.join(",")));
+        // The default rate limit would slow down tests that delete all Pods at once.
+        command.args([
+            "--leader-elect=false",
+            "--secure-port=0",
+            "--kube-api-qps=200",
+            "--kube-api-burst=400",
+        ]);
         let dir = folder(self.dir.path(), "controllers");
         self.controllers = Some(Process::spawn_at(self.place.as_ref(), "controllers", command, &dir));
         self
@@ -189,7 +209,7 @@ impl Deref for ControlPlane {
 /// Settings of the API server, which can be started several times.
 #[derive(Debug)]
 struct ApiCommand {
-    program: Vec<PathBuf>,
+    program: PathBuf,
     host: String,
     /// The address ranges for Services, one for each address family of the host.
     ranges: String,
@@ -200,8 +220,7 @@ struct ApiCommand {
 
 impl ApiCommand {
     fn build(&self, keys: &Keys) -> Command {
-        let mut command = Command::new(&self.program[0]);
-        command.args(&self.program[1..]);
+        let mut command = Command::new(&self.program);
         // Collect garbage less often to save CPU time. The API server of a test needs the memory only briefly.
         command.env("GOGC", "400");
         let file = |name: &str| keys.path(name).display().to_string();
@@ -234,22 +253,21 @@ impl ApiCommand {
 /// The programs of a control plane.
 struct Programs {
     etcd: PathBuf,
-    /// The API server's program and its first arguments.
-    api: Vec<PathBuf>,
+    api: PathBuf,
 }
 
 impl Programs {
     fn find() -> Self {
         match std::env::var_os("KUBEBUILDER_ASSETS").map(PathBuf::from) {
-            Some(folder) => Self { etcd: folder.join("etcd"), api: vec![folder.join("kube-apiserver")] },
-            None => Self { etcd: "etcd".into(), api: vec![built(), "apiserver".into()] },
+            Some(folder) => Self { etcd: folder.join("etcd"), api: folder.join("kube-apiserver") },
+            None => Self { etcd: "etcd".into(), api: program("kube-apiserver") },
         }
     }
 }
 
-/// The program with the API server and the controllers that `tests/external/get` builds.
-fn built() -> PathBuf {
-    external("control-plane").join("control-plane")
+/// The path of a program of Kubernetes.
+fn program(name: &str) -> PathBuf {
+    external("kubernetes").join(name)
 }
 
 fn folder(parent: &Path, name: &str) -> PathBuf {

@@ -1,6 +1,6 @@
 //! A Kubernetes cluster for the tests: a real API server with etcd and RBAC, and a simulated kubelet.
 //!
-//! The API server and the controllers are built from source. `KUBEBUILDER_ASSETS` can name a
+//! The API server and the controller manager are Kubernetes's unchanged programs. `KUBEBUILDER_ASSETS` can name a
 //! folder with another API server and etcd. If `KUBECONFIG` is set, tests that don't disturb the
 //! API server use that cluster.
 

@@ -68,7 +68,7 @@ impl Site {
     /// As [`Site::new`], with the function that starts the control plane.
     pub(crate) fn with_control_plane(pods: usize, start: fn(Option<&Host>) -> ControlPlane) -> Self {
         let network = Arc::new(Network::new(PODS + pods));
-        let plane = Arc::new(start(Some(network.host(API))).with_controllers());
+        let plane = start(Some(network.host(API)));
         let admin = plane.admin();
         admin.namespace(NAMESPACE);
         let others = MANIFESTS.map(|name| format!("deploy/kubernetes/operator/{name}.yaml"));
@@ -82,6 +82,13 @@ impl Site {
                 admin.apply(object);
             }
         }
+        // The garbage collector must find the kind when it starts.
+        poll("the API server lists the kind RedisGroup", || {
+            let kinds = admin
+                .run(|client| async move { client.list_api_group_resources("vedette.dev/v1alpha1").await });
+            kinds.map(drop)
+        });
+        let plane = Arc::new(plane.with_controllers());
         let kubelet = Kubelet::start(&plane, &network, PODS, NAMESPACE, &["one", "two", "three"]);
         let dir = TempDir::with_prefix("vedette-operator").unwrap();
         let command = operator_command(&plane, &dir.path().join("kubeconfig"));

@@ -18,7 +18,7 @@ use crate::support::{Network, external};
 const FOR_DEVELOPERS: [&str; 4] =
     ["CONTRIBUTING.md", "docs/architecture.md", "docs/benchmarks.md", "docs/simulation.md"];
 
-/// The tests `packages`, `release` and `kubernetes::chart` run the commands of this page in fresh systems.
+/// `make packaging` and the test `kubernetes::chart` run the commands of this page in fresh systems.
 const PACKAGES: &str = "docs/packages.md";
 
 fn follow(guide: &str) {
@@ -38,7 +38,8 @@ fn follow(guide: &str) {
     let cluster = fs::read_to_string(source.join(guide)).unwrap().contains("kubectl ");
     let cluster = cluster.then(|| ControlPlane::start(Some(host)).with_controllers());
     if let Some(cluster) = &cluster {
-        let path = format!("{}:{}", external("deploy-tools").display(), std::env::var("PATH").unwrap());
+        let [kubectl, helm] = ["kubernetes", "deploy-tools"].map(external);
+        let path = format!("{}:{}:{}", kubectl.display(), helm.display(), std::env::var("PATH").unwrap());
         command.env("KUBECONFIG", cluster.keys().path("administrator.kubeconfig")).env("PATH", path);
     }
     let log = File::create(machine.path().join("log")).unwrap();

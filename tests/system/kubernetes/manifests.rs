@@ -23,7 +23,7 @@ fn path(name: &str) -> PathBuf {
 }
 
 /// Helm or kustomize: the program that the environment variable HELM or KUSTOMIZE names, or the one that
-/// `tests/external/get` builds.
+/// `tests/external/get` provides.
 pub(super) fn tool(name: &str) -> Command {
     let own = std::env::var_os(name.to_uppercase()).map(PathBuf::from);
     Command::new(own.unwrap_or_else(|| external("deploy-tools").join(name)))
