@@ -138,7 +138,9 @@ pub(crate) fn start_failover(
     let (Some(_), Some(observed)) = (leased.machine.committed(), leased.machine.observed()) else {
         return Err(NO_SUITABLE_REPLICA);
     };
-    let running = observed.lease.holder.is_some() || leased.machine.claimed().is_some();
+    let is_held = observed.lease.holder.is_some() || leased.machine.claimed().is_some();
+    let waits = order.accepts_loss && leased.machine.can_be_overridden();
+    let running = leased.machine.has_request(now) || is_held && !waits;
     let planned =
         manual::check_request(group, order.wanted, group.primary_works(), running, &state.shared, now)?;
     let usable = |replica: &Instance| {

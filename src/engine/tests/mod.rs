@@ -29,6 +29,7 @@ mod hostile;
 mod lineage;
 mod monitor;
 mod names;
+mod overrides;
 mod roles;
 mod switchover;
 mod vote;

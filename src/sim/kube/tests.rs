@@ -1,5 +1,6 @@
 //! Scenarios of a fleet on Kubernetes.
 
+mod overrides;
 mod service;
 
 use std::time::Duration;

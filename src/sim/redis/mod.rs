@@ -112,7 +112,7 @@ pub(crate) struct Durable {
 /// A data node's process.
 #[derive(Debug)]
 pub(crate) struct FakeRedis {
-    config: NodeConfig,
+    pub(crate) config: NodeConfig,
     rng: Rng,
     run_id: String,
     role: Role,

@@ -126,6 +126,25 @@ fn a_refused_failover_names_the_command_that_helps() {
 }
 
 #[test]
+fn a_switchover_that_accepts_loss_replaces_an_election() {
+    let mut group = Spec { quorum: 1, failover_timeout: Duration::from_secs(180), ..Spec::default() }.start();
+    let old = group.primary_port();
+    // Alone, the daemon can't be elected, and its election lasts until the test ends.
+    group.sentinels[0].ok(&["SENTINEL", "DEBUG", "election-timeout", "180000"]);
+    group.sentinels[1..].iter_mut().for_each(Sentinel::kill);
+    group.node(old).kill();
+    let first = group.wait_for_log("+try-failover");
+    let new = group.nodes.iter().map(Node::port).find(|port| *port != old).unwrap();
+    let to = format!("127.0.0.1:{new}");
+    assert!(first.call(&["SENTINEL", "FAILOVER", NAME, "TO", &to]).text().starts_with("INPROG"));
+    let (status, text) = ask(first, &["switchover", NAME, "--yes", "--to", &to, "--accept-loss"]);
+    assert!(status == 0 && text.contains("Done"), "{text}");
+    assert_eq!(group.wait_for_switch_from(old), new);
+    let (_, text) = ask(first, &["history", NAME]);
+    assert!(text.contains("by m.keller"), "{text}");
+}
+
+#[test]
 fn the_console_commands_work_with_a_genuine_sentinel() {
     let group = Spec { programs: vec![Program::genuine(); 3], ..Spec::default() }.start();
     let first = &group.sentinels[0];

@@ -14,25 +14,28 @@ use super::held_lease::{After, HeldLease, Stage};
 use super::lease::GroupLease;
 use super::messages::{Gathered, Input, Output, Shown, Target, Written};
 use super::observed::ObservedLease;
-use super::progress::{Failover, Fence, SWITCHOVER, Step};
+use super::progress::{FORCED, Failover, Fence, SWITCHOVER, Step};
+use super::request::FailoverRequest;
 use super::rules::Rule;
-use super::state::{Admission, FailoverMachine, FailoverRequest, View};
+use super::state::{Admission, FailoverMachine, View};
 use super::{observer, steps};
 use crate::engine::switchover::HandOver;
 use crate::types::ids::{CallNo, ClaimId, Version};
 use crate::types::lease::Purpose;
 use crate::types::time::Time;
 
-/// How long a requested failover waits for another claim to end. After that the administrator no longer expects it
-/// to start.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long both nodes of a planned switchover may take to be ready, before anything is changed.
 const READY_LIMIT: Duration = Duration::from_secs(2);
 
 /// Processes one input and appends the outputs that follow from it. They must be carried out in this order.
 pub fn handle(machine: &mut FailoverMachine, input: Input, now: Time, out: &mut Vec<Output>) {
     match input {
-        Input::Nodes(nodes) => machine.nodes = nodes,
+        Input::Nodes(nodes) => {
+            machine.nodes = nodes;
+            if !machine.primary_is_down() {
+                machine.request.take_if(|request| request.primary_was_down);
+            }
+        }
         Input::Gathered(gathered) => {
             let known = machine.gathered.take();
             machine.gathered = gathered.map(|gathered| match known {
@@ -99,7 +102,8 @@ pub fn handle(machine: &mut FailoverMachine, input: Input, now: Time, out: &mut 
 }
 
 fn request(machine: &mut FailoverMachine, pause: Option<Duration>, target: Option<Target>, now: Time) {
-    machine.request = Some(FailoverRequest { at: now, pause, target });
+    let (is_down, longest_choice) = (machine.primary_is_down(), machine.config.cold_start_wait);
+    machine.request = Some(FailoverRequest::new(pause, target, is_down, longest_choice, now));
 }
 
 fn advance(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Output>) {
@@ -165,8 +169,7 @@ fn acquire(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Output>) {
             let kind = match (&lease.holder, &lease.failover) {
                 (Some(_), _) if !observed.expired(lease.seconds, now) => return,
                 (None, Some(_))
-                    if !is_requested(machine, now)
-                        && machine.postponed_until().is_some_and(|at| now < at) =>
+                    if !machine.has_request(now) && machine.postponed_until().is_some_and(|at| now < at) =>
                 {
                     return;
                 }
@@ -191,7 +194,7 @@ fn acquire(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Output>) {
 /// Whether a claim for this purpose may begin now. Otherwise it waits.
 fn is_admitted(machine: &mut FailoverMachine, kind: Purpose, now: Time) -> bool {
     let needed = match kind {
-        Purpose::Failover if is_requested(machine, now) => Admission::Requested,
+        Purpose::Failover if machine.has_request(now) => Admission::Requested,
         Purpose::Failover => Admission::Urgent,
         Purpose::Repair | Purpose::Missing => Admission::Any,
     };
@@ -215,12 +218,8 @@ fn prepare_creation(machine: &mut FailoverMachine, due: Time, now: Time, out: &m
 fn may_fail_over(machine: &FailoverMachine, lease: &GroupLease, now: Time) -> bool {
     let Some(primary) = &lease.primary else { return false };
     let is_ready = |(gathered, at): &(Gathered, Time)| gathered.is_about(primary) && now >= *at;
-    is_requested(machine, now)
+    machine.has_request(now)
         || machine.gathered.as_ref().is_some_and(is_ready) && machine.retry_at().is_none_or(|at| now >= at)
-}
-
-fn is_requested(machine: &FailoverMachine, now: Time) -> bool {
-    machine.request.as_ref().is_some_and(|request| now < request.at + REQUEST_TIMEOUT)
 }
 
 /// Creates a missing Lease. It has a holder from the start: if two members create it, only one of them holds
@@ -261,12 +260,13 @@ fn claim(
     let mut lease = old.clone();
     lease.holder = Some(id.clone());
     lease.transitions += 1;
-    let forced = kind == Purpose::Failover && is_requested(machine, now);
-    // An unfinished failover is continued first.
-    let request = machine.request.as_ref().filter(|_| forced && lease.failover.is_none());
-    let planned =
-        request.and_then(|request| request.pause).map(|pause| HandOver::new(pause, now + READY_LIMIT));
-    let target = request.and_then(|request| request.target.clone());
+    let forced = kind == Purpose::Failover && machine.has_request(now);
+    // An unfinished failover is continued first. It takes the requested target if it has chosen no replica.
+    let (request, left) = (machine.request.as_ref().filter(|_| forced), lease.failover.as_ref());
+    let pause = request.and_then(|request| request.pause).filter(|_| left.is_none());
+    let planned = pause.map(|pause| HandOver::new(pause, now + READY_LIMIT));
+    let is_open = left.is_none_or(|left| left.candidate.is_none());
+    let target = request.and_then(|request| request.target.clone()).filter(|_| is_open);
     let mut failover = match lease.failover.take() {
         Some(left) => Failover { claim: id.clone(), ..left },
         None => new_failover(machine, &id, kind, forced, &lease),
@@ -283,9 +283,6 @@ fn claim(
         }
     };
     lease.failover = Some(failover);
-    if forced {
-        machine.request = None;
-    }
     // This repair covers all wrong roles that were reported before. A later report can start the next one.
     machine.roles_differ = false;
     machine.hold = Some(HeldLease {
@@ -328,7 +325,7 @@ fn new_failover(
 ) -> Failover {
     let opinions = machine.gathered.as_ref().map(|(gathered, _)| gathered.opinions.iter().cloned().collect());
     let (why, opinions) = match kind {
-        Purpose::Failover if forced => ("operator", Vec::new()),
+        Purpose::Failover if forced => (FORCED, Vec::new()),
         Purpose::Failover => ("down", opinions.unwrap_or_default()),
         Purpose::Repair => ("repair", Vec::new()),
         Purpose::Missing => ("missing", Vec::new()),
@@ -381,6 +378,8 @@ fn update_view(machine: &mut FailoverMachine, shown: &Shown, latest: bool, now: 
     {
         machine.highest_epoch = machine.highest_epoch.max(primary.epoch);
         machine.remembered = Some(primary.clone());
+        // The request was about the former primary.
+        machine.request = None;
         out.push(Output::Switched(Box::new(primary.clone())));
     }
 }
@@ -459,6 +458,10 @@ fn on_landed(machine: &mut FailoverMachine, version: Version, now: Time, out: &m
     let Some(hold) = &mut machine.hold else { return };
     let Some(pending) = hold.put.take() else { return };
     hold.began = if from_the_start { pending.began } else { now };
+    // Until now another member could have claimed first, and the request had to wait again.
+    if hold.forced && !hold.claimed {
+        machine.request = None;
+    }
     hold.claimed = true;
     hold.version = Some(version.clone());
     hold.lease = pending.lease.clone();

@@ -22,6 +22,7 @@ mod opinions;
 mod order;
 mod presence;
 mod progress;
+mod request;
 mod rules;
 mod service;
 mod state;
@@ -39,6 +40,8 @@ mod tests_group;
 mod tests_losses;
 #[cfg(test)]
 mod tests_observer;
+#[cfg(test)]
+mod tests_request;
 #[cfg(test)]
 mod tests_service;
 #[cfg(test)]

@@ -137,6 +137,8 @@ fn parse_times(fields: &mut Fields) -> Result<BTreeMap<String, u64>, Error> {
 
 /// The recorded reason for a planned switchover.
 pub(crate) const SWITCHOVER: &str = "switchover";
+/// The recorded reason for a failover that an administrator forced.
+pub(crate) const FORCED: &str = "operator";
 /// The key of [`Past::began_at`].
 pub(crate) const BEGAN_AT: &str = "beganAt";
 /// The key of [`Failover::postponements`].

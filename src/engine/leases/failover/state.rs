@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use super::held_lease::{After, HeldLease, Pending, Stage};
 use super::lease::{GroupLease, Primary, Replicas};
-use super::messages::{Command, Gathered, Listed, Output, Target};
+use super::messages::{Command, Gathered, Listed, Output};
 use super::observed::ObservedLease;
-use super::progress::{Outcome, Past, SWITCHOVER};
+use super::progress::{FORCED, Failover, Outcome, Past, SWITCHOVER};
+use super::request::FailoverRequest;
 use super::rules::{Rule, Rules};
 use super::service::Router;
 use crate::engine::switchover::HandOver;
@@ -114,7 +115,29 @@ impl FailoverMachine {
         self.hold.as_ref().map(|hold| &hold.id)
     }
 
-    /// Whether that claim is for creating the group's Lease.
+    /// Whether a requested failover or switchover waits for its claim.
+    pub(crate) fn has_request(&self, now: Time) -> bool {
+        self.request.as_ref().is_some_and(|request| now < request.until)
+    }
+
+    /// Whether the committed primary is down, or its Pod is gone.
+    pub(crate) fn primary_is_down(&self) -> bool {
+        let node = |primary: &Primary| self.nodes.get(&primary.instance.uid);
+        self.remembered.as_ref().is_some_and(|primary| node(primary).is_none_or(|node| node.down))
+    }
+
+    /// Whether a request with ACCEPT-LOSS may wait for the end of the present claim: the primary is down, the
+    /// members began the claim by themselves, and it has chosen no replica.
+    pub(crate) fn can_be_overridden(&self) -> bool {
+        let is_open = |failover: &Failover| {
+            failover.candidate.is_none() && ![FORCED, SWITCHOVER].contains(&failover.why.as_str())
+        };
+        self.primary_is_down()
+            && self.hold.as_ref().is_none_or(|hold| !hold.forced)
+            && self.observed().and_then(|observed| observed.lease.failover.as_ref()).is_none_or(is_open)
+    }
+
+    /// Whether this member's claim is for creating the group's Lease.
     #[must_use]
     pub fn is_creating_lease(&self) -> bool {
         self.hold.as_ref().is_some_and(|hold| hold.kind == Purpose::Missing)
@@ -270,16 +293,6 @@ pub struct Config {
     pub rules: Rules,
 }
 
-/// A failover or planned switchover that was requested.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct FailoverRequest {
-    pub(crate) at: Time,
-    /// For a planned switchover: how long writes may be paused.
-    pub(crate) pause: Option<Duration>,
-    /// The node to promote. `None`: the best one.
-    pub(crate) target: Option<Target>,
-}
-
 /// What is known about the group's Lease.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum View {
@@ -313,7 +326,7 @@ pub struct FailoverMachine {
     /// The opinions, and from when this member may act on them.
     pub(crate) gathered: Option<(Gathered, Time)>,
     pub(crate) roles_differ: bool,
-    /// A requested failover or switchover that hasn't begun yet.
+    /// A requested failover or switchover whose claim isn't written yet.
     pub(crate) request: Option<FailoverRequest>,
     pub(crate) terminating: bool,
     pub(crate) ended: bool,

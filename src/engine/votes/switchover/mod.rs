@@ -18,11 +18,13 @@ use std::time::Duration;
 use super::{attempt, candidates, election};
 use crate::engine::manual::{self, NO_SUITABLE_REPLICA};
 use crate::engine::state::context::Context;
+use crate::engine::state::failover::Failover;
 use crate::engine::state::group::Group;
 use crate::engine::state::switchover::{Ask, Report, Switchover};
 use crate::engine::switchover::{HandOver, Order};
 use crate::protocol::resp::Reply;
 use crate::protocol::role::Role;
+use crate::types::action::FailoverResult;
 
 /// How long the two nodes may take to be ready, before anything is changed.
 const READY_LIMIT: Duration = Duration::from_secs(5);
@@ -33,13 +35,18 @@ pub(crate) fn manual_failover(
     order: Order,
     cx: &mut Context<'_>,
 ) -> Result<(), &'static str> {
-    let running = group.failover.is_some() || attempt::is_adopting(group, cx);
+    // ACCEPT-LOSS replaces an attempt of this daemon's own that has chosen no replica, and so has changed no node.
+    let stays = |failover: &Failover| !order.accepts_loss || failover.forced || failover.promoted.is_some();
+    let running = group.failover.as_ref().is_some_and(stays) || attempt::is_adopting(group, cx);
     let reachable = primary_is_reachable(group, cx);
     let planned = manual::check_request(group, order.wanted, reachable, running, cx.shared, cx.now)?;
     // Whether a replica is linked to the primary is checked again later: the last INFO may be as old as its
     // period.
     if candidates::choose_requested(group, &order, false, cx).is_none() {
         return Err(NO_SUITABLE_REPLICA);
+    }
+    if let Some(replaced) = group.failover.take() {
+        attempt::observe_end(&replaced, FailoverResult::Superseded, cx);
     }
     let wanted = order.wanted;
     manual::record_request(group, order, cx);

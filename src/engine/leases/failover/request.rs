@@ -1,0 +1,39 @@
+//! A failover or planned switchover that an administrator has requested, until its claim is written.
+
+use std::time::Duration;
+
+use super::messages::Target;
+use crate::types::time::Time;
+
+/// How long a request waits for another claim to end. After that the administrator no longer expects it to start.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A failover or planned switchover that was requested.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct FailoverRequest {
+    /// When it expires.
+    pub(crate) until: Time,
+    /// For a planned switchover: how long writes may be paused.
+    pub(crate) pause: Option<Duration>,
+    /// The node to promote. `None`: the best one.
+    pub(crate) target: Option<Target>,
+    /// The primary was down at the time of the request. The request ends when the primary answers again: it would
+    /// then lose writes that the administrator doesn't know about.
+    pub(crate) primary_was_down: bool,
+}
+
+impl FailoverRequest {
+    /// `longest_choice` is how long a claim may wait for nodes before it chooses a replica, or gives up. A request
+    /// with ACCEPT-LOSS outlasts such a claim.
+    pub(crate) fn new(
+        pause: Option<Duration>,
+        target: Option<Target>,
+        primary_was_down: bool,
+        longest_choice: Duration,
+        now: Time,
+    ) -> Self {
+        let accepts_loss = target.as_ref().is_some_and(|target| target.accepts_loss);
+        let wait = if accepts_loss { TIMEOUT.saturating_add(longest_choice) } else { TIMEOUT };
+        Self { until: now + wait, pause, target, primary_was_down }
+    }
+}
