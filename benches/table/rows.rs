@@ -145,14 +145,14 @@ pub(crate) const CHAPTERS: &[Chapter] = &[
     Chapter {
         id: "query",
         rows: &[
-            share("query-1", "CPU time per GET-MASTER-ADDR-BY-NAME: 1 connection", "us", 2, 1.1),
-            share("query-50", "CPU time per GET-MASTER-ADDR-BY-NAME: 50 connections", "us", 2, 1.1),
+            share("query-1", "CPU time per GET-MASTER-ADDR-BY-NAME: 1 connection", "us", 2, 1.0),
+            share("query-50", "CPU time per GET-MASTER-ADDR-BY-NAME: 50 connections", "us", 2, 1.0),
             share(
                 "query-16",
                 "CPU time per GET-MASTER-ADDR-BY-NAME: 50 connections, pipelines of 16",
                 "us",
                 2,
-                1.1,
+                1.0,
             ),
         ],
         measure: Measure::Turns(1, load::queries),

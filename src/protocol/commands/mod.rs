@@ -30,7 +30,7 @@ pub const MAX_COMMANDS: usize = 128;
 #[must_use]
 pub fn lookup(name: &[u8]) -> Option<&'static CommandSpec> {
     let mut listed = rows::TOP.iter().filter(|spec| spec.listing != Listing::Unlisted);
-    listed.find(|spec| spec.has_name(name))
+    listed.find(|spec| spec.name.as_bytes().eq_ignore_ascii_case(name))
 }
 
 /// The command or subcommand of a request, by its original name. Does not check the number of arguments.

@@ -182,18 +182,10 @@ impl CommandSpec {
         }
     }
 
-    /// Whether this is its name, in any case. `eq_ignore_ascii_case` is slow for long names in a build that is
-    /// optimised for size: it took a sixth of the time of a pipelined query.
-    #[inline]
-    pub(super) fn has_name(&self, name: &[u8]) -> bool {
-        self.name.len() == name.len()
-            && self.name.bytes().zip(name).all(|(own, given)| own == given.to_ascii_lowercase())
-    }
-
     /// The subcommand with this name, in any case. Does not allocate.
     #[must_use]
     pub fn subcommand(&self, name: &[u8]) -> Option<&'static Self> {
-        self.subcommands.iter().find(|spec| spec.has_name(name))
+        self.subcommands.iter().find(|spec| spec.name.as_bytes().eq_ignore_ascii_case(name))
     }
 
     /// The subcommands that the identity lists.
