@@ -40,6 +40,20 @@ pub(crate) fn holds_for(period: Duration, what: &str, mut condition: impl FnMut(
     }
 }
 
+/// Checks `condition` until `evidence` shows that the event that must not happen had its chance.
+#[track_caller]
+pub(crate) fn holds_until(
+    what: &str,
+    mut condition: impl FnMut() -> bool,
+    mut evidence: impl FnMut() -> bool,
+) {
+    eventually(&format!("the evidence for: {what}"), || {
+        let is_over = evidence();
+        assert!(condition(), "did not hold: {what}");
+        is_over
+    });
+}
+
 /// How often a repeatable scenario runs: once, or `VEDETTE_TEST_ROUNDS` times (`make soak` sets it).
 pub(crate) fn rounds() -> usize {
     std::env::var("VEDETTE_TEST_ROUNDS").ok().and_then(|text| text.parse().ok()).unwrap_or(1)

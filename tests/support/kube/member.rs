@@ -190,6 +190,23 @@ impl Member {
         })
     }
 
+    /// The sum of the series of its metrics that begin with `prefix`.
+    fn count(&self, prefix: &str) -> u64 {
+        let metrics = self.get("/metrics").unwrap();
+        let series = metrics.lines().filter(|line| line.starts_with(prefix));
+        series.map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap()).sum()
+    }
+
+    /// How often it has written its own Lease, or tried to.
+    pub(crate) fn renewals(&self) -> u64 {
+        self.count("vedette_lease_write_seconds_count{kind=\"member\"}")
+    }
+
+    /// How many of its calls of the API have failed.
+    pub(crate) fn failed_calls(&self) -> u64 {
+        self.count("vedette_kubernetes_errors_total")
+    }
+
     /// The log of all its runs.
     pub(crate) fn log(&self) -> String {
         let text = |file: &str| fs::read_to_string(self.dir.path().join(file)).unwrap_or_default();
@@ -204,4 +221,13 @@ impl Member {
     fn kubeconfig(&self) -> PathBuf {
         self.dir.path().join("kubeconfig")
     }
+}
+
+/// A condition that holds when `counter` of each member has grown by three since this call.
+pub(crate) fn three_more<'a>(
+    members: impl IntoIterator<Item = &'a Member>,
+    counter: fn(&Member) -> u64,
+) -> impl Fn() -> bool {
+    let before: Vec<_> = members.into_iter().map(|member| (member, counter(member))).collect();
+    move || before.iter().all(|(member, before)| counter(member) >= before + 3)
 }

@@ -1,12 +1,12 @@
 //! Members that exit, are paused or restart, both while idle and while they hold a claim.
 
-use std::time::Duration;
-
 use rustix::process::Signal;
 
+use crate::k8s::Member;
+use crate::k8s::member::three_more;
 use crate::k8s::world::{GROUP, World};
-use crate::support::poll;
-use crate::support::poll::holds_for;
+use crate::support::poll::holds_until;
+use crate::support::{eventually, poll};
 
 /// Kills the primary while a replica is stopped. The claimant waits for that replica. Returns the claimant's
 /// number and the Pod of the stopped replica.
@@ -65,7 +65,8 @@ fn a_claimant_that_was_stopped_for_longer_than_its_claim_changes_nothing() {
     poll("another primary", || world.selects_another_than(&first));
     let (epoch, primary) = (world.epoch(), world.primary());
     // Its claim has expired, and another member has finished the failover.
-    holds_for(Duration::from_secs(8), "the Service stays", || world.primary() == primary);
+    let others = world.running().filter(|member| member.name() != world.members[claimant].name());
+    holds_until("the Service stays", || world.primary() == primary, three_more(others, Member::renewals));
     world.members[claimant].process().signal(Signal::CONT);
     finish_failover(&world, &first, &silent);
     assert!(world.epoch() >= epoch, "the epoch must not decrease");
@@ -138,8 +139,9 @@ fn at_rest_only_the_member_leases_are_written() {
     // Shortly after the start of a new group, a repair may still record the replication id of its primary.
     let before = poll("nothing is written for a while", || {
         let before = versions();
-        std::thread::sleep(Duration::from_secs(3));
+        eventually("the members renew their Leases", three_more(world.running(), Member::renewals));
         if versions() == before { Ok(before) } else { Err(before) }
     });
-    holds_for(Duration::from_secs(12), "group Lease and Service stay as they are", || versions() == before);
+    let renewed = three_more(world.running(), Member::renewals);
+    holds_until("group Lease and Service stay as they are", || versions() == before, renewed);
 }

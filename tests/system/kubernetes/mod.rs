@@ -4,6 +4,7 @@
 mod api_client_outage;
 mod api_faults;
 mod chart;
+mod controllers;
 mod failovers;
 mod labels;
 mod leases;

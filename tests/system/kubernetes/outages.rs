@@ -1,7 +1,5 @@
 //! Outages of the API server, and manual changes of the objects that vedette writes.
 
-use std::time::Duration;
-
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::Service;
 use kube::Api;
@@ -9,9 +7,32 @@ use kube::api::{DeleteParams, Patch, PatchParams};
 use serde_json::json;
 
 use crate::k8s::Member;
+use crate::k8s::member::three_more;
 use crate::k8s::world::{EPOCH, GROUP, POD, SERVICE, World};
 use crate::support::poll;
-use crate::support::poll::holds_for;
+use crate::support::poll::holds_until;
+
+/// Checks `condition` until the Leases of all members have expired, and three more calls of each have failed.
+#[track_caller]
+fn holds_in_outage(world: &World, what: &str, condition: impl Fn() -> bool) {
+    let has_expired = |member: &Member| {
+        member.command(&["SENTINEL", "CKQUORUM", GROUP]).unwrap().text().contains("can't renew its Lease")
+    };
+    holds_until(what, &condition, || world.running().all(has_expired));
+    holds_until(what, &condition, three_more(world.running(), Member::failed_calls));
+}
+
+/// Checks that no replica is promoted, although all members see that the primary is down.
+#[track_caller]
+fn nothing_is_promoted(world: &World, first: &str) {
+    let what = "no replica is promoted";
+    let others = ["redis-0", "redis-1", "redis-2"].into_iter().filter(|pod| *pod != first);
+    let are_replicas = || others.clone().all(|pod| world.role(pod).unwrap().starts_with("slave"));
+    let sees_it =
+        |member: &Member| member.master(GROUP).get("flags").is_some_and(|all| all.contains("s_down"));
+    holds_until(what, are_replicas, || world.running().all(sees_it));
+    holds_in_outage(world, what, are_replicas);
+}
 
 #[test]
 fn without_the_api_server_nothing_changes_and_clients_are_served() {
@@ -24,7 +45,7 @@ fn without_the_api_server_nothing_changes_and_clients_are_served() {
     world.plane.kill_api();
     let pods = ["redis-0", "redis-1", "redis-2"];
     let roles = pods.map(|pod| world.role(pod).unwrap());
-    holds_for(Duration::from_secs(60), "nothing changes", || {
+    holds_in_outage(&world, "nothing changes", || {
         pods.map(|pod| world.role(pod).unwrap()) == roles
             && world.running().all(|member| member.primary(GROUP) == address && member.is_ready())
     });
@@ -55,10 +76,7 @@ fn a_primary_that_fails_during_an_outage_is_replaced_after_it() {
     let switches = world.switches();
     world.plane.kill_api();
     world.kubelet.kill_and_hold(&first);
-    let others: Vec<_> = ["redis-0", "redis-1", "redis-2"].into_iter().filter(|pod| *pod != first).collect();
-    holds_for(Duration::from_secs(20), "no replica is promoted", || {
-        others.iter().all(|pod| world.role(pod).unwrap().starts_with("slave"))
-    });
+    nothing_is_promoted(&world, &first);
     world.plane.start_api();
     poll("another primary", || world.selects_another_than(&first));
     world.kubelet.release(&first);
@@ -74,10 +92,7 @@ fn a_primary_that_fails_while_the_api_server_hangs_is_replaced_after_it() {
     let switches = world.switches();
     world.plane.pause_api();
     world.kubelet.kill_and_hold(&first);
-    let others: Vec<_> = ["redis-0", "redis-1", "redis-2"].into_iter().filter(|pod| *pod != first).collect();
-    holds_for(Duration::from_secs(10), "no replica is promoted", || {
-        others.iter().all(|pod| world.role(pod).unwrap().starts_with("slave"))
-    });
+    nothing_is_promoted(&world, &first);
     world.plane.resume_api();
     poll("another primary", || world.selects_another_than(&first));
     world.kubelet.release(&first);

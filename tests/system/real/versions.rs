@@ -79,24 +79,23 @@ fn look_alike(genuine: &Sentinel, subject: &Sentinel) {
     assert!(missing.is_empty(), "CLIENT INFO lacks {missing:?}");
 }
 
-/// Whether the program has this version. Debian's newest version changes over time. The tests skip the comparison
-/// if the version differs from that of the identity.
-fn is_version(program: &Program, version: &str) -> bool {
+/// Fails unless the program has the version of the identity. Debian's newest version changes over time.
+#[track_caller]
+fn with_version(program: Program, version: &str) -> Program {
     let output = program.command().arg("--version").output().unwrap();
     let text = String::from_utf8(output.stdout).unwrap();
-    let same = text.contains(&format!(" v={version}"));
-    if !same {
-        eprintln!("not compared: {text}");
-    }
-    same
+    assert!(
+        text.contains(&format!(" v={version}.")),
+        "this test needs version {version}; correct `newest-servers` in tests/external/get, which gave: {text}"
+    );
+    program
 }
 
 #[test]
 fn the_default_identity_looks_like_redis_8_0() {
-    if is_version(&Program::newest_redis(), "8.0.") {
-        let (_node, [genuine, subject]) = pair(Program::newest_redis(), Program::subject(), &[]);
-        look_alike(&genuine, &subject);
-    }
+    let (_node, [genuine, subject]) =
+        pair(with_version(Program::newest_redis(), "8.0"), Program::subject(), &[]);
+    look_alike(&genuine, &subject);
 }
 
 #[test]
@@ -110,12 +109,9 @@ fn under_the_name_valkey_sentinel_it_looks_like_valkey_8_0() {
 
 #[test]
 fn the_identity_valkey_9_1_looks_like_valkey_9_1() {
-    if !is_version(&Program::newest_valkey(), "9.1.") {
-        return;
-    }
     for extra in ["extended-redis-compatibility no", "extended-redis-compatibility yes"] {
         let subject = Program::subject().identified("valkey-9.1");
-        let (_node, both) = pair(Program::newest_valkey(), subject, &[extra]);
+        let (_node, both) = pair(with_version(Program::newest_valkey(), "9.1"), subject, &[extra]);
         let [genuine, subject] = &both;
         look_alike(genuine, subject);
         let same = |fields: &[&str]| {
