@@ -17,3 +17,16 @@ pub(crate) fn newest(program: &str) -> PathBuf {
     static FOLDER: LazyLock<PathBuf> = LazyLock::new(|| external("newest-servers").join("bin"));
     FOLDER.join(program)
 }
+
+/// The path of a program of Redis 8.8, which only conda-forge has. A test that calls this has `redis_8_8` in its
+/// name, so that `tests/harness` skips it on a machine without micromamba.
+pub(crate) fn redis_8_8(program: &str) -> PathBuf {
+    static FOLDER: LazyLock<PathBuf> = LazyLock::new(|| external("redis-8.8").join("bin"));
+    FOLDER.join(program)
+}
+
+/// Whether this machine can install programs from conda-forge.
+pub(crate) fn has_conda() -> bool {
+    let folders = std::env::var_os("PATH").unwrap_or_default();
+    std::env::split_paths(&folders).any(|folder| folder.join("micromamba").exists())
+}

@@ -11,6 +11,7 @@ use std::thread;
 use rustix::process::Signal;
 use tempfile::TempDir;
 
+use super::external::{self, has_conda};
 use super::{Certs, Client, Host, Login, Port, Process, newest, poll};
 
 /// Redis 7.0, which `tests/run` puts on PATH.
@@ -19,7 +20,7 @@ pub(crate) const REDIS: &str = "redis-server";
 /// Valkey 8.0, which `tests/run` puts on PATH.
 pub(crate) const VALKEY: &str = "valkey-server";
 
-/// The newest Redis.
+/// Debian's newest Redis.
 pub(crate) fn newest_redis() -> &'static str {
     static PATH: LazyLock<String> = LazyLock::new(|| newest(REDIS).display().to_string());
     &PATH
@@ -31,14 +32,22 @@ pub(crate) fn newest_valkey() -> &'static str {
     &PATH
 }
 
-/// The data node program for tests that don't choose one: the newest Redis, the newest Valkey or Redis 7.0. A
-/// checksum of the test's name selects it, so all three are used and a test always gets the same one.
+/// Redis 8.8: see [`external::redis_8_8`].
+pub(crate) fn redis_8_8() -> &'static str {
+    static PATH: LazyLock<String> = LazyLock::new(|| external::redis_8_8(REDIS).display().to_string());
+    &PATH
+}
+
+/// The data node program for tests that don't choose one: Redis 8.8 where it can be had, Debian's newest Redis, the
+/// newest Valkey or Redis 7.0. A checksum of the test's name selects it, so all are used and a test always gets the
+/// same one.
 pub(crate) fn server_of_this_test() -> &'static str {
     let thread = thread::current();
     let name = thread.name().unwrap_or_default();
-    match name.bytes().map(u32::from).sum::<u32>() % 3 {
-        0 => newest_redis(),
-        1 => newest_valkey(),
+    match name.bytes().map(u32::from).sum::<u32>() % 6 {
+        0 if has_conda() => redis_8_8(),
+        0 | 3 => newest_redis(),
+        1 | 4 => newest_valkey(),
         _ => REDIS,
     }
 }

@@ -61,6 +61,11 @@ impl Program {
         Self { path: newest("redis-sentinel"), ..Self::genuine() }
     }
 
+    /// redis-sentinel 8.8: see [`external::redis_8_8`].
+    pub(crate) fn redis_8_8() -> Self {
+        Self { path: external::redis_8_8("redis-sentinel"), ..Self::genuine() }
+    }
+
     /// The newest valkey-sentinel.
     pub(crate) fn newest_valkey() -> Self {
         Self { path: newest("valkey-sentinel"), ..Self::genuine_valkey() }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use crate::support::external::has_conda;
 use crate::support::group::NAME;
 use crate::support::node::NodeSpec;
 use crate::support::{Events, Group, Network, Node, Program, Sentinel, Spec, eventually, poll, rounds};
@@ -20,6 +21,8 @@ pub(crate) fn kind(program: &Program) -> &'static str {
         "redis-sentinel"
     } else if *program == Program::newest_valkey() {
         "valkey-sentinel"
+    } else if has_conda() && *program == Program::redis_8_8() {
+        "redis-sentinel 8.8"
     } else {
         "vedette"
     }

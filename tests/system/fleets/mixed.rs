@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use super::fleet::{kind, soaking, wait_for_agreement};
 use super::report;
 use crate::support::group::NAME;
-use crate::support::node::{REDIS, newest_redis, newest_valkey};
+use crate::support::node::{REDIS, newest_redis, newest_valkey, redis_8_8};
 use crate::support::{Events, Group, Program, Spec, Writer};
 
 /// The reason for a failover.
@@ -30,6 +30,11 @@ fn a_fleet_with_redis_sentinel_in_the_minority_fails_over() {
 #[test]
 fn a_fleet_with_an_old_and_a_new_redis_sentinel_in_the_majority_fails_over() {
     check_failovers(REDIS, &[Program::subject(), Program::genuine(), Program::newest_redis()]);
+}
+
+#[test]
+fn a_fleet_with_the_sentinel_of_redis_8_8_in_the_minority_fails_over() {
+    check_failovers(redis_8_8(), &[Program::subject(), Program::subject(), Program::redis_8_8()]);
 }
 
 #[test]

@@ -9,7 +9,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use crate::support::group::NAME;
-use crate::support::node::VALKEY;
+use crate::support::node::{VALKEY, redis_8_8};
 use crate::support::{Client, Group, Login, Port, Program, Sentinel, Spec, Value, eventually, poll, rounds};
 
 /// How a client finds the new primary.
@@ -235,6 +235,11 @@ fn no_acknowledged_write_is_lost_and_no_full_synchronization_is_needed() {
 #[test]
 fn switchovers_between_valkey_servers_lose_no_write() {
     moves_without_loss(Spec { server: VALKEY, ..Spec::default() }, 2 * rounds());
+}
+
+#[test]
+fn switchovers_between_servers_of_redis_8_8_lose_no_write() {
+    moves_without_loss(Spec { server: redis_8_8(), ..Spec::default() }, 2 * rounds());
 }
 
 #[test]
