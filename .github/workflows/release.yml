@@ -1,5 +1,5 @@
 # Makes a release of a tag such as v0.2.0: the files of `make dist` for both architectures on the page of the
-# release, and image and charts in GitHub's registry. tests/system/release.rs runs these steps with a local registry.
+# release, and image and charts in GitHub's registry. tests/packaging/release.rs runs these steps with a local registry.
 name: release
 on:
   push:

@@ -11,7 +11,6 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stderr)]
 #![allow(clippy::disallowed_methods, clippy::wildcard_enum_match_arm)]
 
-pub(crate) mod debian;
 pub(crate) mod documents;
 pub(crate) mod events;
 pub(crate) mod external;
@@ -29,7 +28,6 @@ pub(crate) mod sentinel;
 pub(crate) mod tls;
 pub(crate) mod writer;
 
-pub(crate) use debian::Debian;
 pub(crate) use documents::printed;
 pub(crate) use events::Events;
 pub(crate) use external::{external, newest};

@@ -15,6 +15,4 @@ mod field;
 mod fleets;
 mod guides;
 mod kubernetes;
-mod packages;
 mod real;
-mod release;

@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 
 use tempfile::TempDir;
 
-use super::external;
+use crate::support::external;
 
 /// Prepares the unpacked archive like a booted system. systemd doesn't run here, so this script creates the
 /// services' folders in `/run`. Debian's standalone `systemctl` starts the services from their unit files.

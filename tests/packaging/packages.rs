@@ -6,7 +6,8 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
-use crate::support::{Debian, Program, printed};
+use crate::debian::Debian;
+use crate::support::{Program, printed};
 
 /// Prints all files, except those that apt, systemctl and the test itself write.
 const FILES: &str = "find / -xdev \\( -path /proc -o -path /root -o -path /run -o -path /var/cache \

@@ -11,7 +11,7 @@ use std::process::{Command, Output};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::k8s::manifests;
+use crate::manifests;
 use crate::support::hosts::with_hosts;
 use crate::support::{Network, Process, external, poll, printed};
 
@@ -67,7 +67,7 @@ impl Runner {
         });
         write("registry.json", &config.to_string());
 
-        let mut command = Command::new("docker-registry");
+        let mut command = Command::new(external("registry").join("usr/bin/docker-registry"));
         command.args(["serve", "registry.json"]).current_dir(&dir);
         let registry = Process::spawn_at(Some(network.host(0)), "registry", command, dir.path());
         network.host(0).run(|| poll("the registry listens", || TcpStream::connect("127.0.0.1:443")));
