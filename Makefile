@@ -15,7 +15,12 @@ TESTS ?=
 # Options of the test program: `make simulation OPTIONS=--nocapture`.
 OPTIONS ?=
 # Tests that start processes run in parallel, because they mostly wait.
-TEST_THREADS ?= 6
+TEST_THREADS ?= 4
+# Nearly each of these tests starts a control plane, which takes seconds of CPU time.
+KUBERNETES_TESTS := kubernetes:: guides::
+KUBERNETES_THREADS ?= 2
+# The same sources get the same cases. `make soak` sets another seed.
+export PROPTEST_RNG_SEED ?= 1
 REPEAT ?= 1
 FUZZ_SECONDS ?= 60
 FUZZ_TARGETS := requests replies info hello config
@@ -24,28 +29,30 @@ FUZZ_TARGETS := requests replies info hello config
 # slow disk would delay them.
 MEMORY := $(shell df --output=avail /dev/shm 2>/dev/null | awk 'NR == 2 && $$1 > 2000000 { print "TMPDIR=/dev/shm" }')
 
-# Cargo starts the test programs through tests/run.
-RUN = --config 'target."cfg(unix)".runner="tests/run $(1)"'
+# Cargo starts benches through tests/run, and test programs also through tests/harness.
+RUNNER = --config 'target."cfg(unix)".runner="$(1)"'
+RUN = $(call RUNNER,tests/run $(1))
+TEST = $(MEMORY) $(CARGO) $(call RUN,$(1) tests/harness) test $(FEATURES)
 
 # For `make static`: the program contains the C library and runs in any image.
 HOST = $(shell rustc -vV | sed -n 's/^host: //p')
 # Paths of the build machine would make each machine's program different.
 STATIC_FLAGS = -C target-feature=+crt-static $(foreach folder,$(CURDIR)=vedette $(or $(CARGO_HOME),$(HOME)/.cargo)=cargo,--remap-path-prefix=$(folder))
-# Packed relocations save 0.6 MB, and need glibc 2.36. The history uses no extension of SQLite.
+# Packed relocations save 0.6 MB, and need glibc 2.36.
 STATIC_FLAGS += -C link-arg=-Wl,-z,pack-relative-relocs
-SQLITE_FLAGS := $(addprefix -USQLITE_ENABLE_,FTS3 FTS5 RTREE STAT4 DBSTAT_VTAB) -DSQLITE_OMIT_JSON
 STATIC = $(TARGET)/$(HOST)/release/vedette
 
 PREFIX ?= /usr/local
 DESTDIR ?=
 
-.PHONY: help build test soak fmt fmt-check lint doc deny unit daemon simulation system conformance fuzz static-build static dist bench bench-table bench-console bench-static bench-kubernetes demo install clean
+.PHONY: help build test soak fmt fmt-check lint lint-scripts doc deny unit daemon simulation system system-servers system-kubernetes packaging conformance fuzz static-build static dist bench bench-table bench-console bench-static bench-kubernetes demo install clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-build: ## debug build of the daemon
-	$(CARGO) build $(FEATURES) --bins
+# Without a test, Cargo chooses other features of some libraries, and compiles the daemon a second time.
+build: ## debug build of the daemon and of its tests
+	$(CARGO) test $(FEATURES) --no-run --lib --bins --test daemon --test system
 
 test: ## all checks that a change must pass; installs missing packages, NO_INSTALL=1 only lists them
 	tests/needs test
@@ -58,8 +65,12 @@ fmt-check: ## check the format of the sources
 	$(CARGO) fmt --all -- --check
 
 # Lints and documentation have their own target folder, so that they don't wait for a build of the tests.
-lint: ## clippy, warnings are errors
+lint: ## clippy for all features, and for those of a release; warnings are errors
 	$(CARGO) clippy --target-dir $(TARGET)/check $(FEATURES) --all-targets -- -D warnings
+	$(CARGO) clippy --target-dir $(TARGET)/check --lib --bins -- -D warnings
+
+lint-scripts: ## eslint and shellcheck
+	tests/lint/run
 
 doc: ## API documentation, warnings are errors
 	RUSTDOCFLAGS="-D warnings -A rustdoc::private-intra-doc-links" \
@@ -71,17 +82,34 @@ deny: ## licences, sources and banned crates of all dependencies
 	$(CARGO) deny --log-level error --manifest-path tests/fuzz/Cargo.toml --config deny.toml check bans licenses sources
 
 unit: ## unit and documentation tests
-	$(CARGO) $(RUN) test $(FEATURES) --lib --bins $(TESTS) -- --skip sim:: $(OPTIONS)
+	$(TEST) --lib --bins $(TESTS) -- --skip sim:: $(OPTIONS)
 	$(CARGO) test $(FEATURES) --doc $(TESTS) -- $(OPTIONS)
 
 daemon: ## test one daemon (server, process, file, demo), the documents, and the fuzz corpus
-	$(MEMORY) $(CARGO) $(RUN) test $(FEATURES) --test daemon $(TESTS) -- --test-threads $(TEST_THREADS) $(OPTIONS)
+	$(TEST) --test daemon $(TESTS) -- --test-threads $(TEST_THREADS) $(OPTIONS)
 
+# `make unit` runs the other tests of the library.
+SIMULATE = $(CARGO) $(call RUNNER,tests/harness) test --profile $(SIMULATION_PROFILE) $(SIMULATION)
 simulation: ## simulate several daemons with faults, check that it detects deliberate mistakes, check models
-	$(CARGO) test --profile $(SIMULATION_PROFILE) $(SIMULATION) --lib --test simulation $(TESTS) -- --show-output $(OPTIONS)
+	$(SIMULATE) --lib $(or $(TESTS),sim::) -- --show-output $(OPTIONS)
+	$(SIMULATE) --test simulation $(TESTS) -- --show-output $(OPTIONS)
 
 system: ## test with real servers, with a Kubernetes API server, and with client libraries
-	$(MEMORY) $(CARGO) $(call RUN,--root) test $(FEATURES) --test system $(TESTS) -- --test-threads $(TEST_THREADS) $(OPTIONS)
+ifeq ($(TESTS),)
+	$(MAKE) --jobs 2 --output-sync system-servers system-kubernetes
+else
+	$(call TEST,--root) --test system $(TESTS) -- --test-threads $(TEST_THREADS) $(OPTIONS)
+endif
+
+system-servers:
+	$(call TEST,--root) --test system -- $(addprefix --skip=,$(KUBERNETES_TESTS)) --test-threads $(TEST_THREADS) $(OPTIONS)
+
+system-kubernetes:
+	$(call TEST,--root) --test system -- $(KUBERNETES_TESTS) --test-threads $(KUBERNETES_THREADS) $(OPTIONS)
+
+packaging: ## test the Debian package and the release workflow; needs root, part of `make dist`
+	tests/needs dist
+	$(TEST) --test packaging $(TESTS) -- $(OPTIONS)
 
 conformance: build ## run Redis's own Sentinel tests, without and with TLS; REPEAT=5 repeats them
 	REPEAT=$(REPEAT) tests/conformance
@@ -102,8 +130,7 @@ bench-console: ## measure the page with 1,000 groups, and what it costs the daem
 	$(MEMORY) $(CARGO) $(call RUN,--root) bench --bench console
 
 static-build: ## build a static program; takes minutes
-	RUSTFLAGS="$(STATIC_FLAGS)" LIBSQLITE3_FLAGS="$(SQLITE_FLAGS)" \
-		$(CARGO) build --locked --release --bin vedette --target $(HOST)
+	RUSTFLAGS="$(STATIC_FLAGS)" $(CARGO) build --locked --release --bin vedette --target $(HOST)
 
 static: static-build ## also test it without shared libraries; needs root, not part of `make test`
 	tests/static $(STATIC)
@@ -111,11 +138,12 @@ static: static-build ## also test it without shared libraries; needs root, not p
 bench-static: static-build ## compare the CPU time per query of the static and the dynamic program
 	$(CARGO) $(RUN) bench --bench static -- $(STATIC)
 
-dist: static ## build the files of a release in target/dist: archive, package, image, chart, SBOM, checksums
+dist: static ## build and test the files of a release in target/dist: archive, package, image, chart, SBOM, checksums
 	tests/needs dist
 	rm -rf $(TARGET)/dist
 	deploy/dist $(STATIC) $(TARGET)/dist
 	tests/dist $(STATIC) $(TARGET)/dist
+	VEDETTE_TEST_PACKAGE=$$(realpath $(TARGET)/dist/vedette_*.deb) $(MAKE) packaging
 
 bench-kubernetes: ## compare a fleet on Kubernetes with redis-sentinel; ROWS=kill,rest measures only these; needs root
 	$(CARGO) $(call RUN,--root) bench $(FEATURES) --bench kubernetes -- $(if $(ROWS),--rows $(ROWS))

@@ -97,7 +97,7 @@ fn files_have_fewer_than_500_lines() {
 }
 
 #[test]
-fn make_test_runs_every_test_program() {
+fn make_test_or_make_dist_runs_every_test_program() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let makefile = fs::read_to_string(root.join("Makefile")).unwrap();
     let gate = fs::read_to_string(root.join("tests/gate")).unwrap();
@@ -106,16 +106,27 @@ fn make_test_runs_every_test_program() {
         .filter_map(|line| line.split_once("=(")?.1.strip_suffix(')'))
         .flat_map(str::split_whitespace)
         .collect();
+    let recipe = |target: &str| {
+        let rest = makefile.split(&format!("\n{target}:")).nth(1).unwrap_or_default();
+        rest.split("\n\n").next().unwrap()
+    };
     let mut programs = 0;
     for entry in fs::read_dir(root.join("tests")).unwrap() {
         let path = entry.unwrap().path();
         if path.extension().is_some_and(|extension| extension == "rs") || path.join("main.rs").exists() {
-            // The target in the Makefile has the same name as the test program.
+            // The target in the Makefile has the same name as the test program. Two targets share `system`.
             let name = path.file_stem().unwrap().to_str().unwrap();
-            let recipe = makefile.split(&format!("\n{name}: ")).nth(1).unwrap_or_default();
-            let recipe = recipe.split("\n\n").next().unwrap();
-            assert!(recipe.contains(&format!("--test {name} ")), "make {name} doesn't run tests/{name}");
-            assert!(parts.contains(&name), "tests/gate doesn't run {name}");
+            let targets =
+                if name == "system" { vec!["system-servers", "system-kubernetes"] } else { vec![name] };
+            for target in targets {
+                let runs = recipe(target).contains(&format!("--test {name} "));
+                assert!(runs, "make {target} doesn't run tests/{name}");
+                let is_in_dist = recipe("dist").contains(&format!("$(MAKE) {target}"));
+                assert!(
+                    parts.contains(&target) || is_in_dist,
+                    "neither tests/gate nor make dist runs {target}"
+                );
+            }
             programs += 1;
         }
     }

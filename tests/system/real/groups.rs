@@ -69,6 +69,7 @@ fn all_primaries_are_lost_at_once(program: &Program, groups: usize) {
 }
 
 #[test]
+#[ignore = "tests the simulated nodes, and not vedette; part of `make soak`"]
 fn all_groups_are_failed_over_by_redis_sentinel() {
     all_primaries_are_lost_at_once(&Program::genuine(), 10);
 }
@@ -81,6 +82,7 @@ fn fifty_groups_are_failed_over() {
 }
 
 #[test]
+#[ignore = "needs a machine that does little else; part of `make soak`"]
 fn one_daemon_watches_a_thousand_groups() {
     const GROUPS: usize = 1000;
     let fleet = FakeNodes::start(GROUPS, 1);
