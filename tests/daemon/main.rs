@@ -12,6 +12,7 @@ mod documents;
 mod imports;
 mod pod;
 mod process;
+mod released;
 mod rewrite;
 mod server;
 mod source_rules;
