@@ -33,7 +33,7 @@ pub fn handle(machine: &mut FailoverMachine, input: Input, now: Time, out: &mut 
         Input::Nodes(nodes) => {
             machine.nodes = nodes;
             if !machine.primary_is_down() {
-                machine.request.take_if(|request| request.primary_was_down);
+                machine.request.take_if(|request| request.is_override);
             }
         }
         Input::Gathered(gathered) => {
@@ -260,19 +260,24 @@ fn claim(
     let mut lease = old.clone();
     lease.holder = Some(id.clone());
     lease.transitions += 1;
-    let forced = kind == Purpose::Failover && machine.has_request(now);
-    // An unfinished failover is continued first. It takes the requested target if it has chosen no replica.
-    let (request, left) = (machine.request.as_ref().filter(|_| forced), lease.failover.as_ref());
-    let pause = request.and_then(|request| request.pause).filter(|_| left.is_none());
-    let planned = pause.map(|pause| HandOver::new(pause, now + READY_LIMIT));
-    let is_open = left.is_none_or(|left| left.candidate.is_none());
-    let target = request.and_then(|request| request.target.clone()).filter(|_| is_open);
+    // An unfinished failover is continued first. An override takes it over if it has chosen no replica, and
+    // otherwise waits for its end.
+    let left = lease.failover.as_ref();
+    let has_chosen = left.is_some_and(|left| left.candidate.is_some());
+    let request = machine.request.as_ref().filter(|request| !(request.is_override && has_chosen));
+    let forced = kind == Purpose::Failover && machine.has_request(now) && request.is_some();
+    let request = request.filter(|request| forced && (left.is_none() || request.is_override));
+    let planned =
+        request.and_then(|request| request.pause).map(|pause| HandOver::new(pause, now + READY_LIMIT));
+    let target = request.and_then(|request| request.target.clone());
     let mut failover = match lease.failover.take() {
         Some(left) => Failover { claim: id.clone(), ..left },
         None => new_failover(machine, &id, kind, forced, &lease),
     };
     if planned.is_some() {
         SWITCHOVER.clone_into(&mut failover.why);
+    } else if target.is_some() {
+        FORCED.clone_into(&mut failover.why);
     }
     let stage = match (failover.kind, failover.step) {
         (Purpose::Repair, _) | (_, Step::Committed) => Stage::Follow,
@@ -283,6 +288,7 @@ fn claim(
         }
     };
     lease.failover = Some(failover);
+    machine.request.take_if(|request| forced && !request.is_override);
     // This repair covers all wrong roles that were reported before. A later report can start the next one.
     machine.roles_differ = false;
     machine.hold = Some(HeldLease {
@@ -422,7 +428,13 @@ fn on_read(
             let (lease, after, began) = (pending.lease.clone(), pending.after, pending.began);
             machine.put(lease, after, began, out);
         }
-        Some(_) => machine.end_claim(out),
+        Some(shown) => {
+            // No other member came first: the write itself failed. An override would repeat it without a pause.
+            if hold.forced && shown.map(|(version, _)| version) == hold.version {
+                machine.request = None;
+            }
+            machine.end_claim(out);
+        }
     }
 }
 
@@ -458,7 +470,7 @@ fn on_landed(machine: &mut FailoverMachine, version: Version, now: Time, out: &m
     let Some(hold) = &mut machine.hold else { return };
     let Some(pending) = hold.put.take() else { return };
     hold.began = if from_the_start { pending.began } else { now };
-    // Until now another member could have claimed first, and the request had to wait again.
+    // Until now another member could have claimed first, and an override had to wait again.
     if hold.forced && !hold.claimed {
         machine.request = None;
     }

@@ -1,4 +1,4 @@
-//! A failover or planned switchover that an administrator has requested, until its claim is written.
+//! A failover or planned switchover that an administrator has requested.
 
 use std::time::Duration;
 
@@ -17,23 +17,27 @@ pub(crate) struct FailoverRequest {
     pub(crate) pause: Option<Duration>,
     /// The node to promote. `None`: the best one.
     pub(crate) target: Option<Target>,
-    /// The primary was down at the time of the request. The request ends when the primary answers again: it would
-    /// then lose writes that the administrator doesn't know about.
-    pub(crate) primary_was_down: bool,
+    /// It has ACCEPT-LOSS, and the primary is down. The members then compete for the Lease with attempts of their
+    /// own, so an override remains until its claim is written. Other requests get one try.
+    ///
+    /// An override ends when the primary answers again: it would then lose writes that the administrator doesn't
+    /// know about.
+    pub(crate) is_override: bool,
 }
 
 impl FailoverRequest {
-    /// `longest_choice` is how long a claim may wait for nodes before it chooses a replica, or gives up. A request
-    /// with ACCEPT-LOSS outlasts such a claim.
+    /// `longest_choice` is how long a claim may wait for nodes before it chooses a replica, or gives up. An override
+    /// outlasts such a claim.
     pub(crate) fn new(
         pause: Option<Duration>,
         target: Option<Target>,
-        primary_was_down: bool,
+        primary_is_down: bool,
         longest_choice: Duration,
         now: Time,
     ) -> Self {
         let accepts_loss = target.as_ref().is_some_and(|target| target.accepts_loss);
-        let wait = if accepts_loss { TIMEOUT.saturating_add(longest_choice) } else { TIMEOUT };
-        Self { until: now + wait, pause, target, primary_was_down }
+        let is_override = accepts_loss && primary_is_down && pause.is_none();
+        let wait = if is_override { TIMEOUT.saturating_add(longest_choice) } else { TIMEOUT };
+        Self { until: now + wait, pause, target, is_override }
     }
 }

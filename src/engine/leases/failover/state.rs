@@ -326,7 +326,7 @@ pub struct FailoverMachine {
     /// The opinions, and from when this member may act on them.
     pub(crate) gathered: Option<(Gathered, Time)>,
     pub(crate) roles_differ: bool,
-    /// A requested failover or switchover whose claim isn't written yet.
+    /// A requested failover or switchover that hasn't begun yet.
     pub(crate) request: Option<FailoverRequest>,
     pub(crate) terminating: bool,
     pub(crate) ended: bool,

@@ -1,9 +1,16 @@
 //! Tests of a request with ACCEPT-LOSS that comes while another member tries a failover.
 
+use std::time::Duration;
+
 use super::tests_world::{World, left_at_b};
 use super::*;
 use crate::types::ids::{ClaimId, PodUid};
 use crate::types::time::Time;
+
+/// A failover of the member `n` that has chosen no replica.
+fn undecided() -> Failover {
+    Failover { candidate: None, tried: Vec::new(), step: Step::Claimed, ..left_at_b("n") }
+}
 
 /// The primary is down, and no replica may be promoted. The member `n` holds a claim, and has chosen nothing. The
 /// returned member has got the request to promote `c`.
@@ -13,8 +20,7 @@ fn waiting() -> (World, FailoverMachine) {
     world.nodes.values_mut().for_each(|status| status.priority = 0);
     let lease = world.lease.as_mut().unwrap();
     lease.holder = Some(ClaimId::from("n"));
-    lease.failover =
-        Some(Failover { candidate: None, tried: Vec::new(), step: Step::Claimed, ..left_at_b("n") });
+    lease.failover = Some(undecided());
     let mut member = world.member("m");
     assert!(member.can_be_overridden());
     world.feed(&mut member, Input::FailoverTo(Target { uid: PodUid::from("c"), accepts_loss: true }, None));
@@ -66,6 +72,44 @@ fn the_request_continues_the_attempt_of_a_member_that_died() {
     world.now = Time::from_millis(CLAIM_SECONDS * 1000);
     world.feed(&mut member, Input::Tick);
     assert_eq!(primary(&world), "c");
+    assert_eq!(world.lease().history[0].why, "operator");
+}
+
+#[test]
+fn the_request_follows_an_unfinished_attempt_whose_candidate_is_gone() {
+    let (mut world, mut member) = waiting();
+    world.lease.as_mut().unwrap().failover = Some(left_at_b("n"));
+    world.nodes.get_mut(&PodUid::from("b")).unwrap().run_id = "b2".into();
+    world.version += 1;
+    world.feed(&mut member, Input::Seen(world.shown()));
+    world.now = Time::from_millis(CLAIM_SECONDS * 1000);
+    world.feed(&mut member, Input::Tick);
+    let outcomes: Vec<Outcome> = world.lease().history.iter().map(|past| past.outcome).collect();
+    assert_eq!((outcomes, primary(&world)), (vec![Outcome::Undone, Outcome::Done], "c"));
+}
+
+#[test]
+fn a_claim_that_the_api_server_refuses_is_not_repeated() {
+    let (mut world, mut member) = waiting();
+    world.puts = vec![(false, false); 2];
+    let released = release(&mut world);
+    world.feed(&mut member, released);
+    assert_eq!((world.puts.len(), member.has_request(world.now)), (1, false));
+}
+
+/// It would continue that claim as a forced failover, beside a primary that still takes writes.
+#[test]
+fn a_planned_switchover_is_dropped_if_another_member_claims_first() {
+    let mut world = World::new();
+    let mut member = world.member("m");
+    let lease = world.lease.as_mut().unwrap();
+    let left = Failover { why: SWITCHOVER.to_owned(), ..undecided() };
+    (lease.holder, lease.failover) = (Some(ClaimId::from("n")), Some(left));
+    world.version += 1;
+    world.feed(&mut member, Input::Switchover(Duration::from_secs(1)));
+    world.now = Time::from_millis(CLAIM_SECONDS * 1000);
+    world.feed(&mut member, Input::Tick);
+    assert_eq!((world.lease().history[0].outcome, primary(&world)), (Outcome::Undone, "a"));
 }
 
 #[test]
@@ -90,7 +134,7 @@ fn the_request_ends_if_the_primary_answers_again() {
 
 #[test]
 fn a_claim_that_has_a_candidate_or_was_requested_is_not_overridden() {
-    let requested = Failover { candidate: None, why: "operator".to_owned(), ..left_at_b("n") };
+    let requested = Failover { why: "operator".to_owned(), ..undecided() };
     for failover in [left_at_b("n"), requested] {
         let mut world = World::new();
         world.down.push("a");
