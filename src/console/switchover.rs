@@ -40,7 +40,7 @@ pub(super) async fn run(args: &SwitchoverArgs, terminal: &mut Terminal) -> Resul
         return Err(Failure::Refused(format!("the daemon refuses: {text}")));
     }
     let what = format!("the switchover of '{}'", args.group);
-    within(args.timeout, &what, follow(&mut source, &args.group, &from, before.as_ref(), terminal)).await
+    within(args.timeout, &what, follow(&mut source, args, &from, before.as_ref(), terminal)).await
 }
 
 /// Rejects a switchover that can't succeed. The error suggests an alternative.
@@ -127,12 +127,12 @@ fn confirmed() -> Result<bool, Failure> {
 /// attempt.
 async fn follow(
     source: &mut Source,
-    group: &str,
+    args: &SwitchoverArgs,
     from: &str,
     before: Option<&FailoverRecord>,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
-    let mut began = false;
+    let (group, mut began) = (args.group.as_str(), false);
     loop {
         // Read the history first, so that the explanation is at least as recent.
         let records = source.history(Some(group)).await?;
@@ -140,6 +140,7 @@ async fn follow(
         let moved = explanation.facts.primary.address != from;
         let runs = explanation.facts.activity.is_acting();
         if moved && !runs {
+            check_result(args.to.as_deref(), &explanation.facts.primary.address)?;
             return report(source, group, &explanation, terminal).await;
         }
         let is_new = |record: &FailoverRecord| before.is_none_or(|before| before.epoch != record.epoch);
@@ -153,6 +154,16 @@ async fn follow(
         }
         began |= runs;
         sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Fails if another replica than the chosen one was promoted: an attempt of the daemons can come first.
+fn check_result(chosen: Option<&str>, primary: &str) -> Result<(), Failure> {
+    match chosen.filter(|chosen| *chosen != primary) {
+        Some(chosen) => Err(Failure::Refused(format!(
+            "another failover came first: {primary} is the primary, not {chosen}"
+        ))),
+        None => Ok(()),
     }
 }
 
@@ -177,4 +188,18 @@ async fn report(
     };
     terminal.line(&text)?;
     Ok(Exit::Done)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_switchover_has_failed_if_another_replica_than_the_chosen_one_is_the_primary() {
+        assert!(check_result(None, "b:1").is_ok() && check_result(Some("b:1"), "b:1").is_ok());
+        let result = check_result(Some("c:1"), "b:1");
+        assert!(
+            matches!(result, Err(Failure::Refused(text)) if text.ends_with("b:1 is the primary, not c:1"))
+        );
+    }
 }
