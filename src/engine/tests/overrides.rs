@@ -54,3 +54,24 @@ fn an_override_does_not_replace_another_one() {
     world.run(1_500);
     assert_eq!(world.ask(&OVERRIDE), INPROG);
 }
+
+#[test]
+fn of_two_overrides_with_one_epoch_that_of_the_majority_stays() {
+    let mut world = attempting(0, "*", "+try-failover", |_| {});
+    world.send_command(&OVERRIDE);
+    world.until("+switch-master");
+    // Another daemon has promoted the other replica, and the third one follows it.
+    world.fake(REPLICA_B).follows = None;
+    world.peers_answer(&opinion(false, "*", 0));
+    world.peers_report(REPLICA_B, 2);
+    world.sent.clear();
+    for _ in 0..40 {
+        for (port, letter) in [(PEER_A, 'b'), (PEER_B, 'c')] {
+            let hello = format!("127.0.0.1,{port},{},2,mymaster,127.0.0.1,{REPLICA_B},2", id(letter));
+            world.receive_hello_at(REPLICA_B, &hello);
+        }
+        world.run(1_000);
+    }
+    assert!(!world.sent.iter().any(|line| line.starts_with("6381: SLAVEOF")), "{:#?}", world.events);
+    assert!(world.saw("+switch-master mymaster 127.0.0.1 6380 127.0.0.1 6381"), "{:#?}", world.events);
+}

@@ -7,6 +7,9 @@
 //!
 //! The same happens if an administrator removes the group from the leader of a switchover, and adds it again. The new
 //! primary then has no epoch. Daemons that start later follow it (`misnamed`). The others get no newer hello.
+//!
+//! It also happens if two administrators force a failover at the same moment, on different daemons. Both take the same
+//! epoch, and each daemon would demote the other's primary.
 
 use std::time::Duration;
 
@@ -28,11 +31,17 @@ const ROUND: Duration = Duration::from_secs(1);
 const VALID: Duration = Duration::from_secs(3);
 
 /// Asks the peers for the primary that they hold, if most of them announce an older configuration, or an equally old
-/// one while this daemon's primary reports itself as a replica.
+/// one while the roles contradict this daemon's: its primary reports itself as a replica, or a replica as a primary.
 pub(crate) fn check(group: &mut Group, cx: &mut Context<'_>) {
     let is_busy = group.failover.is_some() || group.adoption.is_some() || group.inquiry.is_some();
-    let is_replica = group.primary.data().is_some_and(|data| data.role == Role::Replica);
-    let limit = group.config_epoch + u64::from(is_replica);
+    // A replaced primary that returns in its old role contradicts nothing.
+    let is_rival = |replica: &Instance| {
+        !replica.is_down()
+            && replica.data().is_some_and(|data| data.role == Role::Primary && data.displaced.is_none())
+    };
+    let is_contradicted = group.primary.data().is_some_and(|data| data.role == Role::Replica)
+        || group.replicas.values().any(is_rival);
+    let limit = group.config_epoch + u64::from(is_contradicted);
     let is_older = |peer: &&Instance| peer.peer().is_some_and(|peer| peer.config_epoch < limit);
     if is_busy || group.peers.values().filter(is_older).count() < group.majority() {
         group.outvoted = None;
