@@ -174,6 +174,11 @@ fn full_syncs(group: &Group) -> u64 {
 /// lost. Returns the longest pauses.
 fn moves_without_loss(mut spec: Spec, times: usize) -> Vec<Duration> {
     spec.node_lines.push("repl-backlog-size 64mb".to_owned());
+    // A busy machine must not undo a switchover. Its pause may last half of `down_after`.
+    spec.down_after = Duration::from_secs(60);
+    if spec.programs.iter().all(|program| *program == Program::subject()) {
+        spec.head.push(format!("vedette switchover-pause-milliseconds {NAME} 30000"));
+    }
     let group = spec.start();
     let loads =
         [ClientKind::Asks, ClientKind::Subscribes].map(|client_kind| Load::start(&group, client_kind));

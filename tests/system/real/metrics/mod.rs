@@ -429,7 +429,7 @@ fn metrics_of_the_process_and_its_clients_change() {
     // Pause the process, so that its timers are late enough to trigger TILT.
     let before = watched.samples();
     assert!(near(before["redis_sentinel_tilt"], 0.0));
-    watched.first().ok(&["SENTINEL", "DEBUG", "TILT-TRIGGER", "300", "TILT-PERIOD", "1500"]);
+    watched.first().ok(&["SENTINEL", "DEBUG", "TILT-TRIGGER", "300", "TILT-PERIOD", "600000"]);
     watched.group.sentinels[0].process().signal(Signal::STOP);
     std::thread::sleep(Duration::from_millis(1700));
     watched.group.sentinels[0].process().signal(Signal::CONT);
@@ -437,6 +437,7 @@ fn metrics_of_the_process_and_its_clients_change() {
     let after = watched.samples();
     assert!(after["vedette_loop_lateness_seconds_sum"] >= before["vedette_loop_lateness_seconds_sum"] + 0.3);
     assert!(after["vedette_loop_lateness_seconds_count"] > before["vedette_loop_lateness_seconds_count"]);
+    watched.first().ok(&["SENTINEL", "DEBUG", "TILT-TRIGGER", "600000", "TILT-PERIOD", "1"]);
     watched.until("TILT ends", |samples| near(samples["redis_sentinel_tilt"], 0.0));
 
     // The process.
