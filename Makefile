@@ -19,6 +19,10 @@ TEST_THREADS ?= 4
 # Nearly each of these tests starts a control plane, which takes seconds of CPU time.
 KUBERNETES_TESTS := kubernetes:: guides::
 KUBERNETES_THREADS ?= 2
+# `make system OPT_LEVEL=0` builds vedette sooner, and runs it slower. Unit tests are quick without optimisation.
+OPT_LEVEL ?= 1
+unit: OPT_LEVEL = 0
+TEST_BUILD = --config profile.test.package.vedette.opt-level=$(OPT_LEVEL) test $(FEATURES)
 # The same sources get the same cases. `make soak` sets another seed.
 export PROPTEST_RNG_SEED ?= 1
 REPEAT ?= 1
@@ -32,7 +36,7 @@ MEMORY := $(shell df --output=avail /dev/shm 2>/dev/null | awk 'NR == 2 && $$1 >
 # Cargo starts benches through tests/run, and test programs also through tests/harness.
 RUNNER = --config 'target."cfg(unix)".runner="$(1)"'
 RUN = $(call RUNNER,tests/run $(1))
-TEST = $(MEMORY) $(CARGO) $(call RUN,$(1) tests/harness) test $(FEATURES)
+TEST = $(MEMORY) $(CARGO) $(call RUN,$(1) tests/harness) $(TEST_BUILD)
 
 # For `make static`: the program contains the C library and runs in any image.
 HOST = $(shell rustc -vV | sed -n 's/^host: //p')
@@ -51,8 +55,8 @@ help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 # Without a test, Cargo chooses other features of some libraries, and compiles the daemon a second time.
-build: ## debug build of the daemon and of its tests
-	$(CARGO) test $(FEATURES) --no-run --lib --bins --test daemon --test system
+build: ## build the daemon with debug assertions, and the tests that start it
+	$(CARGO) $(TEST_BUILD) --no-run --test daemon --test system
 
 test: ## all checks that a change must pass; installs missing packages, NO_INSTALL=1 only lists them
 	tests/needs test
@@ -66,15 +70,15 @@ fmt-check: ## check the format of the sources
 
 # Lints and documentation have their own target folder, so that they don't wait for a build of the tests.
 lint: ## clippy for all features, and for those of a release; warnings are errors
-	$(CARGO) clippy --target-dir $(TARGET)/check $(FEATURES) --all-targets -- -D warnings
-	$(CARGO) clippy --target-dir $(TARGET)/check --lib --bins -- -D warnings
+	$(CARGO) clippy --target-dir "$(TARGET)/check" $(FEATURES) --all-targets -- -D warnings
+	$(CARGO) clippy --target-dir "$(TARGET)/check" --lib --bins -- -D warnings
 
 lint-scripts: ## eslint and shellcheck
 	tests/lint/run
 
 doc: ## API documentation, warnings are errors
 	RUSTDOCFLAGS="-D warnings -A rustdoc::private-intra-doc-links" \
-		$(CARGO) doc --target-dir $(TARGET)/check $(FEATURES) --no-deps --document-private-items
+		$(CARGO) doc --target-dir "$(TARGET)/check" $(FEATURES) --no-deps --document-private-items
 
 deny: ## licences, sources and banned crates of all dependencies
 	command -v cargo-deny >/dev/null || PATH=$$(tests/external/get cargo-deny)/bin:$$PATH; \
@@ -83,7 +87,7 @@ deny: ## licences, sources and banned crates of all dependencies
 
 unit: ## unit and documentation tests
 	$(TEST) --lib --bins $(TESTS) -- --skip sim:: $(OPTIONS)
-	$(CARGO) test $(FEATURES) --doc $(TESTS) -- $(OPTIONS)
+	$(CARGO) $(TEST_BUILD) --doc $(TESTS) -- $(OPTIONS)
 
 daemon: ## test one daemon (server, process, file, demo), the documents, and the fuzz corpus
 	$(TEST) --test daemon $(TESTS) -- --test-threads $(TEST_THREADS) $(OPTIONS)
@@ -138,8 +142,9 @@ static: static-build ## also test it without shared libraries; needs root, not p
 bench-static: static-build ## compare the CPU time per query of the static and the dynamic program
 	$(CARGO) $(RUN) bench --bench static -- $(STATIC)
 
-dist: static ## build and test the files of a release in target/dist: archive, package, image, chart, SBOM, checksums
+dist: ## build and test the files of a release in target/dist: archive, package, image, chart, SBOM, checksums
 	tests/needs dist
+	$(MAKE) static
 	rm -rf $(TARGET)/dist
 	deploy/dist $(STATIC) $(TARGET)/dist
 	tests/dist $(STATIC) $(TARGET)/dist
