@@ -7,6 +7,7 @@ use super::state::context::{Context, Shared, half};
 use super::state::group::Group;
 use super::switchover::{Order, Wanted};
 use crate::protocol::info::Info;
+use crate::protocol::role::Role;
 use crate::types::action::Level;
 use crate::types::time::Time;
 
@@ -22,6 +23,19 @@ pub(crate) const DEFAULT_PAUSE: Duration = Duration::from_secs(1);
 /// The first version of Redis that has CLIENT PAUSE WRITE. Earlier versions can only block reads and writes
 /// together.
 pub(crate) const PAUSES_WRITES: (u32, u32) = (6, 2);
+
+/// A primary that has owed a reply for this long is replaced without a hand-over, even before it counts as down.
+const HUNG_AFTER: Duration = Duration::from_secs(2);
+
+/// Whether the primary may be able to hand its role over. This is assumed of one that this daemon has only begun to
+/// ask, after its own start or a switch: replacing it by force would lose writes.
+pub(crate) fn primary_may_answer(group: &Group, shared: &Shared, now: Time) -> bool {
+    let Some(link) = shared.links.get(group.primary.link) else { return false };
+    let is_lost = link.was_ok && !link.is_established();
+    let hangs = link.owed_since.is_some_and(|since| now.since(since) >= HUNG_AFTER);
+    let is_primary = group.primary.data().is_some_and(|data| data.role == Role::Primary);
+    is_primary && !group.primary.is_down() && !is_lost && !hangs
+}
 
 /// Checks whether SENTINEL FAILOVER may begin. Returns true for a planned switchover, and false for a forced
 /// failover. The error is the text of the reply.

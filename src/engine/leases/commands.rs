@@ -141,8 +141,8 @@ pub(crate) fn start_failover(
     let is_held = observed.lease.holder.is_some() || leased.machine.claimed().is_some();
     let waits = order.accepts_loss && leased.machine.can_be_overridden();
     let running = leased.machine.has_request(now) || is_held && !waits;
-    let planned =
-        manual::check_request(group, order.wanted, group.primary_works(), running, &state.shared, now)?;
+    let reachable = manual::primary_may_answer(group, &state.shared, now);
+    let planned = manual::check_request(group, order.wanted, reachable, running, &state.shared, now)?;
     let usable = |replica: &Instance| {
         let priority = replica.data().map_or(0, |data| data.priority);
         !replica.is_down()

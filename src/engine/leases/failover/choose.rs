@@ -10,7 +10,7 @@ use super::instance::Instance;
 use super::lease::{GroupLease, Primary};
 use super::lineage::belongs_to_group;
 use super::messages::{Listed, NodeStatus, Role, Target};
-use super::progress::Failover;
+use super::progress::{Failover, SWITCHOVER};
 use super::rules::Rule;
 use super::state::FailoverMachine;
 use crate::engine::select::{self, Candidate};
@@ -252,6 +252,9 @@ pub(crate) fn candidate(
     failover: &Failover,
     now: Time,
 ) -> Choice {
+    if is_stopped_switchover(machine, hold, failover) {
+        return Choice::AskAgain;
+    }
     let previous = failover.candidate.as_ref().filter(|candidate| can_serve(machine, hold, candidate));
     let continued = previous.filter(|candidate| !hold.not_promoted.contains(&candidate.run_id));
     let replica = || replacement(hold, &machine.nodes, failover.from.as_ref());
@@ -340,6 +343,27 @@ pub(crate) fn can_serve(machine: &FailoverMachine, hold: &HeldLease, candidate: 
         .is_some_and(|status| !by_run || (status.run_id == candidate.run_id && !status.busy && !status.empty))
 }
 
+/// Whether an administrator or enough members want the primary replaced, even if that loses writes.
+fn is_wanted(machine: &FailoverMachine, hold: &HeldLease) -> bool {
+    hold.forced
+        || machine.gathered.as_ref().is_some_and(|(gathered, _)| {
+            hold.lease.primary.as_ref().is_some_and(|primary| gathered.is_about(primary))
+        })
+}
+
+/// Whether this is a planned switchover that has stopped, while the old primary may still accept writes. Then no
+/// replica is promoted: it would lack them. A primary that doesn't answer this member may well answer clients.
+fn is_stopped_switchover(machine: &FailoverMachine, hold: &HeldLease, failover: &Failover) -> bool {
+    let leads = |node: &Instance| {
+        let status = hold.fences.status(&node.uid)?;
+        Some(status.role == Role::Primary && status.run_id == node.run_id)
+    };
+    failover.why == SWITCHOVER
+        && !is_wanted(machine, hold)
+        && failover.from.as_ref().is_some_and(|from| leads(from) != Some(false))
+        && !failover.tried.iter().any(|candidate| leads(candidate) == Some(true))
+}
+
 /// Whether there is nothing to do: no failover is wanted any more, the old primary works, and there can be no
 /// other one.
 pub(crate) fn is_false_alarm(
@@ -348,16 +372,13 @@ pub(crate) fn is_false_alarm(
     failover: &Failover,
     now: Time,
 ) -> bool {
-    let wanted = hold.forced
-        || machine.gathered.as_ref().is_some_and(|(gathered, _)| {
-            hold.lease.primary.as_ref().is_some_and(|primary| gathered.is_about(primary))
-        });
     let lives = failover.from.as_ref().is_some_and(|from| {
         hold.fences
             .status(&from.uid)
             .is_some_and(|status| status.role == Role::Primary && status.run_id == from.run_id)
     });
-    !wanted && lives && tried_cannot_be_promoted(machine, hold, failover, now)
+    let stays = lives && !is_wanted(machine, hold) || is_stopped_switchover(machine, hold, failover);
+    stays && tried_cannot_be_promoted(machine, hold, failover, now)
 }
 
 /// Whether every candidate so far is fenced and is a replica, or has ended. Any other may still be promoted

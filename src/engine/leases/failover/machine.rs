@@ -261,10 +261,11 @@ fn claim(
     lease.holder = Some(id.clone());
     lease.transitions += 1;
     // An unfinished failover is continued first. An override takes it over if it has chosen no replica, and
-    // otherwise waits for its end.
+    // otherwise waits for its end. So does a planned switchover, which would be continued without a pause.
     let left = lease.failover.as_ref();
     let has_chosen = left.is_some_and(|left| left.candidate.is_some());
-    let request = machine.request.as_ref().filter(|request| !(request.is_override && has_chosen));
+    let waits = |it: &FailoverRequest| it.is_override && has_chosen || it.pause.is_some() && left.is_some();
+    let request = machine.request.as_ref().filter(|request| !waits(request));
     let forced = kind == Purpose::Failover && machine.has_request(now) && request.is_some();
     let request = request.filter(|request| forced && (left.is_none() || request.is_override));
     let planned =

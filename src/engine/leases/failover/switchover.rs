@@ -90,8 +90,8 @@ pub(crate) fn hand_over(machine: &mut FailoverMachine, now: Time, out: &mut Vec<
     machine.send_command(&instance.uid, &instance.run_id, command, now, out);
 }
 
-/// Stops the switchover. The further steps depend on the nodes' roles: a primary that still works stays, and
-/// without one the candidate is promoted.
+/// Stops the switchover. The further steps depend on the nodes' roles: a primary that may still work stays,
+/// and without one the candidate is promoted.
 fn stop_switchover(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Output>) {
     let Some(hold) = &mut machine.hold else { return };
     let held = hold.planned.take().is_some_and(|planned| planned.blocked_at.is_some());

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use super::tests_world::World;
+use super::tests_world::{World, left_at_b};
 use super::*;
 use crate::engine::switchover::DRAIN_LIMIT;
-use crate::types::ids::PodUid;
+use crate::types::ids::{ClaimId, PodUid};
+use crate::types::time::Time;
 
 /// Whether this is a command of which `is_it` is true.
 fn commands(output: &Output, is_it: fn(&Command) -> bool) -> bool {
@@ -58,4 +59,54 @@ fn a_person_chooses_the_next_primary() {
         world.feed(&mut member, Input::FailoverTo(to_c(accepts_loss), None));
         assert_eq!(world.lease().primary.as_ref().unwrap().instance.pod, primary);
     }
+}
+
+fn promotions(world: &World) -> Vec<&String> {
+    world.log.iter().filter(|line| line.ends_with("Promote")).collect()
+}
+
+#[test]
+fn a_primary_that_only_the_claimant_cannot_reach_is_not_replaced() {
+    let mut world = World::new();
+    let mut member = world.member("m");
+    world.down.push("a");
+    world.feed(&mut member, Input::Switchover(Duration::from_secs(1)));
+    assert_eq!(promotions(&world), [""; 0]);
+    assert_eq!(world.lease().history[0].outcome, Outcome::Undone);
+
+    world.feed(&mut member, world.gathered());
+    assert_eq!(promotions(&world), ["b Promote"], "the members agree that it is down");
+}
+
+#[test]
+fn no_other_replica_is_promoted_if_the_candidate_is_lost() {
+    let mut world = World::new();
+    let mut member = world.member("m");
+    let is_pause = |output: &Output| commands(output, |command| matches!(command, Command::BlockWrites(_)));
+    let outputs = world.feed_except(&mut member, Input::Switchover(Duration::from_secs(1)), is_pause);
+    world.nodes.remove(&PodUid::from("b"));
+    let paused = world.carry_out(outputs.into_iter().find(is_pause).unwrap()).unwrap();
+    world.feed(&mut member, world.listed());
+    world.feed(&mut member, paused);
+    for second in 1..=CLAIM_SECONDS {
+        world.now = Time::from_millis(second * 1000);
+        world.feed(&mut member, Input::Tick);
+    }
+    assert_eq!(promotions(&world), [""; 0]);
+    assert_eq!(world.lease().history[0].outcome, Outcome::Undone);
+}
+
+/// `vedette leave` repeats its request until the role has moved.
+#[test]
+fn a_request_that_finds_an_unfinished_switchover_still_pauses_the_writes() {
+    let mut world = World::new();
+    let lease = world.lease.as_mut().unwrap();
+    lease.holder = Some(ClaimId::from("n"));
+    lease.failover = Some(Failover { why: SWITCHOVER.to_owned(), ..left_at_b("n") });
+    let mut member = world.member("m");
+    world.feed(&mut member, Input::Switchover(Duration::from_secs(1)));
+    world.now = Time::from_millis(CLAIM_SECONDS * 1000);
+    world.feed(&mut member, Input::Tick);
+    let changes = |line: &&String| line.contains("Demote") || line.contains("Promote");
+    assert_eq!(world.log.iter().filter(changes).collect::<Vec<_>>(), ["a Demote(\"b:6379\")", "b Promote"]);
 }
