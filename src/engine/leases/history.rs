@@ -1,7 +1,7 @@
 //! Reads the finished failovers from the groups' Leases. A restarted member knows earlier failovers from
 //! there.
 
-use super::failover::{GroupLease, Outcome, Past, SWITCHOVER};
+use super::failover::{FORCED, GroupLease, Outcome, Past, SWITCHOVER};
 use super::state::Leases;
 use crate::types::history::{FailoverRecord, FailoverStep, Reason, StepName};
 use crate::types::ids::GroupId;
@@ -38,7 +38,7 @@ fn record(lease: &GroupLease, past: &Past) -> Option<FailoverRecord> {
     Some(FailoverRecord {
         group: lease.group.to_string(),
         epoch: past.epoch,
-        reason: if [SWITCHOVER, "operator"].contains(&past.why.as_str()) {
+        reason: if [SWITCHOVER, FORCED].contains(&past.why.as_str()) {
             Reason::Requested
         } else {
             Reason::PrimaryDown

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use super::failover::{Failover, Fence, GroupLease, Outcome, Step};
+use super::failover::{FORCED, Failover, Fence, GroupLease, Outcome, SWITCHOVER, Step};
 use super::state::{LeaseContext, LeaseGroup, Progress};
 use crate::engine::state::instance::InstanceRef;
 use crate::engine::switchover::Order;
@@ -45,7 +45,7 @@ fn report_start(
     cx: &mut LeaseContext<'_, '_>,
 ) -> Progress {
     let resumed = failover.step != Step::Claimed || !failover.tried.is_empty();
-    let asked = failover.why == "operator" || failover.why == "switchover";
+    let asked = [FORCED, SWITCHOVER].contains(&failover.why.as_str());
     cx.base.observe(Observation::Claim { kind: failover.kind, resumed });
     let from = failover.from.as_ref().map(|from| from.pod.as_str()).unwrap_or_default();
     let (reason, note) = match failover.kind {

@@ -65,7 +65,7 @@ pub use self::observed::{ObservedLease, acts_until};
 pub use self::opinions::{Count, Needed, Opinions};
 pub use self::order::start_after;
 pub use self::presence::Presence;
-pub(crate) use self::progress::SWITCHOVER;
+pub(crate) use self::progress::{FORCED, SWITCHOVER};
 pub use self::progress::{Failover, Fence, MOST_TRIED, Outcome, Past, Step};
 pub use self::rules::{Rule, Rules};
 pub(crate) use self::service::wanted;
