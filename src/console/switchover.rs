@@ -160,9 +160,7 @@ async fn follow(
 /// Fails if another replica than the chosen one was promoted: an attempt of the daemons can come first.
 fn check_result(chosen: Option<&str>, primary: &str) -> Result<(), Failure> {
     match chosen.filter(|chosen| *chosen != primary) {
-        Some(chosen) => Err(Failure::Refused(format!(
-            "another failover came first: {primary} is the primary, not {chosen}"
-        ))),
+        Some(chosen) => Err(Failure::Refused(format!("now {primary} is the primary, not {chosen}"))),
         None => Ok(()),
     }
 }
