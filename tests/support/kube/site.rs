@@ -350,6 +350,16 @@ impl Writers {
         self.0.iter().for_each(Writer::wait_for_writes);
     }
 
+    /// Checks that both write, and that the group has each write that is acknowledged by now.
+    #[track_caller]
+    pub(crate) fn check(&self, site: &Site, group: &str) {
+        self.wait_for_writes();
+        let mut primary = site.connect(group, &site.primary(group).expect("a primary"));
+        for writer in &self.0 {
+            assert_eq!(writer.missing_on(&mut primary), 0, "lost writes");
+        }
+    }
+
     /// Checks that both write, ends them, and checks that the group has each acknowledged write.
     #[track_caller]
     pub(crate) fn end(self, site: &Site, group: &str) {

@@ -61,6 +61,11 @@ impl Writer {
     /// As [`Writer::lost`], with a connection to the primary.
     pub(crate) fn lost_on(mut self, mut primary: Client) -> i64 {
         self.end();
+        self.missing_on(&mut primary)
+    }
+
+    /// How many of the writes that are acknowledged by now are missing on the primary.
+    pub(crate) fn missing_on(&self, primary: &mut Client) -> i64 {
         let acknowledged = self.acknowledged.load(Ordering::SeqCst);
         assert!(acknowledged > 0, "the client has written nothing");
         match primary.call(&["BITCOUNT", self.key, "0", &(acknowledged - 1).to_string(), "BIT"]) {

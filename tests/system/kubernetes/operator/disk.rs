@@ -48,6 +48,8 @@ fn bind_claims(site: &Site) -> Vec<String> {
 
 fn spec(replicas: usize, size: &str, tls: &Value) -> Value {
     let mut spec = json!({"replicas": replicas, "storage": {"size": size, "storageClassName": "fast"}});
+    // By default a server acknowledges writes that aren't in its file yet, while the file is being synchronized.
+    spec["config"] = json!({"appendfsync": "always"});
     if !tls.is_null() {
         spec["tls"] = tls.clone();
     }
@@ -94,23 +96,26 @@ fn a_group_with_volumes_keeps_its_data_and_changes_to_tls_under_writes() {
     let mut client = site.connect("cache", &primary);
     assert_eq!(client.call(&["SET", "key", "kept"]).text(), "OK");
     assert_eq!(client.call(&["WAIT", "1", "0"]), Reply::Int(1));
+    // The replica stops first. If it outlived the primary, it could be promoted without the very last write.
+    before.iter().filter(|(pod, _)| *pod != primary).for_each(|(pod, _)| site.kubelet.pause(pod));
     site.lose_pods(&before);
     wait_for_data(&site);
-    writers.wait_for_writes();
+    writers.check(&site, "cache");
     site.apply("cache", spec(0, "2Gi", &none)).unwrap();
     site.wait_until_ready("cache");
     assert!(site.pods("cache").is_empty());
     site.apply("cache", spec(2, "2Gi", &none)).unwrap();
     wait_for_data(&site);
 
-    writers.wait_for_writes();
+    writers.check(&site, "cache");
     tls_is_added_while_clients_write(&site);
+    writers.check(&site, "cache");
     the_port_without_tls_is_closed_last(&site);
-    writers.wait_for_writes();
+    writers.check(&site, "cache");
     an_expired_certificate_is_reported_and_replaced(&site);
     a_certificate_for_servers_only_does_not_lock_the_operator_out(&site);
     client_certificates_become_required(&site);
-    writers.wait_for_writes();
+    writers.check(&site, "cache");
     a_certificate_of_another_ca_takes_effect_without_a_restart(&site);
     // The fleet and the hook need new connections, and so the new certificate.
     let primary = site.primary("cache").unwrap();
