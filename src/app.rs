@@ -109,6 +109,7 @@ async fn serve(config: Config, log: &Telemetry, host: &dyn Host) -> Result<u8, S
         majority_quorum: config.own.majority_quorum.clone(),
         plain_switchover: config.own.plain_switchover,
         switchover_pause: config.own.switchover_pause.clone(),
+        empty_replica_wait: config.own.empty_replica_wait.clone(),
         has_fleet_key: config.own.credential_files.iter().any(|file| file.target == Secret::FleetKey),
         fleet: config.coordination.as_ref().map(|coordination| Fleet {
             began_at: Clock.since_1970().saturating_sub(Clock.now().as_millis()),

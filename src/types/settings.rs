@@ -154,6 +154,8 @@ pub struct Node {
     pub plain_switchover: bool,
     /// `vedette switchover-pause-milliseconds` by group.
     pub switchover_pause: BTreeMap<GroupName, Duration>,
+    /// `vedette empty-replica-wait-milliseconds` by group.
+    pub(crate) empty_replica_wait: BTreeMap<GroupName, Duration>,
     /// `vedette fleet-key-file`: hellos and requests for votes are ignored unless they are signed with
     /// [`Secret::FleetKey`].
     ///
