@@ -35,6 +35,8 @@ const MIN_REBOOT_PACE: Duration = Duration::from_millis(20);
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long after its replacement a primary counts as recently replaced.
 const REPLACED_RECENTLY: Duration = Duration::from_secs(50);
+/// A connection attempt to a daemon that went down less than [`REPLACED_RECENTLY`] ago is restarted after this time.
+const PEER_CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// A hello is delayed by up to this time to be sent together with a PING. Both then need one packet in each
 /// direction. Periodic requests are aligned to ticks, which are no longer than this. (Sentinel's tick is as
 /// long.)
@@ -184,7 +186,19 @@ fn drop_stale_link(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>)
         .data()
         .and_then(|data| data.displaced.as_ref())
         .is_some_and(|displaced| cx.now < displaced.at + REPLACED_RECENTLY);
+    // TCP repeats its packets ever more rarely, so it would notice the end of a network cut seconds late. A daemon
+    // that comes back may be needed at once for a majority.
+    let peer_down_since = instance
+        .down_since
+        .filter(|since| instance.kind == Kind::Peer && cx.now < *since + REPLACED_RECENTLY);
     let command = link.command.as_ref().filter(|conn| conn.queued_since.is_none()).and_then(|conn| {
+        match peer_down_since {
+            Some(_) if conn.local.is_none() => return Some((conn.id, conn.opened_at + PEER_CONNECT_TIMEOUT)),
+            Some(since) if conn.opened_at < since && link.pong_at < since && link.owed_since.is_some() => {
+                return Some((conn.id, since.max(link.owed_since? + PEER_CONNECT_TIMEOUT)));
+            }
+            Some(_) | None => {}
+        }
         if replaced_recently && conn.local.is_none() {
             return Some((conn.id, conn.opened_at + CONNECT_TIMEOUT));
         }
@@ -347,6 +361,10 @@ fn check_down(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>) {
             }
         }
         cx.event(Level::Warning, "-sdown", group, which, "");
+        if matches!(which, InstanceRef::Peer(_)) {
+            // It may have missed a failover.
+            requests::hasten_hello(group, which, cx.now, cx);
+        }
     }
 }
 

@@ -28,8 +28,8 @@ const LARGE_GROUP: usize = 100;
 /// their number and the share of CPU time stays the same.
 const PAUSE_PER_INSTANCE: Duration = Duration::from_micros(20);
 
-/// A vote for another daemon delays this daemon's own attempt by this time, plus up to a second at random.
-/// The delay is longer while that daemon runs its failover. An election takes less.
+/// Votes for other daemons delay this daemon's own attempt by at most this time, plus up to a second at random.
+/// The delay is longer while such a daemon runs its failover. An election takes less.
 pub(crate) const DELAY_AFTER_VOTE: Duration = Duration::from_secs(9);
 
 /// The configuration of a group.
@@ -80,8 +80,10 @@ pub(crate) struct Group {
     /// Start of the last attempt, by this daemon or by one that it voted for. The wait for the next attempt
     /// counts from here.
     pub(crate) attempt_at: Option<Time>,
-    /// The last attempt by this daemon found no usable replica.
-    pub(crate) found_no_replica: bool,
+    /// Attempts by this daemon that have failed in this outage, although they could have succeeded.
+    pub(crate) failed_attempts: u32,
+    /// Until when this daemon leaves the election to the daemon that got its last vote.
+    pub(crate) vote_wait_until: Option<Time>,
     /// `attempt_at` belongs to a daemon that this one voted for.
     pub(crate) voted_for_other: bool,
     /// Start of the last attempt by this daemon.

@@ -74,7 +74,8 @@ pub(crate) fn add_group(state: &mut State, settings: GroupSettings, now: Time) -
         config_epoch: settings.config_epoch,
         ballot: Ballot::restored(settings.leader_epoch),
         attempt_at: None,
-        found_no_replica: false,
+        failed_attempts: 0,
+        vote_wait_until: None,
         voted_for_other: false,
         own_attempt_at: None,
         delay_logged_for: None,
@@ -314,7 +315,7 @@ pub(crate) fn reset(group: &mut Group, keep_peers: bool, cx: &mut Context<'_>) {
     group.writes_held_until = None;
     group.ballot.leader = None;
     group.attempt_at = None;
-    group.found_no_replica = false;
+    group.failed_attempts = 0;
     group.voted_for_other = false;
     group.own_attempt_at = None;
     group.inquiry = None;

@@ -1,5 +1,6 @@
 //! A failover attempt that this daemon leads: its states, its commit and its end.
 
+use super::turns;
 use crate::engine::monitor::requests;
 use crate::engine::state::addresses::Address;
 use crate::engine::state::context::{Context, Deferred, Saved, words};
@@ -94,6 +95,9 @@ pub(crate) fn committed(group: &mut Group, epoch: u64, cx: &mut Context<'_>) {
 pub(crate) fn abort(group: &mut Group, result: FailoverResult, cx: &mut Context<'_>) {
     if let Some(failover) = group.failover.take() {
         observe_end(&failover, result, cx);
+    }
+    if group.odown_since.is_some() && result != FailoverResult::NoGoodReplica && turns::can_elect(group, cx) {
+        group.failed_attempts = group.failed_attempts.saturating_add(1);
     }
     // Skip the delay by rank: the next attempt waits only for the pause between two attempts.
     group.turn_at = group.odown_since.map(|_| cx.now);

@@ -7,9 +7,11 @@ use crate::engine::select::{Candidate, best};
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef};
+use crate::engine::state::links::Link;
 use crate::engine::switchover::Order;
 use crate::protocol::role::Role;
 use crate::types::explanation::Obstacle;
+use crate::types::time::Time;
 
 /// Maximum age of a candidate's last reply, in PING periods. While the primary is down, it also limits the
 /// age of the candidate's INFO.
@@ -30,14 +32,18 @@ fn max_link_down(group: &Group, cx: &Context<'_>) -> Duration {
     // If the primary was demoted, its replicas lost it when its role changed, and not only when it was marked
     // as down.
     let demoted = group.primary.data().filter(|data| data.role == Role::Replica).map(|data| data.role_at);
-    let gone = group.primary.down_since.map(|since| demoted.map_or(since, |at| since.min(at)));
+    // In TILT it is marked as down only long after its down-after is over.
+    let silent_since = cx.shared.links.get(group.primary.link).and_then(Link::silent_since);
+    let overdue = silent_since.map(|since| since + group.options.down_after);
+    let gone =
+        group.primary.down_since.map(|since| demoted.into_iter().chain(overdue).fold(since, Time::min));
     let down_for = gone.map_or(Duration::ZERO, |since| cx.now.since(since));
     group.options.down_after.saturating_mul(LINK_DOWN_FACTOR).saturating_add(down_for)
 }
 
 /// Whether a replica that was disconnected for too long may still be used as a last resort. `None` if it was
 /// not disconnected for too long. The primary may have died while this daemon was not running. But if this
-/// daemon has seen the primary alive since the link broke, the replica lacks writes and is never used.
+/// daemon has seen the primary alive for too long after the link broke, the replica lacks writes and is never used.
 fn last_resort(group: &Group, replica: &Instance, cx: &Context<'_>) -> Option<bool> {
     let data = replica.data()?;
     let link_down = Duration::from_millis(data.link_down_ms);
@@ -46,7 +52,8 @@ fn last_resort(group: &Group, replica: &Instance, cx: &Context<'_>) -> Option<bo
     }
     // INFO rounds down to whole seconds.
     let broke_at = data.info_at? - link_down - Duration::from_secs(1);
-    Some(group.primary.data()?.alive_at.is_none_or(|alive_at| alive_at < broke_at))
+    let allowed = group.options.down_after.saturating_mul(LINK_DOWN_FACTOR);
+    Some(group.primary.data()?.alive_at.is_none_or(|alive_at| alive_at < broke_at + allowed))
 }
 
 /// The warning about lost writes if this replica is a last resort. `None` for other replicas.

@@ -1,6 +1,6 @@
 //! What the coordination by votes does for a group, for its explanation.
 
-use super::{candidates, election};
+use super::{candidates, election, turns};
 use crate::engine::coordination::Plan;
 use crate::engine::monitor::access;
 use crate::engine::state::addresses::Address;
@@ -43,7 +43,7 @@ fn activity(group: &Group, could_promote: bool, cx: &Context<'_>) -> Activity {
         let agree = group.peers.values().filter_map(Instance::peer).filter(|peer| peer.reports_down).count();
         return Activity::Agreeing { agree: agree + 1 };
     };
-    let next_attempt = group.attempt_at.map(|at| election::next_attempt_at(group, at, cx));
+    let next_attempt = group.attempt_at.map(|at| turns::next_attempt_at(group, at, cx));
     let until = next_attempt.map_or(turn_at, |at| at.max(turn_at)).as_millis();
     if !could_promote {
         return Activity::NoReplica { until: (until > cx.now.as_millis()).then_some(until) };

@@ -11,6 +11,7 @@ use crate::engine::state::context::{Context, Deferred, Saved};
 use crate::engine::state::failover::{Adoption, FailoverState};
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef, Reconf};
+use crate::engine::state::links::Link;
 use crate::engine::state::registry;
 use crate::protocol::role::Role;
 use crate::types::action::{FailoverResult, Level, Phase};
@@ -36,7 +37,6 @@ pub(crate) fn select_replica(group: &mut Group, cx: &mut Context<'_>) -> bool {
     };
     let Some(name) = chosen else {
         cx.event(Level::Warning, "-failover-abort-no-good-slave", group, &InstanceRef::Primary, "");
-        group.found_no_replica = true;
         attempt::abort(group, FailoverResult::NoGoodReplica, cx);
         return false;
     };
@@ -71,38 +71,45 @@ pub(crate) fn send_no_one(group: &mut Group, cx: &mut Context<'_>) -> bool {
         requests::ask_role(group, &which, cx);
         return true;
     }
-    abort_if_late(group, state_at, cx);
+    abort_if_hopeless(group, &which, state_at, cx);
     false
 }
 
 /// Waits until the chosen replica reports that it is a primary. That report triggers [`attempt::commit`].
 pub(crate) fn wait_promotion(group: &mut Group, cx: &mut Context<'_>) -> bool {
-    let Some((_, state_at)) = group.chosen() else { return false };
+    let Some((which, state_at)) = group.chosen() else { return false };
     if group.failover.as_ref().is_some_and(|failover| failover.committing.is_none()) {
         if attempt::is_planned(group) {
             return steps::watch_promotion(group, cx);
         }
-        abort_if_late(group, state_at, cx);
+        abort_if_hopeless(group, &which, state_at, cx);
     }
     false
 }
 
-fn abort_if_late(group: &mut Group, state_at: Time, cx: &mut Context<'_>) {
-    if cx.due(state_at + group.options.failover_timeout, "failover-timeout") {
+/// Gives up if the chosen replica is down or the time is over. A replica that is down may have been promoted. This
+/// was not announced, and when it is back it is demoted like any node in the wrong role.
+fn abort_if_hopeless(group: &mut Group, chosen: &InstanceRef, state_at: Time, cx: &mut Context<'_>) {
+    if group.get(chosen).is_none_or(Instance::is_down)
+        || cx.due(state_at + group.options.failover_timeout, "failover-timeout")
+    {
         cx.event(Level::Warning, "-failover-abort-slave-timeout", group, &InstanceRef::Primary, "");
         attempt::abort(group, FailoverResult::ReplicaTimeout, cx);
     }
 }
 
 /// After the promotion the other replicas are sent SLAVEOF, `parallel-syncs` at a time.
-/// Returns whether this step is over: all replicas follow the new primary, or the time is up.
+/// Returns whether this step is over: all replicas follow the new primary, the time is up, or the new primary
+/// is down and must itself be replaced.
 pub(crate) fn reconf_replicas(group: &mut Group, cx: &mut Context<'_>) -> bool {
     let Some((promoted, state_at)) = group.chosen() else { return false };
     let target = group.current().address.clone();
     let end = state_at + group.options.failover_timeout;
     let timed_out = cx.due(end, "failover-timeout");
     let promoted_down = group.get(&promoted).is_some_and(Instance::is_down);
-    repoint_some(group, &promoted, &target, cx);
+    if !promoted_down {
+        repoint_some(group, &promoted, &target, cx);
+    }
     let waiting = group.replicas.values().any(|replica| {
         let done = replica.data().is_some_and(|data| data.reconf == Reconf::Done);
         promoted != InstanceRef::Replica(replica.name.clone())
@@ -111,10 +118,11 @@ pub(crate) fn reconf_replicas(group: &mut Group, cx: &mut Context<'_>) -> bool {
             && !just_promoted(replica, cx)
             && lineage::other_group(group, replica, cx).is_none()
     });
-    if !timed_out && (waiting || promoted_down) {
+    if waiting && !timed_out && !promoted_down {
         return false;
     }
-    let rest = if timed_out { replicas_to_repoint(group, &promoted, cx) } else { Vec::new() };
+    let rest =
+        if timed_out && !promoted_down { replicas_to_repoint(group, &promoted, cx) } else { Vec::new() };
     let ready: Vec<InstanceRef> =
         rest.iter().filter(|which| role::has_fresh_role(group, which, cx)).cloned().collect();
     if ready.len() < rest.len() && !cx.due(end + LAST_ROLE_WAIT, "roles of the remaining replicas") {
@@ -201,6 +209,8 @@ fn just_promoted(replica: &Instance, cx: &Context<'_>) -> bool {
 /// All replicas follow the new primary, or the time is up: makes it the group's primary.
 pub(crate) fn update_config(group: &mut Group, cx: &mut Context<'_>) {
     let to = group.current().address.clone();
+    let link = cx.shared.links.get(group.current().link).filter(|_| group.current().is_down());
+    let silent_since = link.and_then(Link::silent_since);
     registry::announce_switch(group, &to, cx);
     if let Some(failover) = group.failover.take() {
         let result = if failover.timed_out { FailoverResult::SwitchedLate } else { FailoverResult::Switched };
@@ -208,6 +218,10 @@ pub(crate) fn update_config(group: &mut Group, cx: &mut Context<'_>) {
     }
     attempt::supersede(group, cx);
     registry::switch(group, to, cx);
+    // A new primary that is down already doesn't get down-after a second time.
+    if let Some(link) = cx.shared.links.get_mut(group.primary.link).filter(|_| silent_since.is_some()) {
+        link.owed_since = silent_since;
+    }
 }
 
 /// SENTINEL RESET ends the attempt, but not its result. A promotion that was announced, or that the file

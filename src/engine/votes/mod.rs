@@ -15,6 +15,7 @@ mod newer_config;
 mod outvoted;
 mod strays;
 mod switchover;
+mod turns;
 
 use self::switchover::steps;
 use super::coordination::{Coordination, Plan};
@@ -34,7 +35,7 @@ use crate::types::ids::{ClientId, ConnId, GroupId};
 use crate::types::time::Time;
 
 #[cfg(test)]
-pub(crate) use self::election::RANK_STEP_MS;
+pub(crate) use self::turns::RANK_STEP_MS;
 
 /// The coordination by votes. It keeps nothing for itself: everything is in the state of the groups.
 #[derive(Debug)]

@@ -20,7 +20,7 @@ use crate::engine::monitor::requests;
 use crate::engine::state::addresses::{Address, address};
 use crate::engine::state::ballot::MAX_RAISE;
 use crate::engine::state::context::{Context, Deferred, Saved, words};
-use crate::engine::state::failover::Adoption;
+use crate::engine::state::failover::{Adoption, FailoverState};
 use crate::engine::state::faults::Mistake;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{DataNode, Instance, InstanceRef};
@@ -177,11 +177,12 @@ fn answers<'g>(group: &'g Group, inquiry: Inquiry, cx: &Context<'_>) -> Vec<Conf
     group.peers.values().filter_map(answer).collect()
 }
 
-/// The number of connected peers that have not replied yet.
+/// The number of peers that are up and connected, and have not replied yet.
 fn count_silent(group: &Group, inquiry: Inquiry, cx: &Context<'_>) -> usize {
     let is_silent = |peer: &&Instance| {
         let answered = peer.peer().is_some_and(|peer| peer.config.is_answered_since(inquiry.opened_at));
-        !answered && cx.shared.links.get(peer.link).is_some_and(|link| link.is_established())
+        let is_connected = cx.shared.links.get(peer.link).is_some_and(|link| link.is_established());
+        !answered && is_connected && !peer.is_down()
     };
     group.peers.values().filter(is_silent).count()
 }
@@ -377,6 +378,7 @@ pub(crate) fn on_epoch(group: &mut Group, which: &InstanceRef, reply: &Reply) {
     peer.config.epoch = epoch.filter(|epoch| *epoch < ABSURD_EPOCH).unwrap_or(0);
     let flags = reply.field("flags").unwrap_or_default();
     peer.config.fails_over = instance_flags::is_being_replaced(flags);
+    peer.config.seeks_votes = reply.field("failover-state") == Some(FailoverState::WaitStart.word());
     peer.config.doubts = instance_flags::is_unreachable(flags);
 }
 
