@@ -208,6 +208,7 @@ fn facts(
         parallel_syncs: primary.number("parallel-syncs").and_then(|value| value.try_into().ok()).unwrap_or(1),
         requested: None,
         missing_rights: Vec::new(),
+        refusals: Vec::new(),
     }
 }
 

@@ -18,6 +18,8 @@ pub(crate) struct Candidate {
     pub(crate) followed: bool,
     /// It is loading data, or has copied the data set of a primary that had lost its own.
     pub(crate) emptied: bool,
+    /// It has lately refused to change its role.
+    pub(crate) refuses: bool,
     pub(crate) priority: u32,
     pub(crate) offset: u64,
     /// Down, disconnected, silent, without INFO, or disconnected from the primary for too long.
@@ -32,7 +34,7 @@ pub(crate) fn best(candidates: &[Candidate]) -> Option<&Candidate> {
 }
 
 /// What is compared, in this order. The smallest comes first.
-type Rank = (bool, bool, bool, u32, Reverse<u64>, (bool, String, String));
+type Rank = (bool, (bool, bool), bool, u32, Reverse<u64>, (bool, String, String));
 
 impl Candidate {
     pub(crate) const fn is_eligible(&self) -> bool {
@@ -42,7 +44,7 @@ impl Candidate {
     pub(crate) fn rank(&self) -> Rank {
         let run_id = self.run_id.to_ascii_lowercase();
         let name = (run_id.is_empty(), run_id, self.name.clone());
-        (!self.followed, self.stray, self.emptied, self.priority, Reverse(self.offset), name)
+        (!self.followed, (self.refuses, self.stray), self.emptied, self.priority, Reverse(self.offset), name)
     }
 
     /// Why this candidate comes before `next`: the first difference that [`best`] finds.
@@ -71,6 +73,7 @@ mod tests {
             stray: false,
             followed: false,
             emptied: false,
+            refuses: false,
             priority,
             offset,
             is_excluded: false,

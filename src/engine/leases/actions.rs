@@ -11,8 +11,11 @@ use super::labels::{EPOCH, epoch_of};
 use super::state::{LeaseContext, LeaseGroup};
 use super::{report, service};
 use crate::engine::monitor::access::is_wrong_password;
-use crate::engine::monitor::requests;
+use crate::engine::monitor::{changes, requests};
+use crate::engine::state::addresses::Address;
+use crate::engine::state::group::Group;
 use crate::engine::state::instance::{InstanceRef, Kind};
+use crate::engine::state::refusals::Change;
 use crate::protocol::resp::Reply;
 use crate::types::action::{Action, Level, LinkRole};
 use crate::types::ids::{CallNo, PodUid};
@@ -270,7 +273,19 @@ pub(crate) fn connection_replied(
 ) {
     let group = &*cx.group;
     let Some(connection) = leased.connections.get_mut(&fence) else { return };
-    match connection.handle_reply(reply, group.renamed("CLIENT"), group.renamed("INFO")) {
+    let outcome = connection.handle_reply(reply, group.renamed("CLIENT"), group.renamed("INFO"));
+    if let Some((change, reply)) = connection.take_change_reply() {
+        if change == Change::Role && !matches!(reply, Reply::Error(_)) {
+            let conn = connection.conn;
+            cx.base
+                .out
+                .extend(connection.complete_change().into_iter().map(|args| Action::Send { conn, args }));
+        }
+        if let Some(which) = node_at(cx.group, &connection.address) {
+            changes::on_reply(cx.group, &which, change, &reply, cx.base);
+        }
+    }
+    match outcome {
         ReplyOutcome::Nothing => {}
         ReplyOutcome::Send(requests) => {
             let conn = connection.conn;
@@ -304,6 +319,12 @@ pub(crate) fn connection_replied(
             close_connection(leased, fence, true, cx);
         }
     }
+}
+
+/// The group's node at an address.
+fn node_at(group: &Group, address: &Address) -> Option<InstanceRef> {
+    let mut all = group.instance_refs().into_iter();
+    all.find(|which| group.get(which).is_some_and(|node| node.address.same(address)))
 }
 
 /// Warns once. Sentinels and this fleet each have a quorum of their own: together they could promote two

@@ -4,6 +4,7 @@
 //! thing will be. An extra evaluation changes nothing.
 
 pub(crate) mod access;
+pub(crate) mod changes;
 pub(crate) mod fast_down;
 pub(crate) mod former;
 pub(crate) mod info;
@@ -20,6 +21,7 @@ use super::state::context::{Context, half, words};
 use super::state::group::Group;
 use super::state::instance::{Instance, InstanceRef, Kind};
 use super::state::links::{Channel, Link, LinkId, MAX_PENDING, Tag};
+use super::state::refusals::Change;
 use super::state::retry::Retry;
 use crate::protocol::role::Role;
 use crate::types::action::{Action, Level, LinkRole};
@@ -271,6 +273,11 @@ fn info_due(group: &Group, instance: &Instance, cx: &Context<'_>) -> Option<Time
     if in_role && group.duties.discover && data.replication.is_forming(cx.now) {
         period = period.min(FAST_INFO);
     }
+    // The roles of all nodes show who has replaced a primary that reports itself as a replica.
+    let is_demoted = group.primary.data().is_some_and(|data| data.role == Role::Replica);
+    if is_demoted && group.primary_confirmed {
+        period = period.min(FAST_INFO);
+    }
     if instance.kind == Kind::Replica {
         let suspected = group.duties.question_replicas && group.primary.is_down();
         if group.odown_since.is_some() || group.failover.is_some() || data.link_down_ms != 0 || suspected {
@@ -321,9 +328,7 @@ fn check_down(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>) {
     if let Some(data) = instance.data()
         && instance.kind == Kind::Primary
     {
-        if data.role == Role::Replica {
-            deadlines.push(data.role_at + down_after + cx.shared.periods.info_period() * 2);
-        }
+        deadlines.extend(role::demoted_deadline(group, cx));
         if !reboot_after.is_zero() {
             deadlines.extend(data.rebooted_at.map(|at| at + reboot_after));
         }
@@ -411,7 +416,7 @@ pub(crate) fn on_ping_reply(group: &mut Group, which: &InstanceRef, text: &str, 
     }
     let busy = text.starts_with("BUSY");
     if busy && down && !killed && !group.duties.observe && !matches!(which, InstanceRef::Peer(_)) {
-        cx.send(link, words([group.renamed("SCRIPT"), "KILL"]), Tag::Ignore);
+        cx.send(link, words([group.renamed("SCRIPT"), "KILL"]), Tag::Change(Change::KillScript));
         if let Some(data) = group.get_mut(which).and_then(Instance::data_mut) {
             data.script_kill_sent = true;
         }

@@ -11,6 +11,7 @@ use super::fast_down::FastDown;
 use super::instance::{DataNode, Instance, InstanceRef, Kind};
 use super::instances::Instances;
 use super::newer_config::{Inquiry, Outvoted};
+use super::refusals::Refusals;
 use super::reply_cache::CachedReply;
 use super::switchover::MissingRights;
 use crate::engine::switchover::Order;
@@ -101,6 +102,7 @@ pub(crate) struct Group {
     pub(crate) writes_held_until: Option<Time>,
     /// Rights that a planned switchover needs and that the user at the data nodes lacks.
     pub(crate) missing_rights: MissingRights,
+    pub(crate) refusals: Refusals,
     pub(crate) adoption: Option<Adoption>,
     /// Hellos name a newer configuration, which is being verified.
     pub(crate) inquiry: Option<Inquiry>,
@@ -359,7 +361,14 @@ impl Group {
 impl Group {
     /// Whether a PUBLISH to that instance would block, and with it every later command.
     pub(crate) fn holds_writes(&self, which: &InstanceRef, now: Time) -> bool {
-        *which == InstanceRef::Primary && self.writes_held_until.is_some_and(|until| now < until)
+        // Before a switchover the administrator may have paused the writes already.
+        let is_handing_over = self.failover.as_ref().is_some_and(|failover| {
+            let is_released =
+                failover.state >= FailoverState::ReconfReplicas && self.writes_held_until.is_none();
+            failover.switchover.is_some() && !is_released
+        });
+        *which == InstanceRef::Primary
+            && (is_handing_over || self.writes_held_until.is_some_and(|until| now < until))
     }
 }
 

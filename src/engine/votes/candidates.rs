@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::engine::monitor::{lineage, reboot};
+use crate::engine::monitor::{changes, lineage, reboot, role};
 use crate::engine::select::{Candidate, best};
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
@@ -26,6 +26,9 @@ pub(crate) const LINK_DOWN_FACTOR: u32 = 10;
 
 /// Replicas whose links broke within this time, in ms, lost the primary together. INFO reports whole seconds.
 const SAME_CUT: u64 = 2_000;
+
+/// A replica that has refused SLAVEOF is the last choice for this time.
+const REFUSAL_COUNTS_FOR: Duration = Duration::from_secs(60);
 
 /// The longest time for which a candidate may have been disconnected from the primary.
 fn max_link_down(group: &Group, cx: &Context<'_>) -> Duration {
@@ -135,13 +138,7 @@ fn millis(time: Duration) -> u64 {
 
 /// All replicas as candidates, each with what prevents its promotion.
 fn candidates(group: &Group, resort: Option<u64>, cx: &Context<'_>) -> Vec<(Candidate, Option<Obstacle>)> {
-    let demoted_primary = group.primary.data().filter(|data| data.role == Role::Replica && data.link_up);
-    let followed = |replica: &Instance| {
-        demoted_primary.is_some_and(|data| {
-            let host = data.primary_host.as_deref().unwrap_or_default();
-            cx.shared.names.equals(&replica.address, host, data.primary_port)
-        })
-    };
+    let followed = role::followed(group, cx);
     let primary_lost_data = reboot::primary_lost_data(group);
     let candidate = |replica: &Instance| {
         let obstacle = obstacle(group, replica, resort, cx);
@@ -150,7 +147,9 @@ fn candidates(group: &Group, resort: Option<u64>, cx: &Context<'_>) -> Vec<(Cand
             run_id: replica.run_id.clone(),
             emptied: reboot::is_emptied(group, replica, primary_lost_data),
             stray: replica.data().is_some_and(|data| data.role == Role::Primary),
-            followed: followed(replica),
+            followed: followed.is_some_and(|followed| followed.name == replica.name),
+            refuses: changes::role_refusal(group, replica, cx)
+                .is_some_and(|refusal| cx.now.since(refusal.at) < REFUSAL_COUNTS_FOR),
             priority: replica.data().map_or(0, |data| data.priority),
             offset: replica.data().map_or(0, |data| data.offset),
             is_excluded: obstacle.is_some(),

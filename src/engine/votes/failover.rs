@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::switchover::steps;
 use super::{attempt, candidates, election};
-use crate::engine::monitor::{lineage, reboot, requests, role};
+use crate::engine::monitor::{changes, lineage, reboot, requests, role};
 use crate::engine::state::addresses::Address;
 use crate::engine::state::context::{Context, Deferred, Saved};
 use crate::engine::state::failover::{Adoption, FailoverState};
@@ -13,6 +13,7 @@ use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef, Reconf};
 use crate::engine::state::links::Link;
 use crate::engine::state::registry;
+use crate::engine::switchover::Order;
 use crate::protocol::role::Role;
 use crate::types::action::{FailoverResult, Level, Phase};
 use crate::types::time::Time;
@@ -22,20 +23,17 @@ const INFO_WAIT: Duration = Duration::from_millis(250);
 /// When an attempt has timed out, the remaining replicas are asked for their roles for this time.
 const LAST_ROLE_WAIT: Duration = Duration::from_secs(1);
 
+/// How long the switch waits for the replies to the last commands, before it closes all connections.
+const LAST_REPLY_WAIT: Duration = Duration::from_secs(1);
+
 /// Chooses the replica to promote.
 pub(crate) fn select_replica(group: &mut Group, cx: &mut Context<'_>) -> bool {
     let Some(state_at) = group.failover.as_ref().map(|failover| failover.state_at) else { return false };
     if reboot::info_is_awaited(group, state_at, cx) && !cx.due(state_at + INFO_WAIT, "fresh INFO") {
         return false;
     }
-    let planned = attempt::is_planned(group);
-    let order = group.failover.as_ref().filter(|failover| failover.forced).map(|_| &group.order);
-    let accepts_loss = order.is_some_and(|order| order.accepts_loss);
-    let chosen = match order {
-        Some(order) => candidates::choose_requested(group, order, planned, cx),
-        None => candidates::choose(group, planned, cx),
-    };
-    let Some(name) = chosen else {
+    let accepts_loss = order(group).is_some_and(|order| order.accepts_loss);
+    let Some(name) = best_replica(group, cx) else {
         cx.event(Level::Warning, "-failover-abort-no-good-slave", group, &InstanceRef::Primary, "");
         attempt::abort(group, FailoverResult::NoGoodReplica, cx);
         return false;
@@ -62,10 +60,23 @@ pub(crate) fn select_replica(group: &mut Group, cx: &mut Context<'_>) -> bool {
     true
 }
 
+/// The administrator's request, if this attempt carries one out.
+fn order(group: &Group) -> Option<&Order> {
+    group.failover.as_ref().filter(|failover| failover.forced).map(|_| &group.order)
+}
+
+fn best_replica(group: &Group, cx: &Context<'_>) -> Option<String> {
+    let planned = attempt::is_planned(group);
+    match order(group) {
+        Some(order) => candidates::choose_requested(group, order, planned, cx),
+        None => candidates::choose(group, planned, cx),
+    }
+}
+
 /// Promotes the chosen replica.
 pub(crate) fn send_no_one(group: &mut Group, cx: &mut Context<'_>) -> bool {
     let Some((which, state_at)) = group.chosen() else { return false };
-    if attempt::reconfigure(group, &which, None, cx) {
+    if changes::reconfigure(group, &which, None, cx) {
         cx.event(Level::Notice, "+failover-state-wait-promotion", group, &which, "");
         attempt::enter(group, FailoverState::WaitPromotion, cx);
         requests::ask_role(group, &which, cx);
@@ -82,9 +93,36 @@ pub(crate) fn wait_promotion(group: &mut Group, cx: &mut Context<'_>) -> bool {
         if attempt::is_planned(group) {
             return steps::watch_promotion(group, cx);
         }
+        if has_refused(group, &which, state_at, cx) {
+            return choose_again(group, state_at, cx);
+        }
         abort_if_hopeless(group, &which, state_at, cx);
     }
     false
+}
+
+/// Whether a replica has refused SLAVEOF at this time or later.
+fn has_refused(group: &Group, which: &InstanceRef, since: Time, cx: &Context<'_>) -> bool {
+    let refusal = group.get(which).and_then(|replica| changes::role_refusal(group, replica, cx));
+    refusal.is_some_and(|refusal| refusal.at >= since)
+}
+
+/// The chosen replica has refused its promotion, so it is safe to promote another one in the same epoch. Each is tried
+/// once.
+fn choose_again(group: &mut Group, state_at: Time, cx: &mut Context<'_>) -> bool {
+    let since = group.failover.as_ref().map_or(state_at, |failover| failover.election_at);
+    let next = best_replica(group, cx).map(InstanceRef::Replica);
+    if next.is_none_or(|next| has_refused(group, &next, since, cx)) {
+        cx.event(Level::Warning, "-failover-abort-slave-timeout", group, &InstanceRef::Primary, "");
+        attempt::abort(group, FailoverResult::ReplicaTimeout, cx);
+        return false;
+    }
+    if let Some(failover) = &mut group.failover {
+        failover.promoted = None;
+    }
+    attempt::enter(group, FailoverState::SelectReplica, cx);
+    requests::ask_replicas_info(group, cx);
+    true
 }
 
 /// Gives up if the chosen replica is down or the time is over. A replica that is down may have been promoted. This
@@ -138,7 +176,7 @@ pub(crate) fn reconf_replicas(group: &mut Group, cx: &mut Context<'_>) -> bool {
     attempt::end_phase(group, Phase::Reconfigure, cx);
     attempt::enter(group, FailoverState::UpdateConfig, cx);
     for which in ready {
-        if attempt::reconfigure(group, &which, Some(&target), cx) {
+        if changes::reconfigure(group, &which, Some(&target), cx) {
             cx.event(Level::Notice, "+slave-reconf-sent-be", group, &which, "");
         }
     }
@@ -154,7 +192,9 @@ fn repoint_some(group: &mut Group, promoted: &InstanceRef, target: &Address, cx:
     for name in names {
         let which = InstanceRef::Replica(name);
         match group.get(&which).and_then(Instance::data).map(|data| data.reconf) {
-            Some(Reconf::Sent(at)) if cx.due(at + patience, "slave-reconf-timeout") => {
+            Some(Reconf::Sent(at))
+                if has_refused(group, &which, at, cx) || cx.due(at + patience, "slave-reconf-timeout") =>
+            {
                 cx.event(Level::Notice, "-slave-reconf-sent-timeout", group, &which, "");
                 set_reconf(group, &which, Reconf::Done);
             }
@@ -166,7 +206,7 @@ fn repoint_some(group: &mut Group, promoted: &InstanceRef, target: &Address, cx:
         if busy >= limit {
             break;
         }
-        if role::has_fresh_role(group, &which, cx) && attempt::reconfigure(group, &which, Some(target), cx) {
+        if role::has_fresh_role(group, &which, cx) && changes::reconfigure(group, &which, Some(target), cx) {
             set_reconf(group, &which, Reconf::Sent(cx.now));
             cx.event(Level::Notice, "+slave-reconf-sent", group, &which, "");
             requests::ask_role(group, &which, cx);
@@ -206,8 +246,16 @@ fn just_promoted(replica: &Instance, cx: &Context<'_>) -> bool {
     replica.data().is_some_and(|data| data.role == Role::Primary && cx.now.since(data.role_at) <= wait)
 }
 
-/// All replicas follow the new primary, or the time is up: makes it the group's primary.
-pub(crate) fn update_config(group: &mut Group, cx: &mut Context<'_>) {
+/// The last step. The switch closes the connections to all nodes, so it waits until their commands are carried out.
+pub(crate) fn finish(group: &mut Group, cx: &mut Context<'_>) {
+    let Some((_, state_at)) = group.chosen() else { return };
+    if !changes::is_reply_awaited(group, cx) || cx.due(state_at + LAST_REPLY_WAIT, "the last replies") {
+        update_config(group, cx);
+    }
+}
+
+/// Makes the promoted replica the group's primary.
+fn update_config(group: &mut Group, cx: &mut Context<'_>) {
     let to = group.current().address.clone();
     let link = cx.shared.links.get(group.current().link).filter(|_| group.current().is_down());
     let silent_since = link.and_then(Link::silent_since);

@@ -84,7 +84,7 @@ impl Coordination for Votes {
         out: &mut Actions,
     ) {
         if from.is_none_or(|link| lineage::note_foreign_hello(state, link, text, now)) {
-            hello::hello(state, text, now, out);
+            hello::hello(state, from, text, now, out);
         }
     }
 
@@ -123,7 +123,7 @@ impl Coordination for Votes {
 
     fn on_own_reply(&mut self, state: &mut State, conn: ConnId, reply: &Reply, now: Time, out: &mut Actions) {
         for text in introductions::answered(state, conn, reply, now, out) {
-            hello::hello(state, &text, now, out);
+            hello::hello(state, None, &text, now, out);
         }
     }
 
@@ -196,7 +196,7 @@ fn take_step(group: &mut Group, cx: &mut Context<'_>) -> bool {
         Some(FailoverState::WaitPromotion) => failover::wait_promotion(group, cx),
         Some(FailoverState::ReconfReplicas) => failover::reconf_replicas(group, cx),
         Some(FailoverState::UpdateConfig) => {
-            failover::update_config(group, cx);
+            failover::finish(group, cx);
             false
         }
     }

@@ -3,6 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::refusal::Refusal;
 use super::text::Moment;
 
 /// After a switch, the connections to the replicas are made again. Their INFO replies arrive within this time, in
@@ -60,6 +61,9 @@ pub struct Facts {
     pub requested: Option<Requested>,
     /// Rights that the daemon's user lacks at the data nodes, as in ACL rules.
     pub missing_rights: Vec<String>,
+    /// Commands of this daemon that data nodes have refused within the last day, and not accepted since.
+    #[serde(default)]
+    pub(crate) refusals: Vec<Refusal>,
 }
 
 /// Who requested a switchover, and why. The caller supplies both; they are not verified.

@@ -51,6 +51,7 @@ fn healthy() -> Facts {
         parallel_syncs: 1,
         requested: None,
         missing_rights: Vec::new(),
+        refusals: Vec::new(),
     }
 }
 
