@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use super::calls::{CallKind, LIMIT, Recipient};
 use super::connection::{FencedConnection, ReplyOutcome};
-use super::failover::{GroupLease, Input, Output, Service, Shown, Written, machine};
+use super::failover::{GroupLease, Input, Output, Role, Service, Shown, Written, machine};
 use super::labels::{EPOCH, epoch_of};
 use super::state::{LeaseContext, LeaseGroup};
 use super::{report, service};
 use crate::engine::monitor::access::is_wrong_password;
-use crate::engine::monitor::{changes, requests};
+use crate::engine::monitor::{changes, holdings, requests};
 use crate::engine::state::addresses::Address;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{InstanceRef, Kind};
@@ -291,7 +291,12 @@ pub(crate) fn connection_replied(
             let conn = connection.conn;
             cx.base.out.extend(requests.into_iter().map(|args| Action::Send { conn, args }));
         }
-        ReplyOutcome::Answer(call, status) => {
+        ReplyOutcome::Answer(call, mut status) => {
+            // A replica whose full synchronization broke off has deleted its data, although it had a link before.
+            let had_more =
+                cx.group.last_data.is_some_and(|last| last.keys > 0 && status.offset < last.offset);
+            let is_emptied = status.empty && !status.linked && status.role != Role::Primary && had_more;
+            status.was_linked &= !is_emptied;
             let input = Input::NodeAnswered(connection.node.clone(), call, Some(status));
             process_input(leased, input, cx);
         }
@@ -414,6 +419,7 @@ pub(crate) fn process_input(leased: &mut LeaseGroup, input: Input, cx: &mut Leas
         let Some(input) = inputs.pop_front() else { return };
         let mut outputs = Vec::new();
         leased.machine.set_admission(cx.calls.admission());
+        leased.machine.may_promote_empty = holdings::is_wait_over(cx.group, cx.base.now);
         machine::handle(&mut leased.machine, input, cx.base.now, &mut outputs);
         for output in outputs {
             inputs.extend(carry_out(leased, output, cx));

@@ -7,6 +7,7 @@ pub(crate) mod access;
 pub(crate) mod changes;
 pub(crate) mod fast_down;
 pub(crate) mod former;
+pub(crate) mod holdings;
 pub(crate) mod info;
 pub(crate) mod lineage;
 pub(crate) mod opinions;
@@ -280,7 +281,8 @@ fn info_due(group: &Group, instance: &Instance, cx: &Context<'_>) -> Option<Time
     }
     if instance.kind == Kind::Replica {
         let suspected = group.duties.question_replicas && group.primary.is_down();
-        if group.odown_since.is_some() || group.failover.is_some() || data.link_down_ms != 0 || suspected {
+        let is_unlinked = data.link_down_ms != 0 || data.never_linked;
+        if group.odown_since.is_some() || group.failover.is_some() || is_unlinked || suspected {
             period = period.min(FAST_INFO);
         }
         period = fast_down::evidence_pace(group, instance, cx).map_or(period, |pace| pace.min(period));

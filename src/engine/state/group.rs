@@ -15,7 +15,7 @@ use super::refusals::Refusals;
 use super::reply_cache::CachedReply;
 use super::switchover::MissingRights;
 use crate::engine::switchover::Order;
-use crate::protocol::history::ReplId;
+use crate::protocol::history::{History, ReplId};
 use crate::protocol::role::Role;
 use crate::types::ids::{GroupId, GroupName};
 use crate::types::settings::HostPort;
@@ -52,6 +52,8 @@ pub(crate) struct Options {
     pub(crate) reboot_down_after: Duration,
     /// Zero: off.
     pub(crate) fast_down_after: Duration,
+    /// How long the primary's return is awaited if no replica has all data.
+    pub(crate) empty_replica_wait: Duration,
     /// Commands in lower case, with the word to send instead.
     pub(crate) renamed: Vec<(String, String)>,
 }
@@ -69,6 +71,8 @@ pub(crate) struct Group {
     pub(crate) former: Instances,
     /// Replication ids that the group's primaries have had.
     pub(crate) histories: Vec<ReplId>,
+    /// What the primary held when it last reported.
+    pub(crate) last_data: Option<History>,
     /// Daemons of another fleet that uses the same group name, with the time of their last hello.
     pub(crate) foreign_daemons: BTreeMap<String, Time>,
     /// Objectively down since.

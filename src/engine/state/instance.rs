@@ -112,6 +112,8 @@ pub(crate) struct DataNode {
     pub(crate) primary_changed_at: Time,
     pub(crate) link_down_ms: u64,
     pub(crate) link_up: bool,
+    /// Replicas: this process has not finished a synchronization yet.
+    pub(crate) never_linked: bool,
     pub(crate) replication: Replication,
     /// Full synchronizations that its replicas began.
     pub(crate) full_syncs: Rise,
@@ -176,6 +178,7 @@ impl DataNode {
             primary_changed_at: now,
             link_down_ms: 0,
             link_up: false,
+            never_linked: false,
             replication: Replication::new(now),
             full_syncs: Rise::default(),
             was_linked: false,

@@ -16,6 +16,7 @@ use super::links::LinkId;
 use super::owners::Owner;
 use super::refusals::Refusals;
 use super::switchover::MissingRights;
+use crate::engine::select::EMPTY_REPLICA_WAIT;
 use crate::engine::switchover::Order;
 use crate::protocol::role::Role;
 use crate::types::action::{Actions, Level};
@@ -45,6 +46,7 @@ pub(crate) fn add_group(state: &mut State, settings: GroupSettings, now: Time) -
     let has_no_peers = settings.known_sentinels.is_empty();
     let discovery_until = has_no_peers.then(|| now + state.shared.periods.discovery());
     let fast_down_after = state.shared.node.fast_down_after.get(&settings.name).copied();
+    let empty_replica_wait = state.shared.node.empty_replica_wait.get(&settings.name).copied();
     let majority_quorum = state.shared.node.majority_quorum.contains(&settings.name);
     let mut group = Group {
         id,
@@ -62,6 +64,7 @@ pub(crate) fn add_group(state: &mut State, settings: GroupSettings, now: Time) -
             auth_user: settings.auth_user,
             reboot_down_after: settings.reboot_down_after,
             fast_down_after: fast_down_after.unwrap_or_default(),
+            empty_replica_wait: empty_replica_wait.unwrap_or(EMPTY_REPLICA_WAIT),
             renamed: settings.renamed_commands,
         },
         primary: Instance::new(Kind::Primary, settings.name.as_str().to_owned(), primary, link, now),
@@ -69,6 +72,7 @@ pub(crate) fn add_group(state: &mut State, settings: GroupSettings, now: Time) -
         peers: Instances::default(),
         former: Instances::default(),
         histories: Vec::new(),
+        last_data: None,
         foreign_daemons: BTreeMap::new(),
         odown_since: None,
         fast: FastDown::default(),

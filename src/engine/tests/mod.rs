@@ -18,6 +18,7 @@ use crate::types::time::Time;
 
 mod access;
 mod consent;
+mod elections;
 mod epochs;
 mod explain;
 mod failover;
@@ -25,11 +26,13 @@ mod fake;
 mod fastdown;
 mod forged;
 mod forgetting;
+mod holdings;
 mod hostile;
 mod lineage;
 mod monitor;
 mod names;
 mod overrides;
+mod refusals;
 mod roles;
 mod switchover;
 mod vote;
@@ -80,6 +83,8 @@ struct Fake {
     /// A daemon's id, if it differs from the one in its hello.
     my_id: Option<String>,
     flags: &'static str,
+    /// The state of a daemon's failover. Empty if it has none.
+    failover_state: &'static str,
     /// Its replication history, and the previous one.
     history: (char, char),
     /// Whether it allows ROLE.
@@ -167,6 +172,7 @@ impl World {
                     reported_primary: (PRIMARY, 0),
                     my_id: None,
                     flags: "master",
+                    failover_state: "",
                     history: ('1', '0'),
                     role_allowed: true,
                     loading: false,

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use crate::engine::monitor::holdings::{self, Known};
 use crate::engine::monitor::{changes, lineage, reboot, role};
-use crate::engine::select::{Candidate, best};
+use crate::engine::select::{Candidate, Holding};
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef};
@@ -29,6 +30,46 @@ const SAME_CUT: u64 = 2_000;
 
 /// A replica that has refused SLAVEOF is the last choice for this time.
 const REFUSAL_COUNTS_FOR: Duration = Duration::from_secs(60);
+
+/// How much of the data a candidate must hold.
+struct DataRule {
+    known: Known,
+    least: Holding,
+}
+
+impl DataRule {
+    /// A candidate must hold as much as any replica that is up, also one that can't be promoted: that replica would
+    /// copy it. Until the wait for the primary is over, it must hold all.
+    fn new(group: &Group, accepts_loss: bool, cx: &Context<'_>) -> Self {
+        let is_own = |replica: &Instance| lineage::other_group(group, replica, cx).is_none();
+        let known = Known::of(group, is_own);
+        let has_waited = accepts_loss || holdings::end_of_wait(group).is_some_and(|end| end <= cx.now);
+        let has_reported = |replica: &Instance| replica.data().is_some_and(|data| data.info_at.is_some());
+        let up = group.replicas.values().filter(|replica| !replica.is_down() && has_reported(replica));
+        let least = match (known.may_have_data(), has_waited) {
+            (false, _) => Holding::Nothing,
+            (true, false) => Holding::All,
+            (true, true) => {
+                let held = up.filter(|replica| is_own(replica)).map(|replica| known.holding(replica));
+                held.min().unwrap_or(Holding::All)
+            }
+        };
+        Self { known, least }
+    }
+
+    fn excludes(&self, group: &Group, replica: &Instance, cx: &Context<'_>) -> bool {
+        self.known.holding(replica) > self.least
+            || reboot::is_data_at_stake(group, cx.now) && !reboot::holds_data(group, replica)
+    }
+}
+
+/// When a replica that lacks data may be promoted, if that is what the failover waits for.
+pub(crate) fn awaited_end(group: &Group, cx: &Context<'_>) -> Option<Time> {
+    let end = holdings::end_of_wait(group).filter(|end| cx.now < *end)?;
+    let order = Order { accepts_loss: true, ..Order::default() };
+    (choose(group, false, cx).is_none() && choose_requested(group, &order, false, cx).is_some())
+        .then_some(end)
+}
 
 /// The longest time for which a candidate may have been disconnected from the primary.
 fn max_link_down(group: &Group, cx: &Context<'_>) -> Duration {
@@ -59,10 +100,12 @@ fn last_resort(group: &Group, replica: &Instance, cx: &Context<'_>) -> Option<bo
     Some(group.primary.data()?.alive_at.is_none_or(|alive_at| alive_at < broke_at + allowed))
 }
 
-/// The warning about lost writes if this replica is a last resort. `None` for other replicas.
+/// The warning about lost writes if this replica is a last resort, or lacks data. `None` for other replicas.
 pub(crate) fn possible_loss(group: &Group, which: &InstanceRef, cx: &Context<'_>) -> Option<String> {
     let replica = group.get(which)?;
-    last_resort(group, replica, cx)?;
+    if last_resort(group, replica, cx).is_none() {
+        return holdings::warning(group, replica);
+    }
     Some(format!(
         "Replica '{}' of '{}' is promoted although it had no link to the primary for {} s: no other replica \
          is usable. Writes that the primary took in that time are lost",
@@ -75,15 +118,14 @@ pub(crate) fn possible_loss(group: &Group, which: &InstanceRef, cx: &Context<'_>
 /// How long a last resort may have been disconnected, in ms. Only the replicas that lost the primary last are
 /// used. `None` while any replica is up and within the normal limit, even if it can't be promoted at this
 /// moment.
-fn last_resort_limit(group: &Group, cx: &Context<'_>) -> Option<u64> {
-    let at_stake = reboot::is_data_at_stake(group, cx.now);
+fn last_resort_limit(group: &Group, rule: &DataRule, cx: &Context<'_>) -> Option<u64> {
     let mut limit: Option<u64> = None;
     for replica in group.replicas.values().filter(|replica| !replica.is_down()) {
         let Some(data) = replica.data().filter(|data| data.role == Role::Replica && data.info_at.is_some())
         else {
             continue;
         };
-        let lacks_data = at_stake && !reboot::holds_data(group, replica);
+        let lacks_data = rule.excludes(group, replica, cx);
         if data.priority == 0 || lacks_data || lineage::other_group(group, replica, cx).is_some() {
             continue;
         }
@@ -99,7 +141,13 @@ fn last_resort_limit(group: &Group, cx: &Context<'_>) -> Option<u64> {
 
 /// Why a replica can't be promoted, apart from its priority. `resort` is how long a last resort may have been
 /// disconnected, in ms.
-fn obstacle(group: &Group, replica: &Instance, resort: Option<u64>, cx: &Context<'_>) -> Option<Obstacle> {
+fn obstacle(
+    group: &Group,
+    replica: &Instance,
+    rule: &DataRule,
+    resort: Option<u64>,
+    cx: &Context<'_>,
+) -> Option<Obstacle> {
     let periods = &cx.shared.periods;
     let ping_validity = periods.ping_period() * PING_VALIDITY;
     let info_validity =
@@ -126,10 +174,8 @@ fn obstacle(group: &Group, replica: &Instance, resort: Option<u64>, cx: &Context
             allowed_ms: millis(allowed),
         });
     }
-    if reboot::is_data_at_stake(group, cx.now) && !reboot::holds_data(group, replica) {
-        return Some(Obstacle::LacksData);
-    }
-    lineage::other_group(group, replica, cx).map(|because| Obstacle::OtherGroup { because })
+    let other = lineage::other_group(group, replica, cx).map(|because| Obstacle::OtherGroup { because });
+    other.or_else(|| rule.excludes(group, replica, cx).then_some(Obstacle::LacksData))
 }
 
 fn millis(time: Duration) -> u64 {
@@ -137,15 +183,21 @@ fn millis(time: Duration) -> u64 {
 }
 
 /// All replicas as candidates, each with what prevents its promotion.
-fn candidates(group: &Group, resort: Option<u64>, cx: &Context<'_>) -> Vec<(Candidate, Option<Obstacle>)> {
+fn candidates(
+    group: &Group,
+    rule: &DataRule,
+    resort: Option<u64>,
+    cx: &Context<'_>,
+) -> Vec<(Candidate, Option<Obstacle>)> {
     let followed = role::followed(group, cx);
     let primary_lost_data = reboot::primary_lost_data(group);
     let candidate = |replica: &Instance| {
-        let obstacle = obstacle(group, replica, resort, cx);
+        let obstacle = obstacle(group, replica, rule, resort, cx);
+        let is_emptied = reboot::is_emptied(group, replica, primary_lost_data);
         let candidate = Candidate {
             name: replica.name.clone(),
             run_id: replica.run_id.clone(),
-            emptied: reboot::is_emptied(group, replica, primary_lost_data),
+            holding: if is_emptied { Holding::Nothing } else { rule.known.holding(replica) },
             stray: replica.data().is_some_and(|data| data.role == Role::Primary),
             followed: followed.is_some_and(|followed| followed.name == replica.name),
             refuses: changes::role_refusal(group, replica, cx)
@@ -162,11 +214,15 @@ fn candidates(group: &Group, resort: Option<u64>, cx: &Context<'_>) -> Vec<(Cand
 /// All replicas in the order in which they would be promoted if the primary failed, with what prevents the
 /// promotion of each. Those that can't be promoted come last.
 pub(crate) fn ranking(group: &Group, cx: &Context<'_>) -> Vec<(Candidate, Option<Obstacle>)> {
-    let mut all = candidates(group, None, cx);
+    ranking_by(group, &DataRule::new(group, false, cx), cx)
+}
+
+fn ranking_by(group: &Group, rule: &DataRule, cx: &Context<'_>) -> Vec<(Candidate, Option<Obstacle>)> {
+    let mut all = candidates(group, rule, None, cx);
     if !all.iter().any(|(candidate, _)| candidate.is_eligible())
-        && let Some(limit) = last_resort_limit(group, cx)
+        && let Some(limit) = last_resort_limit(group, rule, cx)
     {
-        all = candidates(group, Some(limit), cx);
+        all = candidates(group, rule, Some(limit), cx);
     }
     all.sort_by_cached_key(|(candidate, _)| (!candidate.is_eligible(), candidate.rank()));
     all
@@ -174,17 +230,7 @@ pub(crate) fn ranking(group: &Group, cx: &Context<'_>) -> Vec<(Candidate, Option
 
 /// The replica to promote. For a planned switchover it must be linked to the primary.
 pub(crate) fn choose(group: &Group, planned: bool, cx: &Context<'_>) -> Option<String> {
-    let choose = |resort: Option<u64>| {
-        let all = candidates(group, resort, cx).into_iter();
-        let mut candidates: Vec<Candidate> = all.map(|(candidate, _)| candidate).collect();
-        if planned {
-            for candidate in &mut candidates {
-                candidate.is_excluded |= candidate.stray || !is_linked(group, candidate);
-            }
-        }
-        best(&candidates).map(|candidate| candidate.name.clone())
-    };
-    choose(None).or_else(|| choose(Some(last_resort_limit(group, cx)?)))
+    choose_requested(group, &Order::default(), planned, cx)
 }
 
 /// The replica that SENTINEL FAILOVER names, if it can be promoted, or the best one if it names none.
@@ -194,13 +240,36 @@ pub(crate) fn choose_requested(
     planned: bool,
     cx: &Context<'_>,
 ) -> Option<String> {
-    let Some(to) = &order.to else { return choose(group, planned, cx) };
-    let (candidate, obstacle) =
-        ranking(group, cx).into_iter().find(|(candidate, _)| candidate.name == *to)?;
-    let is_usable = candidate.is_eligible()
-        || order.accepts_loss && obstacle.as_ref().is_none_or(Obstacle::costs_only_writes);
-    let can_hand_over = !planned || !candidate.stray && is_linked(group, &candidate);
-    (is_usable && can_hand_over).then_some(candidate.name)
+    choose_by(group, order, planned, &DataRule::new(group, order.accepts_loss, cx), cx)
+}
+
+/// Whether SENTINEL FAILOVER can expect to find a replica. While the primary is up, a replica may have finished its
+/// synchronization since its last INFO. The choice itself asks again.
+pub(crate) fn may_be_found(group: &Group, order: &Order, cx: &Context<'_>) -> bool {
+    let rule = DataRule::new(group, order.accepts_loss, cx);
+    let rule = if group.primary.is_down() { rule } else { DataRule { least: Holding::Nothing, ..rule } };
+    choose_by(group, order, false, &rule, cx).is_some()
+}
+
+fn choose_by(
+    group: &Group,
+    order: &Order,
+    planned: bool,
+    rule: &DataRule,
+    cx: &Context<'_>,
+) -> Option<String> {
+    let can_hand_over = |candidate: &Candidate| !planned || !candidate.stray && is_linked(group, candidate);
+    let is_usable = |(candidate, obstacle): &(Candidate, Option<Obstacle>)| match &order.to {
+        None => candidate.is_eligible(),
+        Some(to) if *to != candidate.name => false,
+        Some(_) => {
+            candidate.is_eligible()
+                || order.accepts_loss && obstacle.as_ref().is_none_or(Obstacle::costs_only_writes)
+        }
+    };
+    let mut usable =
+        ranking_by(group, rule, cx).into_iter().filter(is_usable).map(|(candidate, _)| candidate);
+    usable.find(can_hand_over).map(|candidate| candidate.name)
 }
 
 fn is_linked(group: &Group, candidate: &Candidate) -> bool {

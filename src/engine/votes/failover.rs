@@ -35,6 +35,15 @@ pub(crate) fn select_replica(group: &mut Group, cx: &mut Context<'_>) -> bool {
     let accepts_loss = order(group).is_some_and(|order| order.accepts_loss);
     let Some(name) = best_replica(group, cx) else {
         cx.event(Level::Warning, "-failover-abort-no-good-slave", group, &InstanceRef::Primary, "");
+        if let Some(end) = candidates::awaited_end(group, cx) {
+            let text = format!(
+                "No replica of '{}' has the data of its primary. Unless the primary comes back, one is promoted in {} s \
+                 ('vedette empty-replica-wait-milliseconds'). 'vedette switchover --accept-loss' ends the wait",
+                group.name,
+                end.since(cx.now).as_secs()
+            );
+            cx.log(Level::Warning, Some(group), text);
+        }
         attempt::abort(group, FailoverResult::NoGoodReplica, cx);
         return false;
     };

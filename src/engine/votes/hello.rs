@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{attempt, introductions, newer_config};
-use crate::engine::monitor::{access, requests, role};
+use crate::engine::monitor::{access, lineage, requests, role};
 use crate::engine::state::addresses::{Address, address};
 use crate::engine::state::ballot::raise;
 use crate::engine::state::context::Context;
@@ -67,6 +67,24 @@ pub(crate) fn hello(state: &mut State, from: Option<LinkId>, text: &str, now: Ti
         address(host, port, &cx.shared.names)
     };
     let (sender, primary) = (at(hello.host, hello.port), at(hello.primary_host, hello.primary_port));
+    let source = from.and_then(|link| cx.shared.owners.get(&link));
+    let is_at_primary = matches!(source, Some(Owner::Node(owner, InstanceRef::Primary)) if *owner == id);
+    // A daemon that was asked for its id has passed this check before.
+    let is_introduced = cx.shared.introductions.find(hello.run_id, &sender).is_some();
+    if !is_at_primary && !is_introduced && lineage::is_from_other_fleet(group, &hello, &cx) {
+        let text = format!(
+            "Ignoring the hellos of the Sentinel at '{}': it has another primary for '{}', '{}', which no data node \
+             of this group follows. Two fleets may use one group name",
+            sender.shown_with_port(true),
+            group.name,
+            primary.shown_with_port(true)
+        );
+        // A host name that has no address yet may still turn out to be this group's primary.
+        if primary.ip.is_some() {
+            cx.warn_once(Some(group), &format!("another fleet for {}", group.name), text);
+        }
+        return;
+    }
     if sender.ip.is_some() || cx.shared.names.enabled {
         note_sender(state, id, &hello, sender, text, now, out);
     }

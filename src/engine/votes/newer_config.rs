@@ -8,6 +8,8 @@
 //!   the group's history. A former primary that is back doesn't qualify.
 //! - The present primary follows the named node.
 //! - A majority of the daemons that reply hold that configuration.
+//! - A known daemon holds it, the named node is a known replica that reports itself as a primary, and the histories
+//!   can't tell more: the present primary has started anew, and the named node has not followed it since.
 //! - The daemon that this one voted for in that epoch holds it, and either the present primary doesn't work
 //!   as a primary, or the named node does.
 //!
@@ -272,11 +274,29 @@ fn confirmed_by_leader(
         };
         let is_leader = group.ballot.is_for(answer.run_id, answer.config.epoch)
             && (!works || group.replicas.values().any(is_primary));
+        let is_survivor =
+            group.replicas.values().any(|node| is_primary(node) && outlived_primary(group, node, cx));
         let is_present = works && answer.primary.same(&group.primary.address);
-        answer.config.epoch > newest_epoch && is_valid_address(&answer.primary) && (is_leader || is_present)
+        answer.config.epoch > newest_epoch
+            && is_valid_address(&answer.primary)
+            && (is_leader || is_survivor || is_present)
     })?;
     let epoch = capped_epoch(confirmed.config.epoch, cx);
     Some((confirmed.run_id.to_owned(), confirmed.primary.clone(), epoch))
+}
+
+/// Whether a node may have been promoted while the present primary was stopped, as after the loss of a site. A primary
+/// that starts from an append-only file has a new history, and one that starts from a snapshot can't be told from a
+/// promoted replica. So nothing speaks against that node, unless it is the former primary or has far less data.
+fn outlived_primary(group: &Group, node: &Instance, cx: &Context<'_>) -> bool {
+    let (Some(data), Some(primary)) = (node.data(), group.primary.data()) else { return false };
+    let (Some(own), Some(present)) = (data.history, primary.history) else { return false };
+    let is_former = data.displaced.is_some() || present.previous == Some(own.id);
+    (primary.restarted || !data.was_linked)
+        && data.freshness.is_fresh(cx.now)
+        && data.other_replica.is_none()
+        && !is_former
+        && own.keys.saturating_mul(2) >= present.keys
 }
 
 /// Saves the newer configuration, and follows it afterwards.

@@ -46,7 +46,7 @@ pub(crate) fn manual_failover(
     let planned = manual::check_request(group, order.wanted, reachable, running, cx.shared, cx.now)?;
     // Whether a replica is linked to the primary is checked again later: the last INFO may be as old as its
     // period.
-    if candidates::choose_requested(group, &order, false, cx).is_none() {
+    if !candidates::may_be_found(group, &order, cx) {
         return Err(NO_SUITABLE_REPLICA);
     }
     if let Some(replaced) = group.failover.take() {

@@ -144,7 +144,8 @@ fn refused(group: &mut Group, error: &str, is_pause: bool, cx: &mut Context<'_>)
         group.writes_held_until = None;
     }
     let wanted = sides::switchover(group).map(|switchover| switchover.wanted);
-    if is_pause && is_permission_error(error) && wanted == Some(Wanted::Plain) {
+    let may_lose = is_permission_error(error) || group.order.accepts_loss;
+    if is_pause && may_lose && wanted == Some(Wanted::Plain) {
         let text = format!(
             "The switchover of '{}' continues without blocking writes, as Sentinel does: writes to the \
              old primary may be lost",
