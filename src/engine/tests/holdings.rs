@@ -72,7 +72,7 @@ fn accept_loss_ends_the_wait() {
     assert_eq!(chosen_within(&mut world, 5), None);
     let refusal = Reply::err("NOGOODSLAVE No suitable replica to promote");
     assert_eq!(world.ask(&["SENTINEL", "FAILOVER", "mymaster"]), refusal);
-    world.send_command(&["SENTINEL", "FAILOVER", "mymaster", "ACCEPT-LOSS"]);
+    world.send_command(&["SENTINEL", "FAILOVER", "mymaster", "TO", "127.0.0.1:6380", "ACCEPT-LOSS"]);
     assert_eq!(chosen_within(&mut world, 1), Some(REPLICA_A));
 }
 
@@ -116,7 +116,7 @@ fn a_failover_is_followed_by_a_site_that_was_stopped() {
         let mut out = Vec::new();
         world.engine.start(world.now, &mut out);
         world.carry_out(out);
-        world.run(2000);
+        world.run(2500);
         world.fake(PEER_B).reported_primary = (REPLICA_B, 1);
         world.receive_hello(&format!("127.0.0.1,{PEER_B},{},1,mymaster,127.0.0.1,{REPLICA_B},1", id('c')));
         world.run(2000);

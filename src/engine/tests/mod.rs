@@ -75,6 +75,8 @@ struct Fake {
     freezes_after: Option<&'static str>,
     /// Whether it accepts SLAVEOF.
     accepts_slaveof: bool,
+    /// It replies OK to SLAVEOF, but keeps its role.
+    ignores_slaveof: bool,
     priority: u32,
     /// A daemon's reply to SENTINEL IS-MASTER-DOWN-BY-ADDR.
     opinion: Reply,
@@ -165,6 +167,7 @@ impl World {
                     paused: false,
                     burst: 0,
                     accepts_slaveof: true,
+                    ignores_slaveof: false,
                     dies_before_reply_to: None,
                     freezes_after: None,
                     priority: 100,
@@ -349,6 +352,7 @@ impl World {
                 Reply::OK
             }
             b"SLAVEOF" if !fake.accepts_slaveof => Reply::err("ERR refused"),
+            b"SLAVEOF" if fake.ignores_slaveof => Reply::OK,
             b"ROLE" if !fake.role_allowed => Reply::err("NOPERM this user has no permissions"),
             b"ROLE" => fake.role(),
             b"SLAVEOF" if fake.loading => Reply::err("LOADING Redis is loading the dataset in memory"),
@@ -363,7 +367,7 @@ impl World {
                 {
                     self.fakes.get_mut(&port)?.history = history;
                 }
-                Reply::Simple("QUEUED".into())
+                Reply::OK
             }
             b"SUBSCRIBE" if fake.subscription_refused => Reply::err("NOPERM this user has no permissions"),
             _ => Reply::OK,

@@ -38,7 +38,7 @@ pub(crate) fn select_replica(group: &mut Group, cx: &mut Context<'_>) -> bool {
         if let Some(end) = candidates::awaited_end(group, cx) {
             let text = format!(
                 "No replica of '{}' has the data of its primary. Unless the primary comes back, one is promoted in {} s \
-                 ('vedette empty-replica-wait-milliseconds'). 'vedette switchover --accept-loss' ends the wait",
+                 ('vedette empty-replica-wait-milliseconds'). 'vedette explain' shows how to end the wait",
                 group.name,
                 end.since(cx.now).as_secs()
             );
