@@ -120,11 +120,15 @@ pub(crate) fn leave_unchanged(group: &mut Group, name: &str, reason: &str, cx: &
 pub(crate) fn is_from_other_fleet(group: &Group, hello: &Hello<'_>, cx: &Context<'_>) -> bool {
     let (names, host, port) = (&cx.shared.names, hello.primary_host, hello.primary_port);
     let follows = |node: &Instance| {
-        let data = node.data().filter(|data| data.role == Role::Replica && data.primary_port == port);
+        // Only a linked replica has the history of its primary. Before, it may have that of an old snapshot.
+        let data = node.data().filter(|data| data.role == Role::Replica && data.link_up);
+        let data = data.filter(|data| data.primary_port == port);
         let followed = data.and_then(|data| data.primary_host.as_deref());
         followed.is_some_and(|followed| names.equals(&address(followed, port, names), host, port))
     };
-    let is_own = |replica: &&Instance| replica.was_replica() || !is_unrelated(group, replica);
+    // After several failovers the history is a new one. But beside a primary that works, the replica was moved.
+    let has_moved_on = |replica: &Instance| replica.was_replica() && !group.primary_works();
+    let is_own = |replica: &&Instance| has_moved_on(replica) || !is_unrelated(group, replica);
     // A signature shows the fleet.
     !cx.shared.node.has_fleet_key
         && !group.histories.is_empty()

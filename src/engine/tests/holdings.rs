@@ -94,13 +94,23 @@ fn a_group_without_keys_does_not_wait() {
 
 #[test]
 fn the_hellos_of_another_fleet_at_a_replica_change_nothing() {
-    let mut world = world("");
-    world.unknown_daemons_answer = true;
-    let before = world.engine.snapshot();
-    world.receive_hello_at(REPLICA_B, &format!("127.0.0.1,27000,{},7,mymaster,127.0.0.1,7000,7", id('f')));
-    world.run(3000);
-    assert_eq!(world.engine.snapshot(), before);
-    assert!(world.logs.iter().any(|line| line.contains("Two fleets may use")), "{:#?}", world.logs);
+    // The replica is still this group's, has started from an old snapshot, or was moved to the other primary.
+    for (follows, linked, history) in [(PRIMARY, true, '1'), (7000, false, '1'), (7000, true, 'e')] {
+        let mut world = world("");
+        world.unknown_daemons_answer = true;
+        world.ask(&["sentinel", "debug", "info-period", "1000"]);
+        let b = world.fake(REPLICA_B);
+        (b.follows, b.linked, b.history.0) = (Some(follows), linked, history);
+        world.run(2000);
+        let before = world.engine.snapshot();
+        world
+            .receive_hello_at(REPLICA_B, &format!("127.0.0.1,27000,{},7,mymaster,127.0.0.1,7000,7", id('f')));
+        world.run(3000);
+        assert_eq!(world.engine.snapshot(), before);
+        let is_reported =
+            |line: &String| line.contains("Two fleets may use") || line.contains("another group");
+        assert!(world.logs.iter().any(is_reported), "{:#?}", world.logs);
+    }
 }
 
 /// The first site has started again from its append-only files. Daemon c has promoted replica B meanwhile.
