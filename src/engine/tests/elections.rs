@@ -61,6 +61,17 @@ fn elections_that_keep_failing_get_rarer_and_never_stop() {
 }
 
 #[test]
+fn no_election_is_repeated_when_the_primary_is_back() {
+    let mut world = split();
+    world.fake(PEER_A).failover_state = "wait_promotion";
+    world.revive(PRIMARY);
+    world.until("-odown");
+    world.fake(PEER_A).failover_state = "wait_start";
+    world.run(30_000);
+    assert_eq!(epoch(&world), 1);
+}
+
+#[test]
 fn no_election_is_repeated_while_the_other_candidate_leads() {
     let mut world = split();
     world.fake(PEER_A).failover_state = "wait_promotion";

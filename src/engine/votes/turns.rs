@@ -118,7 +118,7 @@ pub(super) fn next_attempt_at(group: &Group, attempt_at: Time, cx: &Context<'_>)
 pub(super) fn is_repeat_due(group: &mut Group, cx: &mut Context<'_>) -> bool {
     let current = cx.shared.current_epoch;
     let Some(failover) = group.failover.as_ref() else { return false };
-    if cx.shared.faults.slow() || !failover.own_vote_saved || failover.forced {
+    if cx.shared.faults.slow() || !failover.own_vote_saved || failover.forced || group.odown_since.is_none() {
         return false;
     }
     let has_voted_since = group.ballot.epoch != failover.epoch;
