@@ -38,7 +38,9 @@ impl Known {
             return Holding::All;
         };
         let is_replica = data.role == Role::Replica;
-        if is_replica && data.link_up {
+        // Its report may be older than the first key. A replica of a former primary has another history.
+        let is_current = self.primary.or(self.with_keys).is_none_or(|known| known.id == own.id);
+        if is_replica && data.link_up && is_current {
             return Holding::All;
         }
         // It is empty because it has received the deletion of these keys.

@@ -19,6 +19,17 @@ fn world(info: &str) -> World {
     world
 }
 
+impl World {
+    /// The daemon starts again with this file.
+    fn restart_with(&mut self, settings: Settings) {
+        self.engine = Engine::new(settings, Node::default(), 1, Level::Notice, self.now);
+        self.conns.clear();
+        let mut out = Vec::new();
+        self.engine.start(self.now, &mut out);
+        self.carry_out(out);
+    }
+}
+
 /// The primary dies, and the other daemons vote for this one in each election. Returns the port of the replica that is
 /// chosen within `seconds`.
 fn chosen_within(world: &mut World, seconds: u64) -> Option<u16> {
@@ -42,6 +53,19 @@ fn an_incomplete_replica_is_never_preferred() {
     for info in INCOMPLETE {
         assert_eq!(chosen_within(&mut world(info), 5), Some(REPLICA_B), "{info}");
     }
+}
+
+#[test]
+fn a_replica_of_an_empty_former_primary_is_not_preferred() {
+    let mut world = world("");
+    let a = world.fake(REPLICA_A);
+    (a.follows, a.linked, a.history) = (Some(7000), true, ('e', '1'));
+    world.fakes.insert(7000, Fake { up: false, ..world.fakes[&PRIMARY].clone() });
+    let mut settings = world.engine.snapshot();
+    settings.groups[0].known_replicas.push(HostPort { host: "127.0.0.1".to_owned(), port: 7000 });
+    world.restart_with(settings);
+    world.run(2000);
+    assert_eq!(chosen_within(&mut world, 5), Some(REPLICA_B));
 }
 
 #[test]
@@ -121,11 +145,7 @@ fn a_failover_is_followed_by_a_site_that_was_stopped() {
         world.fake(PRIMARY).extra = KEYS.to_owned();
         let b = world.fake(REPLICA_B);
         (b.follows, b.history, b.extra) = (None, ('e', 'd'), keys.to_owned());
-        world.engine = Engine::new(settings(), Node::default(), 1, Level::Notice, world.now);
-        world.conns.clear();
-        let mut out = Vec::new();
-        world.engine.start(world.now, &mut out);
-        world.carry_out(out);
+        world.restart_with(settings());
         world.run(2500);
         world.fake(PEER_B).reported_primary = (REPLICA_B, 1);
         world.receive_hello(&format!("127.0.0.1,{PEER_B},{},1,mymaster,127.0.0.1,{REPLICA_B},1", id('c')));
