@@ -214,6 +214,12 @@ impl Network {
         self.cut(side, &rest);
     }
 
+    /// Separates the hosts `side` from all others, and ends all other partitions in the same step.
+    pub(crate) fn split_off_only(&self, side: &[usize]) {
+        let rest: Vec<usize> = (0..self.hosts.len()).filter(|index| !side.contains(index)).collect();
+        self.change(|cuts| *cuts = pairs(side, &rest).into_iter().chain(pairs(&rest, side)).collect());
+    }
+
     /// Ends all network partitions.
     pub(crate) fn heal(&self) {
         self.change(BTreeSet::clear);
