@@ -1,7 +1,7 @@
 //! Builds the daemon from its configuration, runs it and shuts it down.
 
 use std::cell::Cell;
-use std::net::{IpAddr, ToSocketAddrs};
+use std::net::IpAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,6 +18,7 @@ use crate::daemon::journal::ProcessJournal;
 use crate::daemon::kubernetes::{Cluster, Setup};
 use crate::daemon::secrets::Secrets;
 use crate::daemon::{Driver, Parts, Saver, random};
+use crate::dns;
 use crate::engine::Engine;
 use crate::history::History;
 use crate::http;
@@ -81,6 +82,7 @@ pub fn run(config: Config, log: &Telemetry, host: &dyn Host) -> u8 {
 
 async fn serve(config: Config, log: &Telemetry, host: &dyn Host) -> Result<u8, StartError> {
     raise_file_limit();
+    dns::Backend::current().map_err(StartError::new)?;
     let signals = Signals::listen()?;
     let links = link_config(&config.general)?;
     let access = match &config.coordination {
@@ -294,7 +296,7 @@ fn link_config(general: &General) -> Result<LinkConfig, StartError> {
 }
 
 fn source_address(host: &str) -> Result<IpAddr, StartError> {
-    let found = (host, 0).to_socket_addrs().ok().and_then(|mut found| found.next());
+    let found = dns::lookup_blocking(host, 0).ok().and_then(|found| found.first().copied());
     found.map(|addr| addr.ip()).ok_or_else(|| {
         StartError::new(format!("'bind-source-addr': '{host}' can't be resolved to an address"))
     })

@@ -35,6 +35,8 @@ pub mod console;
 pub mod daemon;
 #[cfg(feature = "daemon")]
 pub mod demo;
+#[cfg(feature = "daemon")]
+mod dns;
 #[cfg(feature = "fuzz")]
 pub mod fuzz;
 #[cfg(feature = "daemon")]

@@ -9,6 +9,7 @@ const FOLDERS: &[&[&str]] = &[
     &["protocol"],
     &["types"],
     &["engine"],
+    &["dns"],
     &["kubernetes"],
     &["telemetry"],
     &["metrics"],

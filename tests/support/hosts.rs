@@ -114,13 +114,14 @@ impl Host {
     }
 }
 
-/// A command that runs `program` with `hosts` as `/etc/hosts`. If the same folder has a `resolv.conf`, it
-/// replaces `/etc/resolv.conf`.
+/// A command that runs `program` with `hosts` as `/etc/hosts`. If the same folder has a `resolv.conf` or an
+/// `nsswitch.conf`, they replace those in `/etc`.
 pub(crate) fn with_hosts(hosts: &Path, program: &Path) -> Command {
-    let resolv = "resolv=$(dirname \"$0\")/resolv.conf";
-    let mounts = "{ [ ! -e \"$resolv\" ] || mount --bind \"$resolv\" /etc/resolv.conf; } && mount --bind \"$0\" /etc/hosts";
+    let script = r#"set -e; folder=$(dirname "$0"); mount --bind "$0" /etc/hosts
+        for name in resolv.conf nsswitch.conf; do [ ! -e "$folder/$name" ] || mount --bind "$folder/$name" /etc/$name; done
+        exec "$@""#;
     let mut command = Command::new("unshare");
-    command.args(["--mount", "sh", "-c", &format!("{resolv}; {mounts} && exec \"$@\"")]);
+    command.args(["--mount", "sh", "-c", script]);
     command.args([hosts, program]);
     command
 }
