@@ -10,6 +10,7 @@ mod corpus;
 mod demo;
 mod documents;
 mod imports;
+mod packing;
 mod pod;
 mod process;
 mod released;
