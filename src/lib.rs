@@ -37,6 +37,8 @@ pub mod daemon;
 pub mod demo;
 #[cfg(feature = "daemon")]
 mod dns;
+#[cfg(feature = "daemon")]
+mod files;
 #[cfg(feature = "fuzz")]
 pub mod fuzz;
 #[cfg(feature = "daemon")]

@@ -9,6 +9,7 @@ const FOLDERS: &[&[&str]] = &[
     &["protocol"],
     &["types"],
     &["engine"],
+    &["files"],
     &["dns"],
     &["kubernetes"],
     &["telemetry"],
