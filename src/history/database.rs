@@ -174,5 +174,5 @@ fn signed(number: u64) -> i64 {
 
 /// The file is read for each connection, so that a new password is used.
 fn read_url(path: &Path) -> Result<DatabaseUrl, Error> {
-    DatabaseUrl::parse(std::fs::read_to_string(path)?.trim()).map_err(Error::Url)
+    DatabaseUrl::parse(&crate::files::secret::read_url(path)?).map_err(Error::Url)
 }

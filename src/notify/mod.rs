@@ -198,8 +198,9 @@ impl DeliveryTask {
 
 /// The receiver's URL. The file is read for each attempt, so that a correction needs no restart.
 async fn read_url(receiver: &MessageReceiver) -> Result<Uri, String> {
-    let text = tokio::fs::read_to_string(&receiver.file).await.map_err(|error| error.to_string())?;
-    let mut text = text.trim().to_owned();
+    let file = receiver.file.clone();
+    let text = tokio::task::spawn_blocking(move || crate::files::secret::read_url(&file)).await;
+    let mut text = text.unwrap_or_else(|error| Err(error.into())).map_err(|error| error.to_string())?;
     if receiver.form == MessageForm::Alertmanager && !text.ends_with(ALERTS) {
         text = format!("{}{ALERTS}", text.trim_end_matches('/'));
     }
