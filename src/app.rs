@@ -117,6 +117,7 @@ async fn serve(config: Config, log: &Telemetry, host: &dyn Host) -> Result<u8, S
             began_at: Clock.since_1970().saturating_sub(Clock.now().as_millis()),
             ..coordination.fleet.clone()
         }),
+        misread_numbers: config.misread_numbers.clone(),
         // A fleet keeps its state in Leases, not in the file.
         file_refused: config.coordination.is_none() && !saver.probe(),
     };

@@ -75,6 +75,7 @@ fn facts(group: &Group, coordination: &dyn Coordination, cx: &Context<'_>) -> Fa
         down_after_ms: u64::try_from(group.options.down_after.as_millis()).unwrap_or(u64::MAX),
         failover_timeout_ms: u64::try_from(group.options.failover_timeout.as_millis()).unwrap_or(u64::MAX),
         parallel_syncs: group.options.parallel_syncs,
+        misread_numbers: cx.shared.node.misread_numbers.of(&group.name),
         requested: Some(&group.order.requested).filter(|asked| **asked != Requested::default()).cloned(),
         missing_rights: group.missing_rights.iter().map(|right| (*right).to_owned()).collect(),
         refusals: refusals(group, cx),

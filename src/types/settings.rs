@@ -163,6 +163,8 @@ pub struct Node {
     pub has_fleet_key: bool,
     /// `vedette coordination kubernetes`. `None`: the daemons vote by Sentinel's protocol.
     pub fleet: Option<Fleet>,
+    /// The numbers in the configuration that contain other text.
+    pub(crate) misread_numbers: super::misread::MisreadNumbers,
     /// The configuration file was not writable at the start.
     pub file_refused: bool,
 }

@@ -9,6 +9,7 @@ mod support;
 mod corpus;
 mod demo;
 mod documents;
+mod files;
 mod imports;
 mod packing;
 mod pod;

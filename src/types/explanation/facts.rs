@@ -56,6 +56,9 @@ pub struct Facts {
     /// How many replicas synchronize with a new primary at the same time.
     #[serde(default)]
     pub parallel_syncs: u32,
+    /// Numbers in the configuration file that contained other text when the daemon started.
+    #[serde(default)]
+    pub(crate) misread_numbers: Vec<crate::types::misread::MisreadNumber>,
     /// Who last requested a switchover from this daemon.
     #[serde(default)]
     pub requested: Option<Requested>,

@@ -70,6 +70,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("spare-daemon", spare_daemon),
     ("hosts", hosts),
     ("lone-quorum", lone_quorum),
+    ("numbers", super::numbers::numbers),
     ("rights", rights),
     ("refusals", refusals),
     ("second-replica", second_replica),

@@ -8,6 +8,7 @@ mod facts;
 mod findings;
 mod fleet;
 mod loss;
+mod numbers;
 mod refusal;
 mod remedies;
 mod server;
