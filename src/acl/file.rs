@@ -17,7 +17,7 @@ impl LoadJob {
     /// # Errors
     /// The system's error, or why the file is refused: its kind, size or encoding.
     pub fn run(&self) -> io::Result<Vec<u8>> {
-        Ok(files::text::decode(&files::read_or_null(&self.path, LARGEST_CONFIG)?)?.into_owned())
+        Ok(files::text::decode(&files::read_file_or_pipe(&self.path, LARGEST_CONFIG)?)?.into_owned())
     }
 }
 

@@ -23,7 +23,7 @@ pub(crate) const LARGEST_PEM: usize = 16 << 20;
 /// Limit for a file with passwords, a fleet key or a URL, in bytes.
 pub(crate) const LARGEST_SECRET: usize = 1 << 20;
 
-/// How long a command waits for a pipe. The program that writes to it may first ask for a passphrase.
+/// How long a pipe is waited for. The program that writes to it may first ask for a passphrase.
 const PIPE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Reads a regular file of at most `limit` bytes. Other kinds are refused before they are opened: a FIFO would block
@@ -38,15 +38,8 @@ pub(crate) fn read(path: &Path, limit: usize) -> io::Result<Vec<u8>> {
     read_to_limit(File::open(path)?, limit)
 }
 
-/// As [`read`], but `/dev/null` counts as an empty file.
-pub(crate) fn read_or_null(path: &Path, limit: usize) -> io::Result<Vec<u8>> {
-    if fs::canonicalize(path).is_ok_and(|path| path == Path::new("/dev/null")) {
-        return Ok(Vec::new());
-    }
-    read(path, limit)
-}
-
-/// As [`read`], but also reads a pipe or a terminal. For commands, whose password may come from `<(PROGRAM)`.
+/// As [`read`], but also reads a pipe or a terminal. A secret may come from `<(PROGRAM)`, or from the FIFO of a
+/// password manager.
 pub(crate) fn read_file_or_pipe(path: &Path, limit: usize) -> io::Result<Vec<u8>> {
     if special_kind(&fs::metadata(path)?).is_none() {
         return read(path, limit);

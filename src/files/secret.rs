@@ -39,7 +39,7 @@ pub(crate) fn passwords(bytes: &[u8]) -> io::Result<Vec<Vec<u8>>> {
 
 /// Reads a file that contains a URL and nothing else.
 pub(crate) fn read_url(path: &Path) -> io::Result<String> {
-    let text = text::decode_string(&super::read(path, LARGEST_SECRET)?)?;
+    let text = text::decode_string(&super::read_file_or_pipe(path, LARGEST_SECRET)?)?;
     let mut lines = lines(&text);
     match (lines.next(), lines.next()) {
         (Some(url), None) => Ok(text::trim(url).to_owned()),

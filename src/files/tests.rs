@@ -37,10 +37,10 @@ fn a_file_above_the_limit_and_an_endless_one_are_refused() {
     assert_eq!(read(&path, 5).unwrap(), b"12345");
     assert_eq!(read(&path, 4).unwrap_err().to_string(), "it is larger than the limit of 4 bytes");
     let endless = Path::new("/dev/zero");
-    assert!(read_or_null(endless, 5).unwrap_err().to_string().contains("a device"));
+    assert!(read(endless, 5).unwrap_err().to_string().contains("a device"));
     assert!(read(&fifo(folder.path()), 5).unwrap_err().to_string().contains("a FIFO"));
     assert!(read_file_or_pipe(endless, LARGEST_SECRET).unwrap_err().to_string().ends_with("of 1 MiB"));
-    assert_eq!(read_or_null(Path::new("/dev/null"), 5).unwrap(), b"");
+    assert_eq!(read_file_or_pipe(Path::new("/dev/null"), 5).unwrap(), b"");
 }
 
 #[test]
@@ -105,4 +105,14 @@ fn pem_keeps_only_the_empty_line_after_headers() {
     }
     let error = pem::clean(text.replace('\n', " ").as_bytes()).unwrap_err().to_string();
     assert!(error.contains("line breaks") && !error.contains("c2Vj"), "{error}");
+}
+
+#[test]
+fn a_url_is_read_from_a_fifo() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = fifo(folder.path());
+    let written = path.clone();
+    let writer = std::thread::spawn(move || fs::write(written, "https://example.org/hook\n").unwrap());
+    assert_eq!(secret::read_url(&path).unwrap(), "https://example.org/hook");
+    writer.join().unwrap();
 }

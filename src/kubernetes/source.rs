@@ -123,7 +123,7 @@ fn named_files(kubeconfig: &Kubeconfig) -> Vec<String> {
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, SetupError> {
-    files::read_or_null(path, files::LARGEST_PEM)
+    files::read_file_or_pipe(path, files::LARGEST_PEM)
         .map_err(|error| SetupError::Read { path: path.display().to_string(), error })
 }
 

@@ -104,7 +104,7 @@ impl Access {
 /// Reads the lines `NAME TOKEN`.
 fn read(path: &FilePath) -> Result<Vec<(String, String)>, String> {
     let shown = path.display();
-    let text = files::read_or_null(path, LONGEST_FILE)
+    let text = files::read_file_or_pipe(path, LONGEST_FILE)
         .and_then(|bytes| files::text::decode_string(&bytes))
         .map_err(|error| format!("the token file '{shown}' can't be read: {error}"))?;
     let mut found = Vec::new();
