@@ -38,7 +38,7 @@ pub(super) fn server(server: &Inner) -> String {
     let mut fields = Fields::new("Server");
     match config.identity {
         Identity::Redis70 | Identity::Redis80 | Identity::Redis88 => {
-            fields.add("redis_version", config.identity.version())
+            fields.add("redis_version", config.identity.version());
         }
         Identity::Valkey80 | Identity::Valkey91 => {
             fields.add("redis_version", VALKEYS_REDIS);
