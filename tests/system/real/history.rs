@@ -243,9 +243,11 @@ fn connects_without_nss(database: &Database) {
         || matches!(daemon.call(&["SENTINEL", "HISTORY"]), Value::Array(records) if !records.is_empty()),
     );
     start(url.replace("127.0.0.1", "other.test")).wait_for_log("not valid for name \"other.test\"");
-    // sqlx would ask NSS for the user's name and for the folder of the password file.
-    let (scheme, place) = (url.split_once("://").unwrap().0, url.split_once('@').unwrap().1);
-    start(format!("{scheme}://{place}")).wait_for_log("error returned from database");
+    if database.kind == Kind::Postgres {
+        // sqlx would ask NSS for the user's name and for the folder of the password file.
+        start(format!("postgres://{}", url.split_once('@').unwrap().1))
+            .wait_for_log("error returned from database");
+    }
 }
 
 fn keeps_failovers(kind: Kind) {
