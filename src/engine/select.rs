@@ -14,7 +14,7 @@ pub(crate) const EMPTY_REPLICA_WAIT: Duration = Duration::from_secs(60);
 pub(crate) enum Holding {
     /// All that its primary sent it.
     All,
-    /// It is loading data, or has not finished a synchronization since its start. What it holds may be old.
+    /// It is loading data, or has not finished a synchronization since it became a replica. What it holds may be old.
     Part,
     /// It is empty, although the group had data.
     Nothing,

@@ -48,10 +48,13 @@ impl Known {
         let is_emptied = own.keys == 0
             && self.with_keys.is_some_and(|other| !has_passed(other))
             && !self.primary.is_some_and(has_passed);
+        // A node that reports itself as a primary was promoted, or else is a former primary with old data.
+        let was_promoted = self.primary.map_or(own.previous.is_some(), |primary| own.continues(primary.id));
+        let may_be_old = if is_replica { data.never_linked } else { !was_promoted };
         match (data.loading, is_emptied) {
             (false, true) => Holding::Nothing,
             (true, _) => Holding::Part,
-            (false, false) if is_replica && data.never_linked => Holding::Part,
+            (false, false) if may_be_old => Holding::Part,
             (false, false) => Holding::All,
         }
     }
@@ -79,7 +82,7 @@ pub(crate) fn warning(group: &Group, replica: &Instance) -> Option<String> {
     let known = Known::of(group, |_| true);
     let what = match known.holding(replica) {
         Holding::Nothing => "it is empty",
-        Holding::Part if known.may_have_data() => "it has not finished a synchronization since its start",
+        Holding::Part if known.may_have_data() => "it has not finished a synchronization with the primary",
         Holding::Part | Holding::All => return None,
     };
     Some(format!(

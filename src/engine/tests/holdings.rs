@@ -37,6 +37,11 @@ fn chosen_within(world: &mut World, seconds: u64) -> Option<u16> {
     let b = world.fake(REPLICA_B);
     b.linked = false;
     b.extra.push_str(LOST_LINK);
+    elect(world, seconds)
+}
+
+/// As [`chosen_within`], for a primary that is dead already.
+fn elect(world: &mut World, seconds: u64) -> Option<u16> {
     for _ in 0..seconds * 10 {
         let epoch = world.engine.snapshot().current_epoch;
         world.peers_answer(&opinion(true, &id('a'), epoch.try_into().unwrap()));
@@ -87,6 +92,41 @@ fn the_only_replica_is_promoted_with_a_warning_after_the_wait() {
         assert_eq!(chosen_within(&mut world, 5), Some(REPLICA_A), "{info}");
         assert!(world.logs.iter().any(|line| line.contains("is promoted although")), "{:#?}", world.logs);
     }
+}
+
+/// Replica B has just started again from its files. The primary dies.
+fn chosen_beside_a_restarted_replica(world: &mut World) -> Option<u16> {
+    world.run(11_000);
+    world.kill(PRIMARY);
+    world.fake(REPLICA_B).linked = false;
+    elect(world, 70)
+}
+
+#[test]
+fn a_former_primary_with_old_data_is_not_preferred_to_a_restarted_replica() {
+    let mut world = world("db0:keys=1\r\n");
+    (world.fake(REPLICA_A).follows, world.fake(REPLICA_A).history) = (None, ('e', 'd'));
+    world.ask(&["sentinel", "debug", "publish-period", "100000"]);
+    assert_eq!(chosen_beside_a_restarted_replica(&mut world), Some(REPLICA_B));
+}
+
+#[test]
+fn a_replica_that_lost_its_link_long_ago_does_not_block_a_restarted_one() {
+    let mut world = world("db0:keys=9\r\nmaster_link_down_since_seconds:900\r\n");
+    assert_eq!(chosen_beside_a_restarted_replica(&mut world), Some(REPLICA_B));
+}
+
+#[test]
+fn a_replica_that_copied_an_empty_primary_is_not_preferred_to_a_restarted_one() {
+    let mut world = world("");
+    world.fake(REPLICA_B).linked = false;
+    for port in [PRIMARY, REPLICA_A] {
+        let fake = world.fake(port);
+        (fake.history, fake.offset, fake.linked, fake.extra) = (('e', '0'), 1, true, String::new());
+    }
+    world.fake(PRIMARY).run_id = id('e');
+    world.reset(PRIMARY);
+    assert_eq!(chosen_beside_a_restarted_replica(&mut world), Some(REPLICA_B));
 }
 
 #[test]

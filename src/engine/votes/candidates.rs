@@ -34,6 +34,7 @@ const REFUSAL_COUNTS_FOR: Duration = Duration::from_secs(60);
 /// How much of the data a candidate must hold.
 struct DataRule {
     known: Known,
+    primary_lost_data: bool,
     least: Holding,
 }
 
@@ -46,19 +47,28 @@ impl DataRule {
         let has_waited = accepts_loss || holdings::end_of_wait(group).is_some_and(|end| end <= cx.now);
         let has_reported = |replica: &Instance| replica.data().is_some_and(|data| data.info_at.is_some());
         let up = group.replicas.values().filter(|replica| !replica.is_down() && has_reported(replica));
-        let least = match (known.may_have_data(), has_waited) {
+        let mut rule =
+            Self { known, primary_lost_data: reboot::primary_lost_data(group), least: Holding::All };
+        // A replica that lost the primary long ago is never promoted, and may have less than one that has restarted.
+        let held = |replica: &Instance| {
+            let is_outdated = last_resort(group, replica, cx) == Some(false);
+            rule.holding(group, replica).max(if is_outdated { Holding::Part } else { Holding::All })
+        };
+        rule.least = match (known.may_have_data(), has_waited) {
             (false, _) => Holding::Nothing,
             (true, false) => Holding::All,
-            (true, true) => {
-                let held = up.filter(|replica| is_own(replica)).map(|replica| known.holding(replica));
-                held.min().unwrap_or(Holding::All)
-            }
+            (true, true) => up.filter(|replica| is_own(replica)).map(held).min().unwrap_or(Holding::All),
         };
-        Self { known, least }
+        rule
+    }
+
+    fn holding(&self, group: &Group, replica: &Instance) -> Holding {
+        let is_emptied = reboot::is_emptied(group, replica, self.primary_lost_data);
+        if is_emptied { Holding::Nothing } else { self.known.holding(replica) }
     }
 
     fn excludes(&self, group: &Group, replica: &Instance, cx: &Context<'_>) -> bool {
-        self.known.holding(replica) > self.least
+        self.holding(group, replica) > self.least
             || reboot::is_data_at_stake(group, cx.now) && !reboot::holds_data(group, replica)
     }
 }
@@ -190,14 +200,12 @@ fn candidates(
     cx: &Context<'_>,
 ) -> Vec<(Candidate, Option<Obstacle>)> {
     let followed = role::followed(group, cx);
-    let primary_lost_data = reboot::primary_lost_data(group);
     let candidate = |replica: &Instance| {
         let obstacle = obstacle(group, replica, rule, resort, cx);
-        let is_emptied = reboot::is_emptied(group, replica, primary_lost_data);
         let candidate = Candidate {
             name: replica.name.clone(),
             run_id: replica.run_id.clone(),
-            holding: if is_emptied { Holding::Nothing } else { rule.known.holding(replica) },
+            holding: rule.holding(group, replica),
             stray: replica.data().is_some_and(|data| data.role == Role::Primary),
             followed: followed.is_some_and(|followed| followed.name == replica.name),
             refuses: changes::role_refusal(group, replica, cx)
