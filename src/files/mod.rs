@@ -11,7 +11,7 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read};
 use std::os::unix::fs::FileTypeExt as _;
 use std::path::Path;
-use std::sync::mpsc;
+use std::sync::{Arc, LazyLock, mpsc};
 use std::time::Duration;
 
 pub(crate) use self::pem::read as read_pem;
@@ -25,6 +25,8 @@ pub(crate) const LARGEST_SECRET: usize = 1 << 20;
 
 /// How long a pipe is waited for. The program that writes to it may first ask for a passphrase.
 const PIPE_TIMEOUT: Duration = Duration::from_secs(60);
+/// Most threads that wait for pipes.
+const MOST_PIPE_READERS: usize = 16;
 
 /// Reads a regular file of at most `limit` bytes. Other kinds are refused before they are opened: a FIFO would block
 /// until something writes to it, and a device can be endless.
@@ -47,11 +49,20 @@ pub(crate) fn read_file_or_pipe(path: &Path, limit: usize) -> io::Result<Vec<u8>
     read_within(path, limit, PIPE_TIMEOUT)
 }
 
-/// After a timeout the thread stays blocked until the process ends.
+/// After a timeout the thread stays blocked until something writes to the pipe.
 fn read_within(path: &Path, limit: usize, timeout: Duration) -> io::Result<Vec<u8>> {
+    static READERS: LazyLock<Arc<()>> = LazyLock::new(Arc::default);
+    let reader = Arc::clone(&READERS);
+    if Arc::strong_count(&reader) > MOST_PIPE_READERS + 1 {
+        return Err(io::Error::other(format!(
+            "it is a pipe, and {MOST_PIPE_READERS} earlier reads still wait"
+        )));
+    }
     let (path, (sender, receiver)) = (path.to_owned(), mpsc::channel());
-    std::thread::Builder::new()
-        .spawn(move || sender.send(File::open(path).and_then(|file| read_to_limit(file, limit))))?;
+    std::thread::Builder::new().spawn(move || {
+        let _counted = reader;
+        sender.send(File::open(path).and_then(|file| read_to_limit(file, limit)))
+    })?;
     receiver.recv_timeout(timeout).unwrap_or_else(|_| {
         let text = format!("it is a pipe or a device, and did not end within {} s", timeout.as_secs());
         Err(io::Error::new(ErrorKind::TimedOut, text))

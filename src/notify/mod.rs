@@ -8,6 +8,7 @@ mod post;
 mod proxy;
 
 use std::collections::BTreeMap;
+use std::os::unix::fs::FileTypeExt as _;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -148,6 +149,10 @@ async fn run(mut task: DeliveryTask, mut notices: mpsc::Receiver<Notice>) {
 impl DeliveryTask {
     /// Whether a message could be sent, as far as that is known without a connection. Logs why not.
     async fn check(&mut self) -> bool {
+        // A pipe may give its URL only once.
+        if tokio::fs::metadata(&self.receiver.file).await.is_ok_and(|file| file.file_type().is_fifo()) {
+            return true;
+        }
         let Err(error) = self.route().await else {
             self.last_error = None;
             return true;

@@ -36,7 +36,7 @@ impl Route {
     pub(super) async fn to(url: &Uri) -> Result<Self, String> {
         let (url, login) = split_login(url)?;
         let proxy = proxy::find(&url, |name| std::env::var(name).ok())?;
-        let roots = if is_https(&url) || proxy.as_ref().is_some_and(|proxy| is_https(proxy.uri())) {
+        let roots = if is_https(&url) {
             // Reading them would delay the event loop.
             tokio::task::spawn_blocking(read_roots).await.map_err(|error| error.to_string())??
         } else {
@@ -77,16 +77,9 @@ impl Route {
         let Some(proxy) = &self.proxy else {
             return send(direct.oneshot(self.url.clone()).await?, request).await;
         };
-        let proxy_login = proxy.basic_auth().cloned();
-        if is_https(&self.url) {
-            let tunnel =
-                proxy_login.into_iter().fold(Tunnel::new(proxy.uri().clone(), direct), Tunnel::with_auth);
-            return send(self.with_tls(tunnel).oneshot(self.url.clone()).await?, request).await;
-        }
-        // Proxies usually allow tunnels only to port 443, so a plain request goes to the proxy itself.
-        *request.uri_mut() = self.url.clone();
-        request.headers_mut().extend(proxy_login.map(|login| (header::PROXY_AUTHORIZATION, login)));
-        send(direct.oneshot(proxy.uri().clone()).await?, request).await
+        let tunnel = Tunnel::new(proxy.uri().clone(), direct);
+        let tunnel = proxy.basic_auth().cloned().into_iter().fold(tunnel, Tunnel::with_auth);
+        send(self.with_tls(tunnel).oneshot(self.url.clone()).await?, request).await
     }
 
     /// Adds TLS for `https` URLs. The certificate must be valid for the URL's host.

@@ -1,4 +1,6 @@
-//! Finds the proxy for a URL in `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`.
+//! Finds the proxy for a URL in `HTTPS_PROXY` and `NO_PROXY`.
+//!
+//! A URL without TLS is always reached directly: it is an internal one, and a proxy could read its secret.
 
 use std::net::IpAddr;
 
@@ -19,11 +21,14 @@ pub(super) fn find(
             |name| Some((name, variable(name)?.trim().to_owned())).filter(|(_, value)| !value.is_empty());
         names.into_iter().find_map(set)
     };
-    let is_https = url.scheme_str() == Some("https");
-    let names = if is_https { ["HTTPS_PROXY", "https_proxy"] } else { ["HTTP_PROXY", "http_proxy"] };
-    let Some((name, value)) = first(names) else { return Ok(None) };
+    let Some((name, value)) = first(["HTTPS_PROXY", "https_proxy"]) else { return Ok(None) };
     let exceptions = first(["NO_PROXY", "no_proxy"]).map(|(_, list)| list).unwrap_or_default();
-    if is_loopback(url) || is_excepted(url, &exceptions) {
+    // A SOCKS proxy is meant for other programs.
+    if url.scheme_str() != Some("https")
+        || value.starts_with("socks")
+        || is_loopback(url)
+        || is_excepted(url, &exceptions)
+    {
         return Ok(None);
     }
     // A second @ or a path would put a part of the password into the proxy's address, and so into the log.
@@ -57,7 +62,7 @@ fn is_loopback(url: &Uri) -> bool {
 }
 
 fn is_excepted(url: &Uri, list: &str) -> bool {
-    let port = url.port_u16().unwrap_or(if url.scheme_str() == Some("https") { 443 } else { 80 });
+    let port = url.port_u16().unwrap_or(443);
     let port = format!(":{port}");
     // hyper knows neither ports nor "*.", and its "*" doesn't cover addresses.
     let entries = list.split([',', ' ']).map(|entry| {
@@ -79,27 +84,27 @@ mod tests {
     }
 
     #[test]
-    fn the_scheme_selects_the_variable() {
+    fn only_https_goes_through_a_proxy() {
         let both = [("HTTPS_PROXY", ""), ("https_proxy", "a:3128"), ("HTTP_PROXY", "https://me:pw@b/")];
         assert_eq!(proxy("https://h.example/", &both).unwrap().unwrap(), "http://a:3128/");
-        assert_eq!(proxy("http://h.example/", &both).unwrap().unwrap(), "https://b/");
-        assert_eq!(proxy("http://h.example/", &both[..2]), Ok(None));
+        assert_eq!(proxy("http://h.example/", &both), Ok(None));
+        assert_eq!(proxy("https://h.example/", &[("HTTPS_PROXY", "socks5://p:1")]), Ok(None));
     }
 
     #[test]
     fn exceptions_and_loopback_are_reached_directly() {
         let is_direct =
-            |url, list| proxy(url, &[("HTTP_PROXY", "p:1"), ("no_proxy", list)]).unwrap().is_none();
+            |url, list| proxy(url, &[("HTTPS_PROXY", "p:1"), ("no_proxy", list)]).unwrap().is_none();
         for list in ["a.example", ".example", "x, EXAMPLE", "*.example", "a.example:9093", "*"] {
-            assert!(is_direct("http://a.example:9093/", list), "{list}");
+            assert!(is_direct("https://a.example:9093/", list), "{list}");
         }
         for list in ["", "ample", "b.example", "a.example:80", "192.0.2.0/24"] {
-            assert!(!is_direct("http://a.example:9093/", list), "{list}");
+            assert!(!is_direct("https://a.example:9093/", list), "{list}");
         }
-        assert!(is_direct("http://192.0.2.1/", "192.0.2.0/24") && is_direct("http://192.0.2.1/", "*"));
-        assert!(is_direct("http://[2001:db8::80]/", "2001:db8::80"));
+        assert!(is_direct("https://192.0.2.1/", "192.0.2.0/24") && is_direct("https://192.0.2.1/", "*"));
+        assert!(is_direct("https://[2001:db8::80]/", "2001:db8::80"));
         assert!(
-            ["http://localhost/", "http://127.0.0.2/", "http://[::1]:1/"]
+            ["https://localhost/", "https://127.0.0.2/", "https://[::1]:1/"]
                 .iter()
                 .all(|url| is_direct(url, ""))
         );
@@ -108,7 +113,6 @@ mod tests {
     #[test]
     fn a_wrong_proxy_is_refused_without_its_password() {
         for value in [
-            "socks5://me:secret@p:1",
             "ftp://me:secret@p",
             "http://me:secret/x@p:1",
             "http://secret:12/x@p:1",

@@ -53,19 +53,19 @@ fn doctor(sentinel: &Sentinel) -> String {
 fn messages_use_the_proxies_and_logins_and_verify_the_host() {
     let (folder, certs) = (TempDir::with_prefix("vedette-notify").unwrap(), Certs::new());
     certs.issue_for(&["hooks.test", "direct.test", "proxy.test"]);
-    let [(tunnels, tunnel_port), (forwards, forward_port), (direct, direct_port), (wrong, wrong_port)] =
+    let [(tunnels, tunnel_port), (plain, plain_port), (direct, direct_port), (wrong, wrong_port)] =
         [(); 4].map(|()| listen());
     let names = Names::new(&[], "attempts:1");
     names.set("hooks.test plain.test proxy.test direct.test wrong.test");
     let program = names
         .program_without_nss()
         .with_variable("HTTPS_PROXY", &format!("http://gate:secret@proxy.test:{tunnel_port}"))
-        .with_variable("HTTP_PROXY", &format!("https://gate:secret@proxy.test:{forward_port}"))
+        .with_variable("HTTP_PROXY", "http://proxy.test:1")
         .with_variable("NO_PROXY", "direct.test, wrong.test")
         .with_variable("SSL_CERT_FILE", certs.ca().to_str().unwrap());
     let head = vec![
         receiver(folder.path(), "tunnel", "https://me:secret%2F@hooks.test/secret?a=b"),
-        receiver(folder.path(), "forward", "http://me:secret%2F@plain.test:81/secret"),
+        receiver(folder.path(), "plain", &format!("http://me:secret%2F@plain.test:{plain_port}/secret")),
         receiver(folder.path(), "direct", &format!("https://direct.test:{direct_port}")),
         receiver(folder.path(), "wrong", &format!("https://me:secret@wrong.test:{wrong_port}/secret")),
     ];
@@ -83,9 +83,9 @@ fn messages_use_the_proxies_and_logins_and_verify_the_host() {
     assert!(head.starts_with("POST /secret?a=b ") && head.contains("host: hooks.test\r\n"), "{head}");
     assert!(head.contains(login) && !head.contains(proxy_login), "{head}");
 
-    let head = answer(certs.server(accept(&forwards))).unwrap();
-    assert!(head.starts_with("POST http://plain.test:81/secret "), "{head}");
-    assert!(head.contains(login) && head.contains(proxy_login), "{head}");
+    let head = answer(accept(&plain)).unwrap();
+    assert!(head.starts_with("POST /secret "), "{head}");
+    assert!(head.contains(login) && !head.contains(proxy_login), "{head}");
 
     let head = answer(certs.server(accept(&direct))).unwrap();
     assert!(head.starts_with("POST / ") && !head.contains("uthorization"), "{head}");
@@ -107,22 +107,22 @@ fn missing_ca_certificates_and_a_wrong_proxy_are_reported_before_a_failover() {
         .with_variable("SSL_CERT_FILE", authorities.to_str().unwrap())
         .with_variable("SSL_CERT_DIR", "")
         .with_variable("NO_PROXY", "other.test")
-        .with_variable("HTTP_PROXY", "socks5://me:secret@127.0.0.1:1");
+        .with_variable("HTTPS_PROXY", "ftp://me:secret@127.0.0.1:1");
     let (_listener, port) = listen();
     let lines = vec![
         format!("sentinel monitor m 127.0.0.1 {} 1", node.port()),
         receiver(folder.path(), "tls", &format!("https://localhost:{port}/")),
-        receiver(folder.path(), "plain", "http://plain.test/"),
+        receiver(folder.path(), "far", "https://far.test/"),
     ];
     let sentinel = Sentinel::start(&SentinelSpec { program, lines, ..SentinelSpec::default() });
-    for problem in ["/tls': no CA certificates were found", "/plain': HTTP_PROXY must be like"] {
+    for problem in ["/tls': no CA certificates were found", "/far': HTTPS_PROXY must be like"] {
         sentinel.wait_for_log(problem);
         let findings = doctor(&sentinel);
         assert!(findings.contains(problem) && !findings.contains("secret"), "{findings}");
     }
     assert!(!sentinel.log().contains("secret"));
     fs::copy(Certs::new().ca(), authorities).unwrap();
-    receiver(folder.path(), "plain", &format!("http://localhost:{port}/"));
+    receiver(folder.path(), "far", &format!("http://localhost:{port}/"));
     eventually("doctor sees the corrections", || {
         let findings = doctor(&sentinel);
         findings.starts_with('[') && !findings.contains("notifications")
