@@ -54,7 +54,7 @@ pub struct Config {
     /// The product that the daemon identifies as.
     pub identity: Identity,
     /// The numbers in `sentinel` lines that contain other text.
-    pub(crate) misread_numbers: MisreadNumbers,
+    pub misread_numbers: MisreadNumbers,
 }
 
 #[cfg(test)]

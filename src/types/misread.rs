@@ -10,7 +10,7 @@ use super::ids::GroupName;
 /// A number in the configuration file of which only the leading digits were read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
-pub(crate) struct MisreadNumber {
+pub struct MisreadNumber {
     /// The directive, or `port` or `quorum`.
     pub(crate) setting: String,
     /// The value in the file.
@@ -43,7 +43,7 @@ impl fmt::Display for MisreadNumber {
 
 /// All such numbers by group. Those without a group concern the whole daemon.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct MisreadNumbers(BTreeMap<Option<GroupName>, Vec<MisreadNumber>>);
+pub struct MisreadNumbers(BTreeMap<Option<GroupName>, Vec<MisreadNumber>>);
 
 impl MisreadNumbers {
     /// Keeps at most 16 numbers for a group.

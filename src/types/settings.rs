@@ -155,7 +155,7 @@ pub struct Node {
     /// `vedette switchover-pause-milliseconds` by group.
     pub switchover_pause: BTreeMap<GroupName, Duration>,
     /// `vedette empty-replica-wait-milliseconds` by group.
-    pub(crate) empty_replica_wait: BTreeMap<GroupName, Duration>,
+    pub empty_replica_wait: BTreeMap<GroupName, Duration>,
     /// `vedette fleet-key-file`: hellos and requests for votes are ignored unless they are signed with
     /// [`Secret::FleetKey`].
     ///
@@ -164,7 +164,7 @@ pub struct Node {
     /// `vedette coordination kubernetes`. `None`: the daemons vote by Sentinel's protocol.
     pub fleet: Option<Fleet>,
     /// The numbers in the configuration that contain other text.
-    pub(crate) misread_numbers: super::misread::MisreadNumbers,
+    pub misread_numbers: super::misread::MisreadNumbers,
     /// The configuration file was not writable at the start.
     pub file_refused: bool,
 }

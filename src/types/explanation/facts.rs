@@ -58,7 +58,7 @@ pub struct Facts {
     pub parallel_syncs: u32,
     /// Numbers in the configuration file that contained other text when the daemon started.
     #[serde(default)]
-    pub(crate) misread_numbers: Vec<crate::types::misread::MisreadNumber>,
+    pub misread_numbers: Vec<crate::types::misread::MisreadNumber>,
     /// Who last requested a switchover from this daemon.
     #[serde(default)]
     pub requested: Option<Requested>,
@@ -66,7 +66,7 @@ pub struct Facts {
     pub missing_rights: Vec<String>,
     /// Commands of this daemon that data nodes have refused within the last day, and not accepted since.
     #[serde(default)]
-    pub(crate) refusals: Vec<Refusal>,
+    pub refusals: Vec<Refusal>,
 }
 
 /// Who requested a switchover, and why. The caller supplies both; they are not verified.

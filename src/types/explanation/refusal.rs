@@ -7,7 +7,7 @@ use super::text::{Moment, span};
 /// A command that changes a data node, and that the node has refused.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
-pub(crate) struct Refusal {
+pub struct Refusal {
     /// `host:port`.
     pub(crate) node: String,
     /// The command, without its arguments.
