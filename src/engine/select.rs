@@ -33,6 +33,8 @@ pub(crate) struct Candidate {
     /// leads.
     pub(crate) followed: bool,
     pub(crate) holding: Holding,
+    /// It lost its link earlier than another replica, which has received more.
+    pub(crate) lags: bool,
     /// It has lately refused to change its role.
     pub(crate) refuses: bool,
     pub(crate) priority: u32,
@@ -49,7 +51,7 @@ pub(crate) fn best(candidates: &[Candidate]) -> Option<&Candidate> {
 }
 
 /// What is compared, in this order. The smallest comes first.
-type Rank = (bool, Holding, (bool, bool), u32, Reverse<u64>, (bool, String, String));
+type Rank = (bool, (Holding, bool), (bool, bool), u32, Reverse<u64>, (bool, String, String));
 
 impl Candidate {
     pub(crate) const fn is_eligible(&self) -> bool {
@@ -59,7 +61,14 @@ impl Candidate {
     pub(crate) fn rank(&self) -> Rank {
         let run_id = self.run_id.to_ascii_lowercase();
         let name = (run_id.is_empty(), run_id, self.name.clone());
-        (!self.followed, self.holding, (self.refuses, self.stray), self.priority, Reverse(self.offset), name)
+        (
+            !self.followed,
+            (self.holding, self.lags),
+            (self.refuses, self.stray),
+            self.priority,
+            Reverse(self.offset),
+            name,
+        )
     }
 
     /// Why this candidate comes before `next`: the first difference that [`best`] finds.
@@ -88,6 +97,7 @@ mod tests {
             stray: false,
             followed: false,
             holding: Holding::All,
+            lags: false,
             refuses: false,
             priority,
             offset,

@@ -61,6 +61,16 @@ fn an_incomplete_replica_is_never_preferred() {
 }
 
 #[test]
+fn the_priority_decides_only_among_replicas_that_lost_the_primary_together() {
+    // The primary last reported the offset 100.
+    for (offset, link_down, chosen) in [(100, 0, REPLICA_A), (99, 0, REPLICA_B), (100, 5, REPLICA_B)] {
+        let mut world = world(&format!("{KEYS}master_link_down_since_seconds:{link_down}\r\n"));
+        (world.fake(REPLICA_A).offset, world.fake(REPLICA_B).offset) = (offset, 200);
+        assert_eq!(chosen_within(&mut world, 5), Some(chosen), "{offset} {link_down}");
+    }
+}
+
+#[test]
 fn a_replica_of_an_empty_former_primary_is_not_preferred() {
     let mut world = world("");
     let a = world.fake(REPLICA_A);

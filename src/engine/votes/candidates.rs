@@ -7,7 +7,7 @@ use crate::engine::monitor::{changes, lineage, reboot, role};
 use crate::engine::select::{Candidate, Holding};
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
-use crate::engine::state::instance::{Instance, InstanceRef};
+use crate::engine::state::instance::{DataNode, Instance, InstanceRef};
 use crate::engine::state::links::Link;
 use crate::engine::switchover::Order;
 use crate::protocol::role::Role;
@@ -192,6 +192,17 @@ fn millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 
+/// Whether a replica has less than the `newest` one because it was cut off, and not only by the usual delay of
+/// replication. It lost its link earlier, or lacks even what the primary had at its last report.
+fn lags_behind(group: &Group, replica: &Instance, newest: &DataNode) -> bool {
+    let Some(data) = replica.data().filter(|data| data.role == Role::Replica && !data.link_up) else {
+        return false;
+    };
+    let was_cut_earlier = newest.link_up || data.link_down_ms > newest.link_down_ms + SAME_CUT;
+    data.offset < newest.offset
+        && (was_cut_earlier || group.last_data.is_some_and(|last| data.offset < last.offset))
+}
+
 /// All replicas as candidates, each with what prevents its promotion.
 fn candidates(
     group: &Group,
@@ -200,6 +211,8 @@ fn candidates(
     cx: &Context<'_>,
 ) -> Vec<(Candidate, Option<Obstacle>)> {
     let followed = role::followed(group, cx);
+    let up = group.replicas.values().filter(|replica| !replica.is_down()).filter_map(Instance::data);
+    let newest = up.filter(|data| data.role == Role::Replica).max_by_key(|data| data.offset);
     let candidate = |replica: &Instance| {
         let obstacle = obstacle(group, replica, rule, resort, cx);
         let candidate = Candidate {
@@ -208,6 +221,7 @@ fn candidates(
             holding: rule.holding(group, replica),
             stray: replica.data().is_some_and(|data| data.role == Role::Primary),
             followed: followed.is_some_and(|followed| followed.name == replica.name),
+            lags: newest.is_some_and(|newest| lags_behind(group, replica, newest)),
             refuses: changes::role_refusal(group, replica, cx)
                 .is_some_and(|refusal| cx.now.since(refusal.at) < REFUSAL_COUNTS_FOR),
             priority: replica.data().map_or(0, |data| data.priority),

@@ -48,6 +48,7 @@ fn as_candidate(name: String, status: &NodeStatus, is_excluded: bool) -> Candida
         stray: status.role == Role::Primary,
         followed: false,
         holding: Holding::All,
+        lags: false,
         refuses: false,
         priority: status.priority,
         offset: status.offset,
