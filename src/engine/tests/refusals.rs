@@ -75,3 +75,21 @@ fn a_replica_that_is_not_announced_stays_hidden_after_a_switch() {
     let ports: Vec<_> = listed.elements().unwrap().iter().map(|row| row.field("port")).collect();
     assert_eq!(ports, [Some("6379")]);
 }
+
+#[test]
+fn no_failover_is_promised_after_the_only_replica_has_refused() {
+    let mut world = World::new(settings());
+    world.kill(REPLICA_B);
+    world.fake(REPLICA_A).accepts_slaveof = false;
+    world.run(6000);
+    world.send_command(&["SENTINEL", "FAILOVER", "mymaster"]);
+    world.until("-failover-abort");
+    world.run(6000);
+    let explanation = world.engine.explain(&["mymaster".to_owned()], world.now).remove(0);
+    assert!(!explanation.facts.could_fail_over());
+    let worst = &explanation.checkup.findings[0];
+    assert_eq!(
+        (worst.check.as_str(), worst.severity),
+        ("refusals", crate::types::explanation::Severity::Fails)
+    );
+}

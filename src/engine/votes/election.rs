@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use super::{attempt, epochs, newer_config, turns};
+use super::{attempt, candidates, epochs, newer_config, turns};
 use crate::engine::monitor::opinions::{self, Question};
 use crate::engine::monitor::{access, requests};
 use crate::engine::state::Groups;
@@ -64,7 +64,7 @@ pub(crate) fn start_if_due(group: &mut Group, cx: &mut Context<'_>) {
         if !cx.due(end, "next attempt") {
             if group.delay_logged_for != Some(attempt_at) {
                 group.delay_logged_for = Some(attempt_at);
-                let seconds = end.since(cx.now).as_secs();
+                let seconds = candidates::awaited_end(group, cx).unwrap_or(end).since(cx.now).as_secs();
                 let text =
                     format!("Next failover delay: I will not start a failover before {seconds} s from now");
                 cx.log(Level::Notice, Some(group), text);

@@ -408,10 +408,21 @@ impl Facts {
         self.now < since.saturating_add(SETTLED_AFTER)
     }
 
+    /// Whether there are replicas that can be promoted, and all of them have just refused to change their role.
+    pub(super) fn all_fit_refuse(&self) -> bool {
+        let refuses = |replica: &Replica| {
+            self.refusals.iter().any(|refusal| refusal.prevents_promotion(&replica.node.address, self.now))
+        };
+        self.fit().next().is_some() && self.fit().all(refuses)
+    }
+
     /// Whether a failover would work now.
     #[must_use]
     pub fn could_fail_over(&self) -> bool {
         let voters = self.daemons.iter().filter(|daemon| !daemon.down && daemon.other_primary.is_none());
-        self.problems.is_empty() && voters.count() >= self.votes_needed() && self.fit().next().is_some()
+        self.problems.is_empty()
+            && voters.count() >= self.votes_needed()
+            && self.fit().next().is_some()
+            && !self.all_fit_refuse()
     }
 }

@@ -283,12 +283,17 @@ fn refusals(facts: &Facts) -> Verdict {
     let shown = facts.refusals.iter().take(MOST_SHOWN).map(|refusal| refusal.text(facts.now));
     let more = facts.refusals.len().saturating_sub(MOST_SHOWN);
     let why = shown.chain((more > 0).then(|| format!("'vedette explain' lists {more} more.")));
-    advice(
-        "A data node has refused a command",
-        why.collect::<Vec<_>>().join(" "),
-        "Correct the node's configuration or the rights of the daemon's user. For a renamed command, set \
-         'sentinel rename-command'.",
-    )
+    let found = Found {
+        title: "A data node has refused a command",
+        why: why.collect::<Vec<_>>().join(" "),
+        remedy:
+            "Correct the node's configuration or the rights of the daemon's user. For a renamed command, set \
+                 'sentinel rename-command'."
+                .to_owned(),
+        command: String::new(),
+        short: format!("Let the data nodes of {} accept the daemon's commands", facts.group),
+    };
+    Verdict::Found(if facts.all_fit_refuse() { Severity::Fails } else { Severity::Advice }, found)
 }
 
 fn second_replica(facts: &Facts) -> Verdict {

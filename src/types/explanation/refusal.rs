@@ -20,7 +20,15 @@ pub struct Refusal {
     pub(crate) at: Moment,
 }
 
+/// After this time, in milliseconds, it is unknown whether a node would refuse the command again.
+const CERTAIN_FOR: u64 = 300_000;
+
 impl Refusal {
+    /// Whether it is a recent refusal of that node to change its role.
+    pub(super) fn prevents_promotion(&self, node: &str, now: Moment) -> bool {
+        self.node == node && self.command == "SLAVEOF" && now.saturating_sub(self.at) < CERTAIN_FOR
+    }
+
     /// All of it, in sentences.
     pub(crate) fn text(&self, now: Moment) -> String {
         let Self { node, command, reply, effect, at } = self;
