@@ -6,17 +6,20 @@
 use crate::engine::select::Holding;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::Instance;
-use crate::protocol::history::History;
+use crate::protocol::history::{History, ReplId};
 use crate::protocol::role::Role;
 use crate::types::time::Time;
 
 /// What is known of the group's data, to compare replicas with.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 pub(crate) struct Known {
     /// What the primary held when it last reported.
     primary: Option<History>,
     /// The newest data set with keys: the primary's, or that of a replica that is up.
     with_keys: Option<History>,
+    /// The histories of nodes that report themselves as primaries, and were not promoted from the primary's replicas.
+    /// These are former primaries with old data, and the replicas that are linked to them have no better.
+    former: Vec<ReplId>,
 }
 
 impl Known {
@@ -25,7 +28,13 @@ impl Known {
         let replicas = group.replicas.values().filter(|replica| !replica.is_down() && is_own(replica));
         let all = replicas.filter_map(|replica| replica.data()?.history).chain(group.last_data);
         let with_keys = all.filter(|history| history.keys > 0).max_by_key(|history| history.offset);
-        Self { primary: group.last_data, with_keys }
+        let was_promoted =
+            |own: &History| group.last_data.map_or(own.previous.is_some(), |last| own.continues(last.id));
+        let strays =
+            group.replicas.values().filter_map(Instance::data).filter(|data| data.role == Role::Primary);
+        let former =
+            strays.filter_map(|data| data.history).filter(|own| !was_promoted(own)).map(|own| own.id);
+        Self { primary: group.last_data, with_keys, former: former.collect() }
     }
 
     /// Whether there may be something to lose. A primary that this daemon has never seen may have had data.
@@ -48,9 +57,7 @@ impl Known {
         let is_emptied = own.keys == 0
             && self.with_keys.is_some_and(|other| !has_passed(other))
             && !self.primary.is_some_and(has_passed);
-        // A node that reports itself as a primary was promoted, or else is a former primary with old data.
-        let was_promoted = self.primary.map_or(own.previous.is_some(), |primary| own.continues(primary.id));
-        let may_be_old = if is_replica { data.never_linked } else { !was_promoted };
+        let may_be_old = data.never_linked || self.former.contains(&own.id) && (!is_replica || data.link_up);
         match (data.loading, is_emptied) {
             (false, true) => Holding::Nothing,
             (true, _) => Holding::Part,

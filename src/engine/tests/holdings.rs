@@ -140,6 +140,19 @@ fn a_replica_that_copied_an_empty_primary_is_not_preferred_to_a_restarted_one() 
 }
 
 #[test]
+fn a_replica_that_has_copied_a_former_primary_does_not_block_it() {
+    let mut world = world("");
+    world.kill(PRIMARY);
+    for (port, follows, priority) in [(REPLICA_A, None, 100), (REPLICA_B, Some(REPLICA_A), 0)] {
+        let fake = world.fake(port);
+        (fake.follows, fake.priority, fake.history, fake.extra) =
+            (follows, priority, ('e', '0'), KEYS.to_owned());
+    }
+    assert_eq!(elect(&mut world, 60), None);
+    assert_eq!(elect(&mut world, 5), Some(REPLICA_A));
+}
+
+#[test]
 fn accept_loss_ends_the_wait() {
     let mut world = world("");
     world.kill(REPLICA_B);

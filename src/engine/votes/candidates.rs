@@ -54,7 +54,7 @@ impl DataRule {
             let is_outdated = last_resort(group, replica, cx) == Some(false);
             rule.holding(group, replica).max(if is_outdated { Holding::Part } else { Holding::All })
         };
-        rule.least = match (known.may_have_data(), has_waited) {
+        rule.least = match (rule.known.may_have_data(), has_waited) {
             (false, _) => Holding::Nothing,
             (true, false) => Holding::All,
             (true, true) => up.filter(|replica| is_own(replica)).map(held).min().unwrap_or(Holding::All),
