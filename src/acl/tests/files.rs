@@ -190,5 +190,5 @@ fn every_form_of_a_file_with_comments_and_newer_rules_is_read() {
         std::fs::write(&path, format!("user a {rule}")).unwrap();
         assert!(with_file(&path).unwrap_err().to_string().contains(":1: Syntax error"), "{rule}");
     }
-    assert!(with_file(Path::new("/dev/zero")).unwrap_err().to_string().contains("a device"));
+    assert!(with_file(Path::new("/dev/zero")).unwrap_err().to_string().contains("larger than the limit"));
 }
