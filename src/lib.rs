@@ -35,10 +35,6 @@ pub mod console;
 pub mod daemon;
 #[cfg(feature = "daemon")]
 pub mod demo;
-#[cfg(feature = "daemon")]
-mod dns;
-#[cfg(feature = "daemon")]
-mod files;
 #[cfg(feature = "fuzz")]
 pub mod fuzz;
 #[cfg(feature = "daemon")]

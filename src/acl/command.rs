@@ -11,7 +11,6 @@ use super::rule::{RuleError, merge, shown};
 use super::selector::Selector;
 use super::user::User;
 use super::{Acl, DEFAULT_USER, Effect, Permission, check_name, password, unmatched};
-use crate::files::text::without_mark;
 use crate::protocol::commands::{self, Category};
 use crate::protocol::identity::Identity;
 use crate::protocol::resp::Reply;
@@ -35,7 +34,7 @@ const UNCHANGED: &str =
 /// The reply to LOAD and SAVE without an ACL file.
 const fn no_file(identity: Identity) -> &'static str {
     match identity {
-        Identity::Redis70 | Identity::Redis80 | Identity::Redis88 => {
+        Identity::Redis70 | Identity::Redis80 => {
             "ERR This Redis instance is not configured to use an ACL file. You may want to specify users via the ACL \
              SETUSER command and then issue a CONFIG REWRITE (assuming you have a Redis configuration file set) in order \
              to store users in the Redis configuration."
@@ -82,8 +81,7 @@ impl Acl {
             ("users", _) => Reply::Array(self.users.keys().map(|name| Reply::bulk(name.clone())).collect()),
             ("whoami", _) => Reply::bulk(caller.to_owned()),
             ("cat", []) => {
-                let listed = Category::all().filter(|category| category.is_listed_by(self.options.identity));
-                Reply::Array(listed.map(|category| Reply::bulk(category.name())).collect())
+                Reply::Array(Category::all().map(|category| Reply::bulk(category.name())).collect())
             }
             ("cat", [category]) => self.category(category),
             ("dryrun", [user, request @ ..]) => self.dry_run(user, request),
@@ -155,15 +153,11 @@ impl Acl {
     }
 
     fn permissions(&self, selector: &Selector) -> Vec<(Reply, Reply)> {
-        let mut fields = vec![
+        vec![
             (Reply::bulk("commands"), Reply::bulk(selector.commands(self.options.identity))),
             (Reply::bulk("keys"), Reply::bulk(selector.keys())),
             (Reply::bulk("channels"), Reply::bulk(selector.channels())),
-        ];
-        if self.options.identity == Identity::Valkey91 {
-            fields.push((Reply::bulk("databases"), Reply::bulk(selector.databases().field())));
-        }
-        fields
+        ]
     }
 
     fn category(&self, name: &[u8]) -> Reply {
@@ -253,8 +247,8 @@ impl Acl {
         let mut seen = BTreeSet::new();
         let mut problems = String::new();
         for (line, number) in text.split(|byte| *byte == b'\n').zip(1..) {
-            let line = without_mark(line).trim_ascii();
-            if line.is_empty() || line.starts_with(b"#") {
+            let line = line.trim_ascii();
+            if line.is_empty() {
                 continue;
             }
             let (name, rules) = match split_line(line) {
@@ -331,9 +325,7 @@ fn split_line(line: &[u8]) -> Result<(&str, impl Iterator<Item = &[u8]>), LineEr
         return Err(LineError::NoUser);
     }
     let name = words.next().ok_or(LineError::NoUser)?;
-    // With tabs between the words the name seems to go on, and the error must not show a password.
-    let before_password = name.split(|byte| b"><#!".contains(byte)).next().unwrap_or_default();
-    let name = check_name(name).ok_or_else(|| LineError::Name(shown(before_password)))?;
+    let name = check_name(name).ok_or_else(|| LineError::Name(shown(name)))?;
     Ok((name, words))
 }
 

@@ -3,7 +3,8 @@
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use crate::files::{self, LARGEST_CONFIG};
+/// Limit for the size of the file, in bytes. It is read into memory as a whole.
+const LARGEST: u64 = 64 << 20;
 
 /// Reads the ACL file.
 #[derive(Debug)]
@@ -15,9 +16,12 @@ impl LoadJob {
     /// Reads the file. Blocks.
     ///
     /// # Errors
-    /// The system's error, or why the file is refused: its kind, size or encoding.
+    /// The system's error, or an error if the file is above the size limit.
     pub fn run(&self) -> io::Result<Vec<u8>> {
-        Ok(files::text::decode(&files::read_file_or_pipe(&self.path, LARGEST_CONFIG)?)?.into_owned())
+        if std::fs::metadata(&self.path)?.len() > LARGEST {
+            return Err(io::Error::other("File too large"));
+        }
+        std::fs::read(&self.path)
     }
 }
 
@@ -34,8 +38,6 @@ impl SaveJob {
     /// # Errors
     /// The operation that failed, for the log.
     pub fn run(&self) -> Result<(), SaveError> {
-        files::check_size(self.text.len(), LARGEST_CONFIG)
-            .map_err(|error| SaveError::new("writing", error))?;
         let folder =
             self.path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
         let temporary = self.temporary();

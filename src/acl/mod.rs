@@ -4,7 +4,6 @@
 //! another thread. Rules contain the original names of commands, even if `rename-command` has changed them.
 
 mod command;
-mod databases;
 mod error;
 mod file;
 mod log;

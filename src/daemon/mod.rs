@@ -2,7 +2,6 @@
 //! saved state.
 
 pub mod clock;
-mod credential;
 mod driver;
 pub(crate) mod file_saver;
 pub(crate) mod journal;

@@ -159,8 +159,7 @@ fn replica<'a>(key: &str, value: &'a str) -> Option<ListedReplica<'a>> {
     let (lag, offset) = (number("lag"), number("offset"));
     Some(ListedReplica {
         host: host?,
-        // A client that only fetches a snapshot is listed without a port.
-        port: port?.parse().ok().filter(|port| *port != 0)?,
+        port: port?.parse().ok()?,
         online: state == Some("online"),
         lag,
         offset,

@@ -7,8 +7,6 @@
 
 mod disk;
 mod facts;
-#[cfg(test)]
-mod incident_scenarios;
 mod invariants;
 mod kube;
 mod ledger;

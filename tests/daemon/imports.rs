@@ -9,8 +9,6 @@ const FOLDERS: &[&[&str]] = &[
     &["protocol"],
     &["types"],
     &["engine"],
-    &["files"],
-    &["dns"],
     &["kubernetes"],
     &["telemetry"],
     &["metrics"],

@@ -70,7 +70,6 @@ struct Sum {
     corrected: usize,
     restarts: usize,
     tilts: usize,
-    incidents: usize,
     writes: u64,
     lost: u64,
     slowest_ms: u64,
@@ -93,7 +92,6 @@ impl Sum {
             corrected: figures.corrected,
             restarts: figures.restarts,
             tilts: figures.tilts,
-            incidents: figures.incidents,
             writes: u64::from(figures.writes),
             lost: figures.lost,
             slowest_ms: figures.settled_after_ms,
@@ -115,7 +113,6 @@ impl Sum {
         self.corrected += other.corrected;
         self.restarts += other.restarts;
         self.tilts += other.tilts;
-        self.incidents += other.incidents;
         self.writes += other.writes;
         self.lost += other.lost;
         self.slowest_ms = self.slowest_ms.max(other.slowest_ms);
@@ -136,7 +133,6 @@ impl Sum {
         assert!(self.handovers > runs / 10, "{self:?}");
         assert!(self.not_elected > runs / 50, "{self:?}");
         assert!(self.tilts > runs / 50, "{self:?}");
-        assert!(self.incidents > runs / 10, "{self:?}");
         assert!(self.contested < self.runs / 20, "{self:?}");
     }
 }

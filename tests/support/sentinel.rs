@@ -21,8 +21,6 @@ pub(crate) struct Program {
     name: &'static str,
     /// The file that replaces `/etc/hosts`, if any.
     hosts: Option<PathBuf>,
-    /// Additional environment variables.
-    variables: Vec<(&'static str, String)>,
 }
 
 impl Program {
@@ -30,7 +28,7 @@ impl Program {
     pub(crate) fn subject() -> Self {
         let path = std::env::var_os("VEDETTE_TEST_SENTINEL")
             .map_or_else(|| PathBuf::from(env!("CARGO_BIN_EXE_vedette")), PathBuf::from);
-        Self { path, identity: None, name: "redis-sentinel", hosts: None, variables: Vec::new() }
+        Self { path, identity: None, name: "redis-sentinel", hosts: None }
     }
 
     /// The program under test, at another path.
@@ -50,24 +48,12 @@ impl Program {
 
     /// redis-sentinel 7.0 of Debian 12, which `tests/run` puts on PATH.
     pub(crate) fn genuine() -> Self {
-        Self {
-            path: on_path("redis-sentinel"),
-            identity: None,
-            name: "redis-sentinel",
-            hosts: None,
-            variables: Vec::new(),
-        }
+        Self { path: on_path("redis-sentinel"), identity: None, name: "redis-sentinel", hosts: None }
     }
 
     /// valkey-sentinel 8.0, which `tests/run` puts on PATH.
     pub(crate) fn genuine_valkey() -> Self {
-        Self {
-            path: on_path("valkey-sentinel"),
-            identity: None,
-            name: "valkey-sentinel",
-            hosts: None,
-            variables: Vec::new(),
-        }
+        Self { path: on_path("valkey-sentinel"), identity: None, name: "valkey-sentinel", hosts: None }
     }
 
     /// The newest redis-sentinel.
@@ -100,12 +86,6 @@ impl Program {
         Self { hosts: Some(hosts.to_owned()), ..self }
     }
 
-    /// Sets an environment variable.
-    pub(crate) fn with_variable(mut self, name: &'static str, value: &str) -> Self {
-        self.variables.push((name, value.to_owned()));
-        self
-    }
-
     pub(crate) fn path(&self) -> &Path {
         &self.path
     }
@@ -119,7 +99,7 @@ impl Program {
                 command
             }
         };
-        command.env_remove("VEDETTE_IDENTITY").env_remove("NOTIFY_SOCKET").envs(self.variables.clone());
+        command.env_remove("VEDETTE_IDENTITY").env_remove("NOTIFY_SOCKET");
         if let Some(identity) = self.identity {
             command.env("VEDETTE_IDENTITY", identity);
         }

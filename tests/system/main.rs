@@ -16,4 +16,3 @@ mod fleets;
 mod guides;
 mod kubernetes;
 mod real;
-mod recovery;

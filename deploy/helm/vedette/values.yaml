@@ -2,10 +2,8 @@
 # replicas and "vedette fleet-size".
 members: 3
 
-# In the sources this is the image that you build from deploy/Containerfile, tagged with the chart's appVersion. A
-# published chart names the published image.
 image:
-  repository: vedette
+  repository: ghcr.io/vedette-dev/vedette
   # Empty: the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent

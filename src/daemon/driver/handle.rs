@@ -93,11 +93,7 @@ impl Driver {
     /// Explains groups, and skips unknown names.
     #[must_use]
     pub fn explain(&self, groups: &[String]) -> Vec<Explanation> {
-        let mut explanations = self.machine.borrow_mut().explain(groups, self.clock.now());
-        if let Some(notifier) = self.admin.notifier.get() {
-            explanations.iter_mut().for_each(|one| notifier.check(&one.facts.group, &mut one.checkup));
-        }
-        explanations
+        self.machine.borrow_mut().explain(groups, self.clock.now())
     }
 
     /// Converts the explanation of each group.

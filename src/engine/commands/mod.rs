@@ -12,7 +12,6 @@ mod forget;
 mod monitor;
 mod outcome;
 mod query;
-mod room;
 mod rows;
 pub(crate) mod set;
 #[cfg(test)]

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use super::refusals::Change;
 use crate::engine::switchover::{HandOver, Wanted};
 use crate::protocol::info::Info;
 use crate::protocol::role::Role;
@@ -22,9 +21,11 @@ pub(crate) enum Ask {
     /// INFO of a node. The number separates the latest request from earlier ones.
     Info(Node, u64),
     /// CLIENT PAUSE or SLAVEOF at the primary. Only an error matters.
-    Command(Change),
+    Command,
     /// CLIENT UNPAUSE. Only an error matters.
     Release,
+    /// The result shows in a later INFO.
+    Ignored,
 }
 
 /// The last request to a data node, and its reply.

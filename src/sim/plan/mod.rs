@@ -1,7 +1,6 @@
 //! The plan of a run: fleet, groups, network, faults and administrators' commands, all drawn from one seed.
 
 mod draw;
-mod incidents;
 mod step;
 
 use std::time::Duration;
@@ -9,7 +8,6 @@ use std::time::Duration;
 use super::rng::Rng;
 use crate::engine::state::faults::{Faults, Mistake};
 
-pub(crate) use self::incidents::kill;
 pub(crate) use self::step::{File, ForgedMessage, Step, StepKind, Target};
 
 pub(crate) type DaemonId = usize;
@@ -64,10 +62,6 @@ pub(crate) struct GroupPlan {
     pub(crate) scripts: bool,
     /// Zero turns it off.
     pub(crate) fast_down_after: Duration,
-    /// How long the daemons wait before they promote an empty replica.
-    pub(crate) empty_replica_wait: Duration,
-    /// A command that is renamed away on all nodes. The daemons don't know that.
-    pub(crate) unknown_command: Option<&'static str>,
     /// Quorum and down-after of each daemon; empty if all are equal.
     pub(crate) daemon_options: Vec<(u32, Duration)>,
 }
@@ -101,7 +95,6 @@ impl Plan {
             plan.steps.push(Step { after, kind });
         }
         plan.plain_switchover = rng.chance(200);
-        plan.add_incident(&mut Rng::new(seed, 6));
         plan
     }
 
@@ -126,8 +119,6 @@ impl Plan {
                     password: None,
                     scripts: false,
                     fast_down_after: Duration::ZERO,
-                    empty_replica_wait: Duration::from_secs(60),
-                    unknown_command: None,
                     daemon_options: Vec::new(),
                 }
             })

@@ -8,5 +8,4 @@ mod files;
 mod forged;
 mod lineage;
 mod names;
-mod resolver;
 mod start;

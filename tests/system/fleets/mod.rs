@@ -5,7 +5,6 @@
 //! `VEDETTE_SOAK_REPORT` names.
 
 mod administrators;
-mod elections;
 mod endurance;
 mod faults;
 mod fleet;

@@ -16,7 +16,6 @@ mod metrics;
 mod migration;
 mod monitoring;
 mod newer;
-mod notifications;
 mod parity;
 mod reload;
 mod roles;
