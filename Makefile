@@ -38,10 +38,13 @@ RUNNER = --config 'target."cfg(unix)".runner="$(1)"'
 RUN = $(call RUNNER,tests/run $(1))
 TEST = $(MEMORY) $(CARGO) $(call RUN,$(1) tests/harness) $(TEST_BUILD)
 
-# For `make static`: the program contains the C library and runs in any image.
 HOST = $(shell rustc -vV | sed -n 's/^host: //p')
 # Paths of the build machine would make each machine's program different.
-STATIC_FLAGS = -C target-feature=+crt-static $(foreach folder,$(CURDIR)=vedette $(or $(CARGO_HOME),$(HOME)/.cargo)=cargo,--remap-path-prefix=$(folder))
+RELEASE_FLAGS = $(foreach folder,$(CURDIR)=vedette $(or $(CARGO_HOME),$(HOME)/.cargo)=cargo,--remap-path-prefix=$(folder))
+# For the Debian package: the program uses the machine's C library, with its security updates and NSS modules.
+DYNAMIC = $(TARGET)/release/vedette
+# For `make static`: the program contains the C library and runs in any image.
+STATIC_FLAGS = -C target-feature=+crt-static $(RELEASE_FLAGS)
 # Packed relocations save 0.6 MB, and need glibc 2.36.
 STATIC_FLAGS += -C link-arg=-Wl,-z,pack-relative-relocs
 STATIC = $(TARGET)/$(HOST)/release/vedette
@@ -49,7 +52,7 @@ STATIC = $(TARGET)/$(HOST)/release/vedette
 PREFIX ?= /usr/local
 DESTDIR ?=
 
-.PHONY: help build test soak fmt fmt-check lint lint-scripts doc deny unit daemon simulation system system-servers system-kubernetes packaging conformance fuzz static-build static dist bench bench-table bench-console bench-static bench-kubernetes demo install clean
+.PHONY: help build test soak fmt fmt-check lint lint-scripts doc deny unit daemon simulation system system-servers system-kubernetes packaging conformance fuzz static-build static dynamic-build dist bench bench-table bench-console bench-static bench-kubernetes demo install clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -139,15 +142,19 @@ static-build: ## build a static program; takes minutes
 static: static-build ## also test it without shared libraries; needs root, not part of `make test`
 	tests/static $(STATIC)
 
+dynamic-build: ## build the dynamically linked program of the Debian package; takes minutes
+	RUSTFLAGS="$(RELEASE_FLAGS)" $(CARGO) build --locked --release --bin vedette
+
 bench-static: static-build ## compare the CPU time per query of the static and the dynamic program
 	$(CARGO) $(RUN) bench --bench static -- $(STATIC)
 
-dist: ## build and test the files of a release in target/dist: archive, package, image, chart, SBOM, checksums
+dist: ## build and test the files of a release in target/dist: archive, package, image, chart, alerts, SBOM, checksums
 	tests/needs dist
 	$(MAKE) static
+	$(MAKE) dynamic-build
 	rm -rf $(TARGET)/dist
-	deploy/dist $(STATIC) $(TARGET)/dist
-	tests/dist $(STATIC) $(TARGET)/dist
+	DYNAMIC=$(DYNAMIC) deploy/dist $(STATIC) $(TARGET)/dist
+	DYNAMIC=$(DYNAMIC) tests/dist $(STATIC) $(TARGET)/dist
 	VEDETTE_TEST_PACKAGE=$$(realpath $(TARGET)/dist/vedette_*.deb) $(MAKE) packaging
 
 bench-kubernetes: ## compare a fleet on Kubernetes with redis-sentinel; ROWS=kill,rest measures only these; needs root

@@ -10,7 +10,7 @@ groups:
           severity: critical
         annotations:
           summary: "The primary of {{ $labels.master_name }} has been down for a minute and was not replaced"
-          runbook_url: https://github.com/vedette-dev/vedette/blob/main/docs/alerts.md#vedetteprimarydown
+          runbook_url: docs/alerts.md#vedetteprimarydown
 
       - alert: VedetteQuorumLost
         expr: min by (master_name) (redis_sentinel_master_ckquorum_status) == 0
@@ -19,7 +19,7 @@ groups:
           severity: critical
         annotations:
           summary: "Group {{ $labels.master_name }} can't fail over: SENTINEL CKQUORUM names the reason"
-          runbook_url: https://github.com/vedette-dev/vedette/blob/main/docs/alerts.md#vedettequorumlost
+          runbook_url: docs/alerts.md#vedettequorumlost
 
       - alert: VedetteFewReplicas
         expr: min by (master_name) (redis_sentinel_master_ok_slaves) == 0
@@ -28,7 +28,7 @@ groups:
           severity: warning
         annotations:
           summary: "Group {{ $labels.master_name }} has no replica that could take over"
-          runbook_url: https://github.com/vedette-dev/vedette/blob/main/docs/alerts.md#vedettefewreplicas
+          runbook_url: docs/alerts.md#vedettefewreplicas
 
       - alert: VedetteReplicaBehind
         expr: max by (master_name, instance) (redis_connected_slave_lag_seconds) > 10
@@ -37,7 +37,7 @@ groups:
           severity: warning
         annotations:
           summary: "A replica of {{ $labels.instance }} in group {{ $labels.master_name }} is {{ $value }} seconds behind"
-          runbook_url: https://github.com/vedette-dev/vedette/blob/main/docs/alerts.md#vedettereplicabehind
+          runbook_url: docs/alerts.md#vedettereplicabehind
 
       - alert: VedetteDaemonMissing
         expr: max by (master_name) (redis_sentinel_master_sentinels - redis_sentinel_master_ok_sentinels) > 0
@@ -46,7 +46,7 @@ groups:
           severity: warning
         annotations:
           summary: "A daemon that monitors {{ $labels.master_name }} does not answer"
-          runbook_url: https://github.com/vedette-dev/vedette/blob/main/docs/alerts.md#vedettedaemonmissing
+          runbook_url: docs/alerts.md#vedettedaemonmissing
 
       - alert: VedetteDisagreement
         expr: count by (master_name) (count by (master_name, master_address) (redis_sentinel_master_status)) > 1
@@ -55,7 +55,7 @@ groups:
           severity: critical
         annotations:
           summary: "The daemons name different primaries for {{ $labels.master_name }}"
-          runbook_url: https://github.com/vedette-dev/vedette/blob/main/docs/alerts.md#vedettedisagreement
+          runbook_url: docs/alerts.md#vedettedisagreement
 
       - alert: VedetteTilt
         expr: max by (instance) (redis_sentinel_tilt) == 1
@@ -64,7 +64,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} is in TILT: it declares no node down and starts no failover"
-          runbook_url: https://github.com/vedette-dev/vedette/blob/main/docs/alerts.md#vedettetilt
+          runbook_url: docs/alerts.md#vedettetilt
 
       - alert: VedetteFailover
         expr: sum by (reason) (increase(vedette_failovers_total{result=~"switched|switched_late"}[10m])) > 0
@@ -72,7 +72,7 @@ groups:
           severity: info
         annotations:
           summary: "A primary was replaced within the last ten minutes ({{ $labels.reason }})"
-          runbook_url: https://github.com/vedette-dev/vedette/blob/main/docs/alerts.md#vedettefailover
+          runbook_url: docs/alerts.md#vedettefailover
 
       - alert: VedetteFailoverFailed
         expr: sum by (result) (increase(vedette_failovers_total{result!~"switched|switched_late"}[10m])) > 0
@@ -80,7 +80,7 @@ groups:
           severity: warning
         annotations:
           summary: "A failover was aborted within the last ten minutes ({{ $labels.result }})"
-          runbook_url: https://github.com/vedette-dev/vedette/blob/main/docs/alerts.md#vedettefailoverfailed
+          runbook_url: docs/alerts.md#vedettefailoverfailed
 
       - alert: VedetteFlapping
         expr: changes((max by (master_name) (redis_sentinel_master_config_epoch))[1h:30s]) >= 3
@@ -88,7 +88,7 @@ groups:
           severity: warning
         annotations:
           summary: "The primary of {{ $labels.master_name }} changed {{ $value }} times within an hour"
-          runbook_url: https://github.com/vedette-dev/vedette/blob/main/docs/alerts.md#vedetteflapping
+          runbook_url: docs/alerts.md#vedetteflapping
 
       - alert: VedetteConfigNotSaved
         expr: sum by (instance) (increase(vedette_config_writes_total{result="error"}[10m])) > 0
@@ -96,7 +96,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} can't save its configuration file"
-          runbook_url: https://github.com/vedette-dev/vedette/blob/main/docs/alerts.md#vedetteconfignotsaved
+          runbook_url: docs/alerts.md#vedetteconfignotsaved
 
       - alert: VedetteHistoryNotSaved
         expr: max by (instance) (vedette_history_waiting) > 0
@@ -105,7 +105,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} can't save {{ $value }} failovers in its history"
-          runbook_url: https://github.com/vedette-dev/vedette/blob/main/docs/alerts.md#vedettehistorynotsaved
+          runbook_url: docs/alerts.md#vedettehistorynotsaved
 
       - alert: VedetteLate
         expr: sum by (instance) (rate(vedette_loop_lateness_seconds_count[5m])) - sum by (instance) (rate(vedette_loop_lateness_seconds_bucket{le="0.25"}[5m])) > 0
@@ -114,7 +114,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} runs its timers more than 250 ms late: it lacks CPU time"
-          runbook_url: https://github.com/vedette-dev/vedette/blob/main/docs/alerts.md#vedettelate
+          runbook_url: docs/alerts.md#vedettelate
 
       - alert: VedetteVersionSkew
         expr: count(count by (version) (vedette_build_info)) > 1
@@ -123,7 +123,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value }} versions of vedette have run side by side for an hour"
-          runbook_url: https://github.com/vedette-dev/vedette/blob/main/docs/alerts.md#vedetteversionskew
+          runbook_url: docs/alerts.md#vedetteversionskew
 
       - alert: VedetteGone
         expr: up{job="vedette"} == 0
@@ -132,4 +132,4 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} can't be scraped"
-          runbook_url: https://github.com/vedette-dev/vedette/blob/main/docs/alerts.md#vedettegone
+          runbook_url: docs/alerts.md#vedettegone

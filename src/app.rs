@@ -1,7 +1,7 @@
 //! Builds the daemon from its configuration, runs it and shuts it down.
 
 use std::cell::Cell;
-use std::net::{IpAddr, ToSocketAddrs};
+use std::net::IpAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,6 +18,7 @@ use crate::daemon::journal::ProcessJournal;
 use crate::daemon::kubernetes::{Cluster, Setup};
 use crate::daemon::secrets::Secrets;
 use crate::daemon::{Driver, Parts, Saver, random};
+use crate::dns;
 use crate::engine::Engine;
 use crate::history::History;
 use crate::http;
@@ -81,6 +82,7 @@ pub fn run(config: Config, log: &Telemetry, host: &dyn Host) -> u8 {
 
 async fn serve(config: Config, log: &Telemetry, host: &dyn Host) -> Result<u8, StartError> {
     raise_file_limit();
+    dns::Backend::current().map_err(StartError::new)?;
     let signals = Signals::listen()?;
     let links = link_config(&config.general)?;
     let access = match &config.coordination {
@@ -109,11 +111,13 @@ async fn serve(config: Config, log: &Telemetry, host: &dyn Host) -> Result<u8, S
         majority_quorum: config.own.majority_quorum.clone(),
         plain_switchover: config.own.plain_switchover,
         switchover_pause: config.own.switchover_pause.clone(),
+        empty_replica_wait: config.own.empty_replica_wait.clone(),
         has_fleet_key: config.own.credential_files.iter().any(|file| file.target == Secret::FleetKey),
         fleet: config.coordination.as_ref().map(|coordination| Fleet {
             began_at: Clock.since_1970().saturating_sub(Clock.now().as_millis()),
             ..coordination.fleet.clone()
         }),
+        misread_numbers: config.misread_numbers.clone(),
         // A fleet keeps its state in Leases, not in the file.
         file_refused: config.coordination.is_none() && !saver.probe(),
     };
@@ -293,7 +297,7 @@ fn link_config(general: &General) -> Result<LinkConfig, StartError> {
 }
 
 fn source_address(host: &str) -> Result<IpAddr, StartError> {
-    let found = (host, 0).to_socket_addrs().ok().and_then(|mut found| found.next());
+    let found = dns::lookup_blocking(host, 0).ok().and_then(|found| found.first().copied());
     found.map(|addr| addr.ip()).ok_or_else(|| {
         StartError::new(format!("'bind-source-addr': '{host}' can't be resolved to an address"))
     })

@@ -35,6 +35,10 @@ pub mod console;
 pub mod daemon;
 #[cfg(feature = "daemon")]
 pub mod demo;
+#[cfg(feature = "daemon")]
+mod dns;
+#[cfg(feature = "daemon")]
+mod files;
 #[cfg(feature = "fuzz")]
 pub mod fuzz;
 #[cfg(feature = "daemon")]

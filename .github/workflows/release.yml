@@ -7,8 +7,10 @@ on:
 permissions:
   contents: write
   packages: write
+# `make dist` writes these into the charts, the alert rules and the program.
 env:
-  IMAGE: ghcr.io/${{ github.repository }}
+  VEDETTE_IMAGE: ghcr.io/${{ github.repository }}
+  VEDETTE_SOURCE_URL: ${{ github.server_url }}/${{ github.repository }}/blob/${{ github.ref_name }}
 jobs:
   build:
     strategy:
@@ -23,14 +25,13 @@ jobs:
       - uses: actions/checkout@v4
       - name: Let root use git in the folder of the runner's user
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - name: Check that tag, program and charts have the same version, and that the charts name this image
+      - name: Check that tag, program and charts have the same version
         run: |
           version=${GITHUB_REF_NAME#v}
           grep -qx "version = \"$version\"" Cargo.toml
           for chart in deploy/helm/*; do
             grep -qx "version: $version" "$chart/Chart.yaml"
             grep -qx "appVersion: $version" "$chart/Chart.yaml"
-            grep -qx "  repository: $IMAGE" "$chart/values.yaml"
           done
       - run: make dist
       - uses: actions/upload-artifact@v4
@@ -53,14 +54,14 @@ jobs:
           for arch in amd64 arm64; do
             buildah manifest add release "oci-archive:dist/vedette-$version-image-$arch.tar"
           done
-          buildah manifest push --all release "docker://$IMAGE:$version"
+          buildah manifest push --all release "docker://${VEDETTE_IMAGE,,}:$version"
         env:
           TOKEN: ${{ github.token }}
       - name: Publish the charts
         run: |
           echo "$TOKEN" | helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
           for chart in dist/*.tgz; do
-            helm push "$chart" "oci://ghcr.io/$GITHUB_REPOSITORY_OWNER/charts"
+            helm push "$chart" "oci://ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/charts"
           done
         env:
           TOKEN: ${{ github.token }}

@@ -7,6 +7,10 @@ use super::{Kind, Row, Sheet};
 pub(crate) struct Plan {
     /// Number of rounds.
     pub(crate) rounds: usize,
+    /// Number of rounds in which a host is cut off. The worst of them counts, so there are more.
+    pub(crate) cuts: usize,
+    /// Number of threads that spin in the rows for a busy machine.
+    pub(crate) busy_threads: usize,
 }
 
 /// The function that measures one daemon and adds the samples of a chapter.

@@ -34,8 +34,17 @@ pub(crate) fn run(bench: &Bench, folder: &Path) -> ExitCode {
         wanted.as_ref().is_none_or(|names| names.contains(&chapter.id) || names.contains(&row.id))
     };
     let only = value("--only").map(String::as_str);
-    let plan =
-        Plan { rounds: value("--rounds").map_or(10, |text| text.parse().expect("a number of rounds")) };
+    let number = |name: &str, default: usize| {
+        let parse =
+            |text: &String| text.parse().unwrap_or_else(|_| panic!("{name}: '{text}' is not a number"));
+        value(name).map_or(default, parse)
+    };
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let plan = Plan {
+        rounds: number("--rounds", 10),
+        cuts: number("--cuts", 50),
+        busy_threads: number("--busy", cores),
+    };
     if arguments.iter().any(|argument| argument == "--list") {
         for chapter in bench.chapters {
             chapter.rows.iter().for_each(|row| println!("{:<8} {:<16} {}", chapter.id, row.id, row.title));

@@ -4,7 +4,8 @@
 //! Run it with `cargo bench --bench table -- OPTIONS`:
 //!
 //! - `--rows kill,idle` measures only these rows or chapters; `--list` prints their names
-//! - `--rounds N` changes the number of rounds (10)
+//! - `--rounds N` changes the number of rounds (10), `--cuts N` that of the row `cut` (50)
+//! - `--busy N` changes the number of threads that spin in the rows for a busy machine (one for each core)
 //! - `--only vedette` measures only vedette
 //! - `--docs` replaces the table in docs/benchmarks.md
 //!
@@ -18,6 +19,7 @@
 
 #[path = "../common/mod.rs"]
 mod common;
+mod cuts;
 mod faults;
 mod groups;
 mod load;

@@ -1,6 +1,6 @@
 //! The rows of the table, and the functions that measure them.
 
-use super::{faults, groups, load, moves, short};
+use super::{cuts, faults, groups, load, moves, short};
 use crate::common::{Chapter, Figure, Limit, Measure, Row};
 
 const fn row(id: &'static str, title: &'static str, unit: &'static str, figure: Figure, limit: f64) -> Row {
@@ -76,6 +76,39 @@ pub(crate) const CHAPTERS: &[Chapter] = &[
             ),
         ],
         measure: Measure::Rounds(faults::stop),
+    },
+    Chapter {
+        id: "cut",
+        rows: &[row(
+            "cut-write",
+            "busy machine, the primary's host with its daemon cut off: time until the first write",
+            "ms",
+            Figure::Worst,
+            3000.0,
+        )],
+        measure: Measure::Rounds(cuts::cut),
+    },
+    Chapter {
+        id: "second-cut",
+        rows: &[row(
+            "second-cut",
+            "busy machine, the new primary's host cut off 1 s after the promotion: time until the first write",
+            "ms",
+            Figure::Worst,
+            3000.0,
+        )],
+        measure: Measure::Rounds(cuts::second_cut),
+    },
+    Chapter {
+        id: "second-kill",
+        rows: &[row(
+            "second-kill",
+            "busy machine, the new primary killed 0.3 s after the promotion: time until the first write",
+            "ms",
+            Figure::Worst,
+            3000.0,
+        )],
+        measure: Measure::Rounds(cuts::second_kill),
     },
     Chapter {
         id: "move",
@@ -205,7 +238,7 @@ pub(crate) const CHAPTERS: &[Chapter] = &[
                 "100 of 100 primaries lost at once: time until every daemon has switched all groups",
                 "s",
                 Figure::Median,
-                2.3,
+                1.5,
             )
         }],
         measure: Measure::Rounds(groups::mass),

@@ -11,6 +11,7 @@ use super::rule::{RuleError, merge, shown};
 use super::selector::Selector;
 use super::user::User;
 use super::{Acl, DEFAULT_USER, Effect, Permission, check_name, password, unmatched};
+use crate::files::text::without_mark;
 use crate::protocol::commands::{self, Category};
 use crate::protocol::identity::Identity;
 use crate::protocol::resp::Reply;
@@ -34,7 +35,7 @@ const UNCHANGED: &str =
 /// The reply to LOAD and SAVE without an ACL file.
 const fn no_file(identity: Identity) -> &'static str {
     match identity {
-        Identity::Redis70 | Identity::Redis80 => {
+        Identity::Redis70 | Identity::Redis80 | Identity::Redis88 => {
             "ERR This Redis instance is not configured to use an ACL file. You may want to specify users via the ACL \
              SETUSER command and then issue a CONFIG REWRITE (assuming you have a Redis configuration file set) in order \
              to store users in the Redis configuration."
@@ -81,7 +82,8 @@ impl Acl {
             ("users", _) => Reply::Array(self.users.keys().map(|name| Reply::bulk(name.clone())).collect()),
             ("whoami", _) => Reply::bulk(caller.to_owned()),
             ("cat", []) => {
-                Reply::Array(Category::all().map(|category| Reply::bulk(category.name())).collect())
+                let listed = Category::all().filter(|category| category.is_listed_by(self.options.identity));
+                Reply::Array(listed.map(|category| Reply::bulk(category.name())).collect())
             }
             ("cat", [category]) => self.category(category),
             ("dryrun", [user, request @ ..]) => self.dry_run(user, request),
@@ -153,11 +155,15 @@ impl Acl {
     }
 
     fn permissions(&self, selector: &Selector) -> Vec<(Reply, Reply)> {
-        vec![
+        let mut fields = vec![
             (Reply::bulk("commands"), Reply::bulk(selector.commands(self.options.identity))),
             (Reply::bulk("keys"), Reply::bulk(selector.keys())),
             (Reply::bulk("channels"), Reply::bulk(selector.channels())),
-        ]
+        ];
+        if self.options.identity == Identity::Valkey91 {
+            fields.push((Reply::bulk("databases"), Reply::bulk(selector.databases().field())));
+        }
+        fields
     }
 
     fn category(&self, name: &[u8]) -> Reply {
@@ -247,8 +253,8 @@ impl Acl {
         let mut seen = BTreeSet::new();
         let mut problems = String::new();
         for (line, number) in text.split(|byte| *byte == b'\n').zip(1..) {
-            let line = line.trim_ascii();
-            if line.is_empty() {
+            let line = without_mark(line).trim_ascii();
+            if line.is_empty() || line.starts_with(b"#") {
                 continue;
             }
             let (name, rules) = match split_line(line) {
@@ -325,7 +331,9 @@ fn split_line(line: &[u8]) -> Result<(&str, impl Iterator<Item = &[u8]>), LineEr
         return Err(LineError::NoUser);
     }
     let name = words.next().ok_or(LineError::NoUser)?;
-    let name = check_name(name).ok_or_else(|| LineError::Name(shown(name)))?;
+    // With tabs between the words the name seems to go on, and the error must not show a password.
+    let before_password = name.split(|byte| b"><#!".contains(byte)).next().unwrap_or_default();
+    let name = check_name(name).ok_or_else(|| LineError::Name(shown(before_password)))?;
     Ok((name, words))
 }
 

@@ -3,8 +3,7 @@
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-/// Limit for the size of the file, in bytes. It is read into memory as a whole.
-const LARGEST: u64 = 64 << 20;
+use crate::files::{self, LARGEST_CONFIG};
 
 /// Reads the ACL file.
 #[derive(Debug)]
@@ -16,12 +15,9 @@ impl LoadJob {
     /// Reads the file. Blocks.
     ///
     /// # Errors
-    /// The system's error, or an error if the file is above the size limit.
+    /// The system's error, or why the file is refused: its kind, size or encoding.
     pub fn run(&self) -> io::Result<Vec<u8>> {
-        if std::fs::metadata(&self.path)?.len() > LARGEST {
-            return Err(io::Error::other("File too large"));
-        }
-        std::fs::read(&self.path)
+        Ok(files::text::decode(&files::read_file_or_pipe(&self.path, LARGEST_CONFIG)?)?.into_owned())
     }
 }
 
@@ -38,6 +34,8 @@ impl SaveJob {
     /// # Errors
     /// The operation that failed, for the log.
     pub fn run(&self) -> Result<(), SaveError> {
+        files::check_size(self.text.len(), LARGEST_CONFIG)
+            .map_err(|error| SaveError::new("writing", error))?;
         let folder =
             self.path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
         let temporary = self.temporary();

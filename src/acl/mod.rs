@@ -4,6 +4,7 @@
 //! another thread. Rules contain the original names of commands, even if `rename-command` has changed them.
 
 mod command;
+mod databases;
 mod error;
 mod file;
 mod log;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
+use super::databases::Databases;
 use super::rule::{RuleError, check_text};
 use crate::protocol::commands::{self, Category, Channels, CommandSpec};
 use crate::protocol::glob;
@@ -26,6 +27,7 @@ pub(super) struct Selector {
     keys: Vec<KeyPattern>,
     all_channels: bool,
     channels: Vec<Vec<u8>>,
+    databases: Databases,
 }
 
 /// Keys that can be read, written or both. The commands of this daemon use no keys; the rules are only kept
@@ -58,7 +60,7 @@ impl Selector {
         Self { commands: u128::MAX, future: true, all_keys: true, all_channels: true, ..Self::default() }
     }
 
-    /// Applies a rule about commands, keys or channels.
+    /// Applies a rule about commands, keys, channels or databases.
     pub(super) fn apply(&mut self, rule: &[u8], identity: Identity) -> Result<(), RuleError> {
         let is = |word: &str| rule.eq_ignore_ascii_case(word.as_bytes());
         if is("allkeys") || rule == b"~*" {
@@ -77,6 +79,8 @@ impl Selector {
             self.set_all(true);
         } else if is("nocommands") || is("-@all") {
             self.set_all(false);
+        } else if let Some(databases) = Databases::parse(rule) {
+            self.databases = databases?;
         } else {
             match rule {
                 [b'~' | b'%', ..] => self.add_key(rule)?,
@@ -235,7 +239,14 @@ impl Selector {
                 out.push(b' ');
             }
         }
+        if let Some(rule) = self.databases.rule() {
+            out.extend(rule.bytes().chain([b' ']));
+        }
         out.extend(self.commands(identity).into_bytes());
+    }
+
+    pub(super) const fn databases(&self) -> &Databases {
+        &self.databases
     }
 
     /// The rules about keys, separated by blanks.

@@ -1,6 +1,5 @@
 //! Options that `vedette ready` and `vedette leave` share: how to reach the data node and the vedettes.
 
-use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -11,13 +10,12 @@ use clap::{Args, ValueEnum};
 use rustls::ClientConfig;
 use thiserror::Error;
 
+use crate::files::{self, LARGEST_SECRET, secret};
 use crate::link::client::Client;
 use crate::link::tls::{self, TlsFiles, client_config};
 
 /// Timeout for connecting and logging in, and for each reply.
 const TIMEOUT: Duration = Duration::from_secs(2);
-/// Passwords that are read from a file: the current and the previous one.
-const MAX_PASSWORDS: usize = 2;
 
 /// Where the data node and the vedettes are, and how to log in there.
 #[derive(Args, Clone, Debug)]
@@ -135,7 +133,7 @@ impl ConnOptions {
 /// The passwords in a file, one per line. Empty lines are skipped.
 pub(crate) fn passwords(path: impl AsRef<Path>) -> Result<Vec<Bytes>, OptionsError> {
     let path = path.as_ref();
-    let text = fs::read(path).map_err(|error| OptionsError::Password(path.to_owned(), error))?;
-    let lines = text.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii_end);
-    Ok(lines.filter(|line| !line.is_empty()).take(MAX_PASSWORDS).map(Bytes::copy_from_slice).collect())
+    let found = files::read_file_or_pipe(path, LARGEST_SECRET).and_then(|bytes| secret::passwords(&bytes));
+    let found = found.map_err(|error| OptionsError::Password(path.to_owned(), error))?;
+    Ok(found.into_iter().map(Bytes::from).collect())
 }

@@ -36,6 +36,8 @@ impl DatabaseUrl {
                     options.extend([("sslmode", verified.to_owned()), ("ssl-ca", value)]);
                 }
                 _ => {
+                    // The value of another option can be a password.
+                    let value = if name == "sslmode" { &value } else { "..." };
                     return Err(format!(
                         "'{name}={value}' is unknown; allowed are sslmode=disable, sslmode=require and \
                          sslrootcert=FILE"
@@ -110,6 +112,7 @@ mod tests {
             "mysql://a:secret@h",
             "mysql://a:secret@h:x/d",
             "mysql://a:secret@h/d?ssl=1",
+            "postgres://a@h/d?password=secret",
         ] {
             let error = DatabaseUrl::parse(text).unwrap_err();
             assert!(!error.contains("secret") && error.len() > 10, "{text}: {error}");

@@ -14,6 +14,8 @@ use crate::types::input::Secret;
 
 /// Limit for `switchover-pause-milliseconds`, because clients can't write for that time.
 const MAX_PAUSE: u64 = 60_000;
+/// Limit for `empty-replica-wait-milliseconds`: a year, which in practice waits for ACCEPT-LOSS.
+const MAX_EMPTY_WAIT: u64 = 365 * 24 * 3_600_000;
 
 /// The `vedette` directives. They are read from the file and the command line, and never written.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -43,6 +45,8 @@ pub struct Directives {
     pub plain_switchover: bool,
     /// `switchover-pause-milliseconds` by group.
     pub switchover_pause: BTreeMap<GroupName, Duration>,
+    /// `empty-replica-wait-milliseconds` by group.
+    pub(crate) empty_replica_wait: BTreeMap<GroupName, Duration>,
     /// `coordination` and the lines about the fleet. [`super::Config::coordination`] has the result.
     pub fleet: FleetLines,
 }
@@ -196,6 +200,13 @@ impl Directives {
                     })?;
                 self.switchover_pause.insert(GroupName::from(*group), Duration::from_millis(millis));
             }
+            ("empty-replica-wait-milliseconds", [group, word]) => {
+                let millis =
+                    word.parse().ok().filter(|millis| *millis <= MAX_EMPTY_WAIT).ok_or_else(|| {
+                        format!("vedette {name} takes 0 to {MAX_EMPTY_WAIT} milliseconds, not '{word}'")
+                    })?;
+                self.empty_replica_wait.insert(GroupName::from(*group), Duration::from_millis(millis));
+            }
             (
                 "admin" | "admin-host" | "admin-token-file" | "history" | "log-format" | "identity"
                 | "sentinel-pass-file" | "fleet-key-file" | "switchover",
@@ -203,7 +214,12 @@ impl Directives {
             ) => {
                 return Err(format!("vedette {name} takes one value"));
             }
-            ("fast-down-after-milliseconds" | "switchover-pause-milliseconds", _) => {
+            (
+                "fast-down-after-milliseconds"
+                | "switchover-pause-milliseconds"
+                | "empty-replica-wait-milliseconds",
+                _,
+            ) => {
                 return Err(format!("vedette {name} takes a master name and milliseconds"));
             }
             ("notify-file", _) => {
@@ -265,6 +281,7 @@ mod tests {
             "quorum one majority",
             "switchover sentinel",
             "switchover-pause-milliseconds one 250",
+            "empty-replica-wait-milliseconds one 0",
         ] {
             set(&mut own, line).unwrap();
         }
@@ -281,6 +298,7 @@ mod tests {
         assert_eq!(own.majority_quorum, BTreeSet::from([GroupName::from("one")]));
         let pause = [(GroupName::from("one"), Duration::from_millis(250))];
         assert_eq!(own.switchover_pause, BTreeMap::from(pause));
+        assert_eq!(own.empty_replica_wait, BTreeMap::from([(GroupName::from("one"), Duration::ZERO)]));
         assert_eq!(own.identity, Some(Identity::Valkey80));
         let fast = [("one", 100), ("two", 0)]
             .map(|(name, millis)| (GroupName::from(name), Duration::from_millis(millis)));
@@ -323,6 +341,9 @@ mod tests {
             "switchover-pause-milliseconds 100",
             "switchover-pause-milliseconds one 0",
             "switchover-pause-milliseconds one 60001",
+            "empty-replica-wait-milliseconds 100",
+            "empty-replica-wait-milliseconds one 5s",
+            "empty-replica-wait-milliseconds one 31536000001",
             "nosuch 1",
         ] {
             assert!(set(&mut Directives::default(), line).is_err(), "{line}");

@@ -6,6 +6,7 @@
 
 use std::fmt::Write as _;
 
+use crate::files::text::without_mark;
 use crate::protocol::resp::inline;
 
 /// A word of a line, without quotes.
@@ -17,9 +18,9 @@ pub type Word = Vec<u8>;
 pub struct Unbalanced;
 
 /// Splits a text at its line feeds. After a final line feed there is an empty last line, as when Sentinel
-/// rewrites the file.
+/// rewrites the file. A byte order mark at the beginning of a line is left out.
 pub fn lines(text: &[u8]) -> impl Iterator<Item = &[u8]> {
-    text.split(|&byte| byte == b'\n')
+    text.split(|&byte| byte == b'\n').map(without_mark)
 }
 
 /// Removes blanks and line breaks at both ends of a line.

@@ -2,16 +2,14 @@
 
 use std::path::{Component, Path, PathBuf};
 
+use super::limits::{MAX_INCLUDES, too_many_includes};
 use super::system::System;
 
-/// Limit for the number of files that a pattern can match.
-const MAX_FILES: usize = 1000;
-
 /// The matching files in alphabetical order. A path without `*`, `?` or `[` is returned even if the file
-/// doesn't exist. A pattern without a match returns no files.
-pub(super) fn expand(pattern: &Path, dir: &Path, system: &dyn System) -> Vec<PathBuf> {
+/// doesn't exist. A pattern without a match returns no files, and one with too many matches an error.
+pub(super) fn expand(pattern: &Path, dir: &Path, system: &dyn System) -> Result<Vec<PathBuf>, String> {
     if !is_pattern(pattern) {
-        return vec![dir.join(pattern)];
+        return Ok(vec![dir.join(pattern)]);
     }
     let mut found = vec![dir.to_owned()];
     for component in pattern.components() {
@@ -34,13 +32,15 @@ pub(super) fn expand(pattern: &Path, dir: &Path, system: &dyn System) -> Vec<Pat
                         (!entry.starts_with(b".") || name.starts_with(b".")) && matches(name, entry)
                     });
                     next.extend(names.into_iter().map(|entry| folder.join(entry)));
-                    next.truncate(MAX_FILES);
+                    if next.len() > MAX_INCLUDES {
+                        return Err(too_many_includes());
+                    }
                 }
                 next
             }
         };
     }
-    found
+    Ok(found)
 }
 
 fn is_pattern(path: &Path) -> bool {

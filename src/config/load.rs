@@ -9,12 +9,16 @@ use super::database_url::without_password;
 use super::directives::Directives;
 use super::general::{General, UserLine};
 use super::kubernetes::Coordination;
+use super::limits::Usage;
+use super::no_effect::{NoEffect, is_of_module};
 use super::refusal::{Cause, Refusal};
 use super::sentinel_lines::Queued;
 use super::system::System;
 use super::values::Values;
-use super::{Config, Identity, grammar, include, sentinel_lines, table};
+use super::{Config, Identity, grammar, include, numbers, sentinel_lines, table};
+use crate::files::text::decode;
 use crate::types::action::Level;
+use crate::types::text::cut;
 
 /// The sources that the command line specifies.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -50,6 +54,8 @@ const COMMANDS: [&str; 15] = [
 
 /// Limit for the nesting of `include`.
 const MAX_INCLUDE_DEPTH: usize = 16;
+/// Longest part of a line that an error shows, in bytes.
+const LONGEST_SHOWN: usize = 1024;
 
 /// The configuration, and log lines about loading it.
 #[derive(Clone, Debug)]
@@ -96,6 +102,8 @@ struct Reader<'a> {
     stdin: Vec<u8>,
     /// The identity, if the configuration doesn't set one.
     fallback: Identity,
+    usage: Usage,
+    no_effect: NoEffect,
 }
 
 /// The line that is being read.
@@ -106,7 +114,7 @@ struct Line<'a> {
 
 impl Line<'_> {
     fn shown(&self) -> String {
-        without_password(&String::from_utf8_lossy(self.text))
+        cut(&without_password(&String::from_utf8_lossy(self.text)), LONGEST_SHOWN).to_owned()
     }
 
     fn refuse(&self, message: impl Into<String>) -> Cause {
@@ -131,6 +139,8 @@ impl<'a> Reader<'a> {
             dir: system.current_dir().unwrap_or_else(|_| PathBuf::from("/")),
             stdin: Vec::new(),
             fallback: sources.identity,
+            usage: Usage::default(),
+            no_effect: NoEffect::default(),
         }
     }
 
@@ -147,11 +157,9 @@ impl<'a> Reader<'a> {
         }
         if sources.stdin {
             self.notes.push((Level::Notice, "Reading config from stdin".to_owned()));
-            let more = self
-                .system
-                .read_stdin()
-                .map_err(|error| Cause::Logged(format!("Error reading stdin: {}", reason(&error))))?;
-            text.extend_from_slice(&more);
+            let failed = |error| Cause::Logged(format!("Error reading stdin: {}", reason(&error)));
+            let more = self.system.read_stdin().map_err(failed)?;
+            text.extend_from_slice(&decode(&more).map_err(failed)?);
             self.stdin = more;
         }
         if !sources.options.is_empty() {
@@ -184,7 +192,10 @@ impl<'a> Reader<'a> {
         let path = path.unwrap_or_default();
         let identity = self.identity();
         let own = std::mem::take(&mut self.own);
-        Ok(Config { path, general, settings, own, coordination, identity })
+        let (misread_numbers, warnings) = numbers::find(&self.queue);
+        let warnings = warnings.into_iter().chain(self.no_effect.warning());
+        self.notes.extend(warnings.map(|warning| (Level::Warning, warning)));
+        Ok(Config { path, general, settings, own, coordination, identity, misread_numbers })
     }
 
     /// The settings for the coordination by Leases, checked.
@@ -211,7 +222,7 @@ impl<'a> Reader<'a> {
     }
 
     fn read_file(&self, path: &Path) -> Result<Vec<u8>, Cause> {
-        self.system.read(path).map_err(|error| {
+        self.system.read(path).and_then(|bytes| Ok(decode(&bytes)?.into_owned())).map_err(|error| {
             Cause::Logged(format!(
                 "Fatal error, can't open config file '{}': {}",
                 path.display(),
@@ -233,10 +244,13 @@ impl<'a> Reader<'a> {
                 .collect::<Result<Vec<_>, _>>()
                 .map_err(|_| line.refuse("the configuration must be UTF-8"))?;
             if depth > 0 {
-                self.included.insert(directive_words(words.clone()));
+                let words = directive_words(words.clone());
+                self.included.insert(numbers::as_read(&words).unwrap_or(words));
             }
             if let Some((name, values)) = words.split_first() {
-                self.read_line(&line, &name.to_ascii_lowercase(), values, depth)?;
+                let name = name.to_ascii_lowercase();
+                self.read_line(&line, &name, values, depth)?;
+                self.no_effect.note(&name);
             }
         }
         Ok(())
@@ -285,6 +299,7 @@ impl<'a> Reader<'a> {
             // The option `--sentinel` becomes this line.
             ("sentinel", []) => {}
             ("sentinel", _) => {
+                self.usage.add_sentinel_line(values).map_err(|message| line.refuse(message))?;
                 let (words, included) = (values.to_vec(), depth > 0);
                 self.queue.push(Queued { line: line.number, text: line.shown(), words, included });
             }
@@ -297,7 +312,7 @@ impl<'a> Reader<'a> {
             (name, values) => {
                 if let Some(spec) = table::find(name) {
                     self.values.set(spec, values).map_err(|message| line.refuse(message))?;
-                } else if !name.contains('.') {
+                } else if !is_of_module(name) {
                     return Err(line.refuse(BAD_DIRECTIVE));
                 } else if values.is_empty() {
                     return Err(line.refuse("Module config specified without value"));
@@ -341,12 +356,16 @@ impl<'a> Reader<'a> {
         if depth >= MAX_INCLUDE_DEPTH {
             return Err(line.refuse("include is nested too deeply"));
         }
-        for file in include::expand(Path::new(pattern), &self.dir, self.system) {
+        let refuse = |message: String| line.refuse(message);
+        let files = include::expand(Path::new(pattern), &self.dir, self.system).map_err(refuse)?;
+        self.usage.add_include(files.len()).map_err(refuse)?;
+        for file in files {
             // A common way to include no file.
             if file == Path::new("/dev/null") {
                 continue;
             }
             let text = self.read_file(&file)?;
+            self.usage.add_included_bytes(text.len()).map_err(refuse)?;
             self.read_text(&text, depth + 1)?;
         }
         Ok(())

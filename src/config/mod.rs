@@ -9,7 +9,10 @@ pub mod general;
 pub mod grammar;
 mod include;
 pub mod kubernetes;
+mod limits;
 pub mod load;
+mod no_effect;
+mod numbers;
 pub mod refusal;
 pub mod repair;
 pub mod rewrite;
@@ -31,6 +34,7 @@ pub use general::General;
 pub use load::{Loaded, Sources, load};
 pub use refusal::Refusal;
 
+use crate::types::misread::MisreadNumbers;
 use crate::types::settings::Settings;
 
 /// The complete configuration.
@@ -49,4 +53,9 @@ pub struct Config {
     pub coordination: Option<Coordination>,
     /// The product that the daemon identifies as.
     pub identity: Identity,
+    /// The numbers in `sentinel` lines that contain other text.
+    pub misread_numbers: MisreadNumbers,
 }
+
+#[cfg(test)]
+mod tests;

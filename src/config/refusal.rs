@@ -50,7 +50,9 @@ impl Refusal {
         match &self.cause {
             Cause::Statement { line, message } => {
                 let version = match self.identity {
-                    Identity::Redis70 | Identity::Redis80 => format!("Redis {}", self.identity.version()),
+                    Identity::Redis70 | Identity::Redis80 | Identity::Redis88 => {
+                        format!("Redis {}", self.identity.version())
+                    }
                     Identity::Valkey80 | Identity::Valkey91 => format!("Version {}", self.identity.version()),
                 };
                 let place = line.as_ref().map_or_else(String::new, |(number, text)| {

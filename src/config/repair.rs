@@ -25,7 +25,7 @@ const fn lower(wrong: u64) -> u64 {
 #[must_use]
 pub fn repair(text: &[u8]) -> (Vec<u8>, usize) {
     let mut count = 0;
-    let lines = text.split(|byte| *byte == b'\n').map(|line| match repaired(line) {
+    let lines = grammar::lines(text).map(|line| match repaired(line) {
         Some(line) => {
             count += 1;
             line

@@ -13,9 +13,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use super::general::General;
 use super::grammar::{quote, quote_if_needed};
 use super::load::directive_words;
+use super::no_effect::is_of_module;
 use super::value::write_memory;
 use super::values::OUTPUT_CLASSES;
-use super::{grammar, rewrite_sentinel, table};
+use super::{grammar, numbers, rewrite_sentinel, table};
 use crate::types::settings::Settings;
 
 /// The comment above appended lines.
@@ -84,12 +85,14 @@ pub(super) struct Draft<'a> {
     slots: BTreeMap<String, VecDeque<usize>>,
     blank_unused: BTreeSet<String>,
     signed: bool,
+    /// The lines with text in a number, such as `5s`, by their words as they are read.
+    typed: BTreeMap<Vec<String>, String>,
 }
 
 impl<'a> Draft<'a> {
     fn read(old: Option<&[u8]>, included: &'a BTreeSet<Vec<String>>) -> Self {
         let (lines, slots, blank_unused) = (Vec::new(), BTreeMap::new(), BTreeSet::new());
-        let mut draft = Self { included, lines, slots, blank_unused, signed: false };
+        let mut draft = Self { included, lines, slots, blank_unused, signed: false, typed: BTreeMap::new() };
         for raw in old.into_iter().flat_map(grammar::lines) {
             draft.read_line(raw);
         }
@@ -106,6 +109,11 @@ impl<'a> Draft<'a> {
         let key = grammar::split_words(line).ok().and_then(|words| key(&words));
         match key {
             Some(Key::Slot(name)) => {
+                if let Some(read) = words(line).and_then(|words| numbers::as_read(&words))
+                    && let Ok(typed) = str::from_utf8(line)
+                {
+                    self.typed.insert(read, typed.to_owned());
+                }
                 self.slots.entry(name).or_default().push_back(self.lines.len());
                 self.lines.push(line.to_owned());
             }
@@ -130,6 +138,7 @@ impl<'a> Draft<'a> {
             self.keep(key, |kept| kept == words);
             return;
         }
+        let line = self.as_typed(line);
         let slot = self.slots.get_mut(key).and_then(VecDeque::pop_front);
         match slot.and_then(|index| self.lines.get_mut(index)) {
             Some(old) => *old = line.into_bytes(),
@@ -142,6 +151,14 @@ impl<'a> Draft<'a> {
             }
             None => {}
         }
+    }
+
+    /// Keeps `5s` while the setting is still 5. Otherwise the mistake would stay, and its warning would end.
+    fn as_typed(&self, line: String) -> String {
+        if self.typed.is_empty() {
+            return line;
+        }
+        words(line.as_bytes()).and_then(|words| self.typed.get(&words)).cloned().unwrap_or(line)
     }
 
     /// As [`Draft::emit`] with `forced`, but also uses free slots of older names: `keys` are tried in their
@@ -165,9 +182,8 @@ impl<'a> Draft<'a> {
 
     /// Whether an included file contains a line that begins with these words.
     pub(super) fn is_included(&self, start: &[&str]) -> bool {
-        self.included.iter().any(|words| {
-            words.len() >= start.len() && words.iter().zip(start).all(|(word, start)| word == start)
-        })
+        let start: Vec<String> = start.iter().map(|word| (*word).to_owned()).collect();
+        self.included.range(start.clone()..).next().is_some_and(|words| words.starts_with(&start))
     }
 
     /// The slots of `key` that are still free at the end become empty lines.
@@ -223,7 +239,7 @@ fn key(words: &[grammar::Word]) -> Option<Key> {
         "sentinel" => Key::Slot(rewrite_sentinel::key(&word(1).unwrap_or_default())),
         _ => match table::find(&name) {
             Some(spec) => Key::Slot(spec.name.to_owned()),
-            None if name.contains('.') => Key::Kept,
+            None if is_of_module(&name) => Key::Kept,
             None => return None,
         },
     })

@@ -21,9 +21,12 @@ use super::load::reason;
 use super::rewrite::{State, rewrite};
 use super::system::read_regular;
 use super::values::Values;
-use super::{Config, General};
+use super::{Config, General, limits};
+use crate::files::text::decode;
 use crate::types::action::Level;
 use crate::types::settings::Settings;
+
+const BEYOND_LIMITS: &str = "Did not write the new config file, because the next start would refuse it";
 
 /// Writes the configuration file.
 #[derive(Debug)]
@@ -132,7 +135,10 @@ impl<D: Disk> Store<D> {
         };
         let mut general = self.general.clone();
         general.set_loglevel(level);
-        let new = rewrite(old.as_deref(), &State { general: &general, users, settings });
+        let text =
+            old.as_deref().map(decode).transpose().map_err(failed("Could not read the config file"))?;
+        let new = rewrite(text.as_deref(), &State { general: &general, users, settings });
+        limits::check_saved_groups(settings, &general).map_err(failed(BEYOND_LIMITS))?;
         if old.as_deref() == Some(new.as_slice()) && !self.last_write_failed.load(Ordering::Relaxed) {
             return Ok(Saved::Unchanged);
         }
@@ -153,7 +159,7 @@ impl<D: Disk> Store<D> {
         }
     }
 
-    /// Changes the text of the file. Nothing is written if `change` returns `None`.
+    /// Changes the text of the file, and writes it as UTF-8. Nothing is written if `change` returns `None`.
     ///
     /// # Errors
     /// The file can't be read or written.
@@ -161,10 +167,13 @@ impl<D: Disk> Store<D> {
         let failed = |source| WriteError { step: "Could not read the config file".to_owned(), source };
         let path = self.disk.target(&self.path).map_err(failed)?;
         let old = self.disk.read(&path).map_err(failed)?;
-        change(&old).map_or(Ok(Saved::Unchanged), |new| self.put(&path, Some(&old), &new))
+        change(&decode(&old).map_err(failed)?)
+            .map_or(Ok(Saved::Unchanged), |new| self.put(&path, Some(&old), &new))
     }
 
     fn put(&self, path: &Path, old: Option<&[u8]>, new: &[u8]) -> Result<Saved, WriteError> {
+        limits::check_saved_size(new)
+            .map_err(|source| WriteError { step: BEYOND_LIMITS.to_owned(), source })?;
         let Some(old) = old else { return self.replace(path, new).map(|()| Saved::Written) };
         if self.in_place.load(Ordering::Relaxed) {
             return self.overwrite(path, old, new).map(|()| Saved::Written);

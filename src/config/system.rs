@@ -2,8 +2,9 @@
 
 use std::fs;
 use std::io;
-use std::os::unix::fs::FileTypeExt as _;
 use std::path::{Path, PathBuf};
+
+use crate::files::{self, LARGEST_CONFIG};
 
 /// The operations that the configuration loader needs.
 pub trait System {
@@ -70,9 +71,7 @@ impl System for RealSystem {
     }
 
     fn read_stdin(&self) -> io::Result<Vec<u8>> {
-        let mut text = Vec::new();
-        io::Read::read_to_end(&mut io::stdin().lock(), &mut text)?;
-        Ok(text)
+        files::read_to_limit(io::stdin().lock(), LARGEST_CONFIG)
     }
 
     fn list(&self, folder: &Path) -> io::Result<Vec<PathBuf>> {
@@ -96,22 +95,15 @@ impl System for RealSystem {
 /// there.
 const STREAMS: [&str; 5] = ["/dev/stdin", "/dev/stdout", "/dev/stderr", "/dev/fd", "/proc"];
 
-/// Reads a regular file. Other kinds are refused before they are opened: a FIFO would block until something
-/// writes to it, and a device can be endless.
+/// Reads a regular file that is not larger than a configuration file may be.
 pub(crate) fn read_regular(path: &Path) -> io::Result<Vec<u8>> {
-    let refuse = |what: &str| Err(io::Error::other(format!("it is {what}, not a regular file")));
+    read_lasting(path, LARGEST_CONFIG)
+}
+
+/// Reads a regular file of at most `limit` bytes that is still there at the next start.
+pub(crate) fn read_lasting(path: &Path, limit: usize) -> io::Result<Vec<u8>> {
     if STREAMS.iter().any(|stream| path.starts_with(stream)) {
-        return refuse("a stream of this process");
+        return Err(io::Error::other("it is a stream of this process, not a regular file"));
     }
-    let kind = fs::metadata(path)?.file_type();
-    if kind.is_fifo() {
-        refuse("a FIFO")
-    } else if kind.is_socket() {
-        refuse("a socket")
-    } else if kind.is_char_device() || kind.is_block_device() {
-        refuse("a device")
-    } else {
-        // For a folder the system returns a well-known error.
-        fs::read(path)
-    }
+    files::read(path, limit)
 }

@@ -47,6 +47,12 @@ pub fn find(word: &str) -> Option<&'static Spec> {
     })
 }
 
+/// Whether a directive concerns data, persistence, replication or a cluster. These are the last ones in [`TABLE`].
+pub(super) fn is_for_data_nodes(name: &str) -> bool {
+    let mut specs = TABLE.iter().skip_while(|spec| spec.name != "activerehashing");
+    find(name).is_some_and(|found| specs.any(|spec| spec.name == found.name))
+}
+
 /// All directives that have a single value.
 #[rustfmt::skip]
 pub const TABLE: &[Spec] = &[
@@ -119,7 +125,7 @@ pub const TABLE: &[Spec] = &[
     spec("dir", Kind::Text, ""),
     spec("loglevel", Kind::Choice(&["debug", "verbose", "notice", "warning", "nothing"]), "notice"),
     spec("logfile", Kind::Text, ""),
-    spec("log-format", Kind::Choice(&["legacy", "logfmt"]), "legacy"),
+    spec("log-format", Kind::Choice(&["legacy", "logfmt", "json"]), "legacy"),
     spec("log-timestamp-format", Kind::Choice(&["legacy", "iso8601", "milliseconds"]), "legacy"),
     spec("hide-user-data-from-log", Kind::Bool, "yes"),
     spec("syslog-enabled", Kind::Bool, "no"),
@@ -193,6 +199,9 @@ pub const TABLE: &[Spec] = &[
     spec("set-max-intset-entries", LONG, "512"),
     spec("set-max-listpack-entries", LONG, "128"),
     spec("set-max-listpack-value", LONG, "64"),
+    spec("array-slice-size", Kind::Int(256, 65536), "4096"),
+    spec("array-sparse-kmin", Kind::Int(0, 256), "5"),
+    spec("array-sparse-kmax", Kind::Int(0, 256), "10"),
     spec("hll-sparse-max-bytes", MEM, "3000"),
     spec("stream-node-max-bytes", MEM, "4kb"),
     spec("stream-node-max-entries", LONG, "100"),
@@ -209,6 +218,8 @@ pub const TABLE: &[Spec] = &[
     spec("latency-monitor-threshold", LONG, "0"),
     spec("slowlog-log-slower-than", Kind::Int(-1, LONG_MAX), "10000"),
     spec("slowlog-max-len", LONG, "128"),
+    spec("slowlog-entry-max-argc", Kind::Int(2, i32::MAX as i128), "32"),
+    spec("slowlog-entry-max-string-len", Kind::Int(1, LONG_MAX), "128"),
     spec("commandlog-execution-slower-than", Kind::Int(-1, LONG_MAX), "10000"),
     spec("commandlog-request-larger-than", Kind::Int(-1, LONG_MAX), "1048576"),
     spec("commandlog-reply-larger-than", Kind::Int(-1, LONG_MAX), "1048576"),
@@ -258,7 +269,7 @@ pub const TABLE: &[Spec] = &[
     spec("repl-timeout", Kind::Int(1, i32::MAX as i128), "60"),
     renamed("repl-ping-replica-period", "repl-ping-slave-period", Kind::Int(1, i32::MAX as i128), "10"),
     spec("repl-disable-tcp-nodelay", Kind::Bool, "no"),
-    spec("repl-diskless-load", Kind::Choice(&["disabled", "on-empty-db", "swapdb", "flush-before-load", "always"]), "disabled"),
+    spec("repl-diskless-load", Kind::Choice(&["disabled", "on-empty-db", "swapdb", "flushdb", "flush-before-load", "always"]), "disabled"),
     spec("repl-diskless-sync", Kind::Bool, "yes"),
     spec("repl-diskless-sync-delay", INT, "5"),
     spec("repl-diskless-sync-max-replicas", INT, "0"),
@@ -309,7 +320,9 @@ pub const TABLE: &[Spec] = &[
     spec("cluster-slot-migration-handoff-max-lag-bytes", MEM, "1mb"),
     spec("cluster-slot-migration-write-pause-timeout", LONG, "10000"),
     spec("cluster-slot-migration-max-archived-tasks", LONG, "32"),
-    spec("slot-migration-max-failover-repl-bytes", Kind::Int(-1, LONG_MAX), "0"),
+    spec("cluster-slot-migration-sync-buffer-drain-timeout", LONG, "60000"),
+    // A number of bytes, or -1.
+    spec("slot-migration-max-failover-repl-bytes", Kind::Words, "0"),
 ];
 
 #[cfg(test)]

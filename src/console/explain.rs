@@ -39,6 +39,10 @@ fn print(explanation: &Explanation, terminal: &mut Terminal) -> Result<(), Failu
         let rows: Vec<_> = std::iter::once(head).chain(replicas.iter().map(row)).collect();
         terminal.columns(&rows, &[])?;
     }
+    for refusal in &explanation.facts.refusals {
+        terminal.line("")?;
+        terminal.paragraph("", &refusal.text(explanation.facts.now))?;
+    }
     for (index, remedy) in explanation.remedies.iter().enumerate() {
         if index == 0 {
             terminal.line("")?;

@@ -206,8 +206,10 @@ fn facts(
         down_after_ms,
         failover_timeout_ms: primary.number("failover-timeout").unwrap_or(0),
         parallel_syncs: primary.number("parallel-syncs").and_then(|value| value.try_into().ok()).unwrap_or(1),
+        misread_numbers: Vec::new(),
         requested: None,
         missing_rights: Vec::new(),
+        refusals: Vec::new(),
     }
 }
 

@@ -2,6 +2,7 @@
 //! saved state.
 
 pub mod clock;
+mod credential;
 mod driver;
 pub(crate) mod file_saver;
 pub(crate) mod journal;

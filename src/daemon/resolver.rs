@@ -105,8 +105,8 @@ impl Lookups {
 }
 
 async fn first_address(host: String) -> Option<IpAddr> {
-    let found = tokio::net::lookup_host((host, 0)).await.ok()?.next();
-    found.as_ref().map(SocketAddr::ip)
+    let found = crate::dns::lookup(&host, 0).await.ok()?;
+    found.first().map(SocketAddr::ip)
 }
 
 #[cfg(test)]

@@ -1,13 +1,14 @@
 //! Credentials in files, such as mounted Secrets: read at the start, and again when they change.
 
 use std::cell::RefCell;
-use std::path::{Path, PathBuf};
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
+use super::credential::Credential;
 use super::driver::Driver;
 use crate::config::directives::CredentialFile;
-use crate::config::system::read_regular;
+use crate::config::system::read_lasting;
+use crate::files::LARGEST_SECRET;
 use crate::types::action::Level;
 use crate::types::input::Input;
 
@@ -21,8 +22,8 @@ pub(crate) struct Secrets {
     known: RefCell<Vec<Option<Content>>>,
 }
 
-/// A file's first two lines, or the error text. The lines are secret and must not be logged.
-type Content = Result<[Option<String>; 2], String>;
+/// A file's credential, or the error text.
+type Content = Result<Credential, String>;
 
 impl Secrets {
     pub(crate) fn new(files: Vec<CredentialFile>) -> Self {
@@ -32,14 +33,14 @@ impl Secrets {
 
     /// Reads all files and passes them to the engine. Blocks, so it may be called only during the start.
     pub(crate) fn read_first(&self, driver: &Driver) {
-        let contents = self.paths().iter().map(|path| read(path)).collect();
+        let contents = self.files.iter().map(read).collect();
         self.update(driver, contents);
     }
 
     /// Reads all files without blocking the loop, and passes those that changed to the engine.
     pub(crate) async fn read_again(&self, driver: &Driver) {
-        let paths = self.paths();
-        let reading = tokio::task::spawn_blocking(move || paths.iter().map(|path| read(path)).collect());
+        let files = self.files.clone();
+        let reading = tokio::task::spawn_blocking(move || files.iter().map(read).collect());
         if let Ok(contents) = reading.await {
             self.update(driver, contents);
         }
@@ -54,10 +55,6 @@ impl Secrets {
         }
     }
 
-    fn paths(&self) -> Vec<PathBuf> {
-        self.files.iter().map(|file| file.path.clone()).collect()
-    }
-
     fn update(&self, driver: &Driver, contents: Vec<Content>) {
         for (index, (file, content)) in self.files.iter().zip(contents).enumerate() {
             // The borrow must end before the driver is called.
@@ -68,7 +65,13 @@ impl Secrets {
             };
             match content {
                 content if before.as_ref() == Some(&content) => {}
-                Ok([value, former]) => {
+                Ok(Credential { value, former, literal, warning }) => {
+                    if let Some(warning) = warning {
+                        let text = format!("the credential file '{}' {warning}", file.path.display());
+                        driver.journal().line(Level::Warning, None, &text);
+                    }
+                    // After a change the engine tries the previous password instead.
+                    let former = former.or(literal.filter(|_| !matches!(before, Some(Ok(_)))));
                     driver.handle(Input::Secret { secret: file.target.clone(), value, former });
                     if before.is_some() {
                         let text = format!(
@@ -90,34 +93,27 @@ impl Secrets {
     }
 }
 
-fn read(path: &Path) -> Content {
-    let text = read_regular(path).map_err(|error| error.to_string())?;
-    let text = String::from_utf8(text).map_err(|error| error.to_string())?;
-    let mut lines = text.lines().map(|line| (!line.is_empty()).then(|| line.to_owned()));
-    Ok([lines.next().flatten(), lines.next().flatten()])
+fn read(file: &CredentialFile) -> Content {
+    let bytes = read_lasting(&file.path, LARGEST_SECRET);
+    bytes.and_then(|bytes| Credential::parse(&bytes, &file.target)).map_err(|error| error.to_string())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::types::input::Secret;
 
     #[test]
-    fn the_first_line_is_the_credential_and_the_second_the_former_one() {
+    fn a_missing_file_a_large_one_and_a_fifo_are_refused() {
         let dir = tempfile::tempdir().unwrap();
-        let path = dir.path().join("pass");
-        for (text, expected) in [
-            ("se cret\n", [Some("se cret"), None]),
-            ("a\r\nb\nc\n", [Some("a"), Some("b")]),
-            ("x", [Some("x"), None]),
-            ("", [None, None]),
-            ("\n", [None, None]),
-        ] {
-            std::fs::write(&path, text).unwrap();
-            assert_eq!(read(&path), Ok(expected.map(|line| line.map(str::to_owned))), "{text:?}");
-        }
-        assert!(read(&dir.path().join("none")).unwrap_err().contains("No such file"));
+        let error = |name: &str| {
+            read(&CredentialFile { target: Secret::FleetKey, path: dir.path().join(name) }).err().unwrap()
+        };
+        assert!(error("none").contains("No such file"));
+        std::fs::write(dir.path().join("large"), vec![b'a'; LARGEST_SECRET + 1]).unwrap();
+        assert!(error("large").contains("limit of 1 MiB"));
         let fifo = dir.path().join("fifo");
         assert!(std::process::Command::new("mkfifo").arg(&fifo).status().unwrap().success());
-        assert!(read(&fifo).unwrap_err().contains("a FIFO"));
+        assert!(error("fifo").contains("a FIFO"));
     }
 }

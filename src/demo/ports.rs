@@ -41,6 +41,7 @@ impl Port {
     fn try_reserve(number: u16) -> Option<Self> {
         let name = SocketAddr::from_abstract_name(format!("vedette-port-{number}")).ok()?;
         let reservation = UnixListener::bind_addr(&name).ok()?;
+        #[expect(clippy::disallowed_methods, reason = "this is an address, not a name")]
         TcpListener::bind(("127.0.0.1", number)).ok()?;
         Some(Self { number, _reservation: reservation })
     }

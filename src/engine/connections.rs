@@ -3,7 +3,7 @@
 
 use super::coordination::Coordination;
 use super::monitor::role::ReportedRole;
-use super::monitor::{self, access, fast_down, info, opinions, requests, role};
+use super::monitor::{self, access, changes, fast_down, info, opinions, requests, role};
 use super::state::State;
 use super::state::context::Context;
 use super::state::group::Group;
@@ -113,7 +113,9 @@ fn answered(
     // A peer may belong to several groups. Some requests are about one of them.
     let users = match &tag {
         Tag::Ignore => return,
-        Tag::Ping | Tag::Info(_) | Tag::Role(_) | Tag::Subscribe => state.users(id),
+        Tag::Ping | Tag::Info(_) | Tag::Role(_) | Tag::Subscribe | Tag::Change(_) | Tag::RoleAlone => {
+            state.users(id)
+        }
         Tag::Publish(about) | Tag::IsDown(about, _) | Tag::Coordination(about, _) => {
             state.user(id, *about).map(|which| (*about, which)).into_iter().collect()
         }
@@ -133,6 +135,14 @@ fn answered(
         let Some(group) = groups.get_mut(&group) else { continue };
         let may_change_more = match tag {
             Tag::Ignore => false,
+            Tag::Change(change) => {
+                changes::on_reply(group, &which, change, reply, &mut cx);
+                true
+            }
+            Tag::RoleAlone => {
+                changes::on_role_alone(group, &which, reply, &mut cx);
+                true
+            }
             Tag::Ping => {
                 monitor::on_ping_reply(group, &which, reply.text().unwrap_or_default(), &mut cx);
                 false

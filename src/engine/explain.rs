@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::coordination::{Coordination, Plan};
+use super::monitor::changes;
 use super::select::Candidate;
 use super::state::State;
 use super::state::addresses::Address;
@@ -15,8 +16,8 @@ use super::state::instance::Instance;
 use crate::protocol::info::Info;
 use crate::protocol::role::Role;
 use crate::types::explanation::{
-    Activity, Daemon, Explanation, Facts, Node, Obstacle, Preference, Replica, Requested, Server, Uncounted,
-    Writes,
+    Activity, Daemon, Explanation, Facts, Node, Obstacle, Preference, Refusal, Replica, Requested, Server,
+    Uncounted, Writes,
 };
 use crate::types::ids::GroupId;
 use crate::types::text::with_port;
@@ -74,9 +75,29 @@ fn facts(group: &Group, coordination: &dyn Coordination, cx: &Context<'_>) -> Fa
         down_after_ms: u64::try_from(group.options.down_after.as_millis()).unwrap_or(u64::MAX),
         failover_timeout_ms: u64::try_from(group.options.failover_timeout.as_millis()).unwrap_or(u64::MAX),
         parallel_syncs: group.options.parallel_syncs,
+        misread_numbers: cx.shared.node.misread_numbers.of(&group.name),
         requested: Some(&group.order.requested).filter(|asked| **asked != Requested::default()).cloned(),
         missing_rights: group.missing_rights.iter().map(|right| (*right).to_owned()).collect(),
+        refusals: refusals(group, cx),
     }
+}
+
+/// What the data nodes have refused. A role that can't be changed comes first.
+fn refusals(group: &Group, cx: &Context<'_>) -> Vec<Refusal> {
+    let nodes = std::iter::once(&group.primary).chain(group.replicas.values());
+    let of = |node| {
+        changes::refusals(group, node, cx).into_iter().map(move |(change, refused)| (change, node, refused))
+    };
+    let mut all: Vec<_> = nodes.flat_map(of).filter(|(.., refused)| !refused.is_temporary()).collect();
+    all.sort_by_key(|(change, ..)| *change);
+    let all = all.into_iter().map(|(change, node, refused)| Refusal {
+        node: shown(&node.address, cx),
+        command: change.command().to_owned(),
+        reply: refused.reply.clone(),
+        effect: change.effect().to_owned(),
+        at: refused.at.as_millis(),
+    });
+    all.collect()
 }
 
 fn shown(address: &Address, cx: &Context<'_>) -> String {

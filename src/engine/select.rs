@@ -1,8 +1,24 @@
 //! Which replica is promoted: a pure function of what is known about each.
 
 use std::cmp::Reverse;
+use std::time::Duration;
 
 use crate::types::explanation::Preference;
+
+/// How long the primary's return is awaited if no replica has all data, unless `empty-replica-wait-milliseconds` sets
+/// another time.
+pub(crate) const EMPTY_REPLICA_WAIT: Duration = Duration::from_secs(60);
+
+/// How much of the group's data a replica holds. The best comes first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Holding {
+    /// All that its primary sent it.
+    All,
+    /// It is loading data, or has not finished a synchronization since it became a replica. What it holds may be old.
+    Part,
+    /// It is empty, although the group had data.
+    Nothing,
+}
 
 /// What decides whether a replica is chosen.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,23 +32,26 @@ pub(crate) struct Candidate {
     /// will. Choosing it completes a switchover whose daemon has died, with the same result whichever daemon
     /// leads.
     pub(crate) followed: bool,
-    /// It is loading data, or has copied the data set of a primary that had lost its own.
-    pub(crate) emptied: bool,
+    pub(crate) holding: Holding,
+    /// It lost its link earlier than another replica, which has received more.
+    pub(crate) lags: bool,
+    /// It has lately refused to change its role.
+    pub(crate) refuses: bool,
     pub(crate) priority: u32,
     pub(crate) offset: u64,
     /// Down, disconnected, silent, without INFO, or disconnected from the primary for too long.
     pub(crate) is_excluded: bool,
 }
 
-/// The best candidate. The criteria, in order: the primary replicates from it; it reports itself as a
-/// replica; it has its data; lowest priority number (0 is never chosen); highest replication offset; smallest
+/// The best candidate. The criteria, in order: the primary replicates from it; it has the data; it accepts
+/// SLAVEOF and reports itself as a replica; lowest priority number (0 is never chosen); highest replication offset; smallest
 /// run id. An unknown run id comes last.
 pub(crate) fn best(candidates: &[Candidate]) -> Option<&Candidate> {
     candidates.iter().filter(|candidate| candidate.is_eligible()).min_by_key(|candidate| candidate.rank())
 }
 
 /// What is compared, in this order. The smallest comes first.
-type Rank = (bool, bool, bool, u32, Reverse<u64>, (bool, String, String));
+type Rank = (bool, (Holding, bool), (bool, bool), u32, Reverse<u64>, (bool, String, String));
 
 impl Candidate {
     pub(crate) const fn is_eligible(&self) -> bool {
@@ -42,7 +61,14 @@ impl Candidate {
     pub(crate) fn rank(&self) -> Rank {
         let run_id = self.run_id.to_ascii_lowercase();
         let name = (run_id.is_empty(), run_id, self.name.clone());
-        (!self.followed, self.stray, self.emptied, self.priority, Reverse(self.offset), name)
+        (
+            !self.followed,
+            (self.holding, self.lags),
+            (self.refuses, self.stray),
+            self.priority,
+            Reverse(self.offset),
+            name,
+        )
     }
 
     /// Why this candidate comes before `next`: the first difference that [`best`] finds.
@@ -50,8 +76,8 @@ impl Candidate {
         let (own, other) = (self.rank(), next.rank());
         let differences = [
             (own.0 != other.0, Preference::Followed),
-            (own.1 != other.1, Preference::Role),
-            (own.2 != other.2, Preference::Data),
+            (own.1 != other.1, Preference::Data),
+            (own.2 != other.2, Preference::Role),
             (own.3 != other.3, Preference::Priority),
             (own.4 != other.4, Preference::Offset),
         ];
@@ -70,7 +96,9 @@ mod tests {
             run_id: run_id.to_owned(),
             stray: false,
             followed: false,
-            emptied: false,
+            holding: Holding::All,
+            lags: false,
+            refuses: false,
             priority,
             offset,
             is_excluded: false,
@@ -112,8 +140,12 @@ mod tests {
 
     #[test]
     fn replica_without_its_data_comes_after_those_with_data() {
-        let emptied = Candidate { emptied: true, ..candidate("a", 1, 9, "a") };
+        let emptied = Candidate { holding: Holding::Nothing, ..candidate("a", 1, 9, "a") };
         assert_eq!(choice(&[emptied.clone(), candidate("b", 100, 5, "b")]), Some("b"));
+        let stray = Candidate { stray: true, refuses: true, ..candidate("c", 100, 5, "c") };
+        let part = Candidate { holding: Holding::Part, ..candidate("d", 50, 5, "d") };
+        assert_eq!(choice(&[emptied.clone(), part.clone(), stray]), Some("c"));
+        assert_eq!(choice(&[emptied.clone(), part]), Some("d"));
         assert_eq!(choice(&[emptied]), Some("a"));
     }
 

@@ -4,13 +4,12 @@ use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
 use std::time::Duration;
 
-use sqlx::any::AnyConnectOptions;
-use sqlx::sqlite::SqliteConnectOptions;
-use sqlx::{AnyConnection, AssertSqlSafe, ConnectOptions, Connection, Executor};
 use tokio::runtime::Runtime;
 use tokio::time::timeout;
 
 use super::Error;
+use super::connection::Connection;
+use super::connection::Parameter::{Number, Text};
 use crate::config::{DatabaseUrl, HistoryPlace};
 use crate::types::history::FailoverRecord;
 use crate::types::text::cut;
@@ -81,8 +80,7 @@ impl Database {
         {
             return Ok((Vec::new(), 0));
         }
-        let rows: Vec<String> =
-            self.run(async |connection| Ok(sqlx::query_scalar(LOAD).fetch_all(connection).await?))?;
+        let rows = self.run(async |connection| Ok(connection.run(LOAD).await?))?;
         let (mut records, mut unreadable): (Vec<FailoverRecord>, _) = (Vec::new(), 0);
         let mut places: BTreeMap<(String, u64), usize> = BTreeMap::new();
         for row in rows {
@@ -110,8 +108,8 @@ impl Database {
     /// Saves records and deletes old ones in one transaction. A record replaces its earlier version. Blocks.
     pub(super) fn save(&self, records: &VecDeque<FailoverRecord>) -> Result<(), Error> {
         self.run(async |connection| {
-            let [remove, add, remove_old] = [REMOVE, ADD, REMOVE_OLD].map(|text| numbered(text, connection));
-            let mut transaction = connection.begin().await?;
+            // After an error the connection is closed, which ends the transaction.
+            connection.run("BEGIN").await?;
             for record in records {
                 let mut record = record.clone();
                 if record.leader == FailoverRecord::OWN {
@@ -119,29 +117,28 @@ impl Database {
                 }
                 // PostgreSQL's texts can't have a zero byte.
                 let group = cut(&record.group, LONGEST).replace('\0', "");
-                let query = |statement: &str| {
-                    let query = sqlx::query(AssertSqlSafe(statement.to_owned()));
-                    query
-                        .bind(signed(record.started_at))
-                        .bind(&group)
-                        .bind(signed(record.epoch))
-                        .bind(&self.me)
-                };
-                query(&remove).execute(&mut *transaction).await?;
-                let add = query(&add).bind(record.result.as_deref().unwrap_or_default());
-                add.bind(serde_json::to_string(&record)?).execute(&mut *transaction).await?;
+                let key = [
+                    Number(signed(record.started_at)),
+                    Text(&group),
+                    Number(signed(record.epoch)),
+                    Text(&self.me),
+                ];
+                connection.write(REMOVE, &key).await?;
+                let detail = serde_json::to_string(&record)?;
+                let values = [Text(record.result.as_deref().unwrap_or_default()), Text(&detail)];
+                connection.write(ADD, &[&key[..], &values].concat()).await?;
             }
             if let Some(latest) = records.iter().map(|record| record.started_at).max() {
-                let oldest = signed(latest.saturating_sub(KEPT_FOR));
-                sqlx::query(AssertSqlSafe(remove_old)).bind(oldest).execute(&mut *transaction).await?;
+                connection.write(REMOVE_OLD, &[Number(signed(latest.saturating_sub(KEPT_FOR)))]).await?;
             }
-            Ok(transaction.commit().await?)
+            connection.run("COMMIT").await?;
+            Ok(())
         })
     }
 
     /// Connects and does this work. A connection lasts for one task only: failovers are rare, and a server or a
     /// firewall would close it in between.
-    fn run<T>(&self, work: impl AsyncFnOnce(&mut AnyConnection) -> Result<T, Error>) -> Result<T, Error> {
+    fn run<T>(&self, work: impl AsyncFnOnce(&mut Connection) -> Result<T, Error>) -> Result<T, Error> {
         self.runtime.block_on(async {
             let connection = timeout(CONNECT_TIMEOUT, self.connect()).await;
             let mut connection = connection.map_err(|_| Error::Timeout(CONNECT_TIMEOUT))??;
@@ -154,36 +151,20 @@ impl Database {
     }
 
     /// Connects, and creates the table if it doesn't exist.
-    async fn connect(&self) -> Result<AnyConnection, Error> {
-        let url = match &self.place {
-            HistoryPlace::Sqlite(path) => {
-                let options = SqliteConnectOptions::new().filename(std::path::absolute(path)?);
-                options.create_if_missing(true).to_url_lossy()
-            }
-            HistoryPlace::Server(url) => url.with_password().clone(),
-            HistoryPlace::UrlFile(path) => read_url(path)?.with_password().clone(),
+    async fn connect(&self) -> Result<Connection, Error> {
+        let mut connection = match &self.place {
+            HistoryPlace::Sqlite(path) => Connection::sqlite(path).await?,
+            HistoryPlace::Server(url) => Connection::server(url.with_password()).await?,
+            HistoryPlace::UrlFile(path) => Connection::server(read_url(path)?.with_password()).await?,
         };
-        let mut connection = AnyConnectOptions::from_url(&url)?.disable_statement_logging().connect().await?;
-        if connection.execute(PROBE).await.is_err() {
-            let options = if is_mysql(&connection) { MYSQL_TABLE } else { "" };
-            let created = connection.execute(AssertSqlSafe(format!("{CREATE}{options}"))).await;
+        if connection.run(PROBE).await.is_err() {
+            let options = if connection.is_mysql() { MYSQL_TABLE } else { "" };
+            let created = connection.run(&format!("{CREATE}{options}")).await;
             // Another daemon may have created the table at the same time.
-            connection.execute(PROBE).await.map_err(|error| created.err().unwrap_or(error))?;
+            connection.run(PROBE).await.map_err(|error| created.err().unwrap_or(error))?;
         }
         Ok(connection)
     }
-}
-
-fn is_mysql(connection: &AnyConnection) -> bool {
-    connection.backend_name() == "MySQL"
-}
-
-/// The statement as the server reads it: MySQL's parameters have no numbers.
-fn numbered(statement: &str, connection: &AnyConnection) -> String {
-    if !is_mysql(connection) {
-        return statement.to_owned();
-    }
-    (1..=6).fold(statement.to_owned(), |text, number| text.replace(&format!("${number}"), "?"))
 }
 
 /// SQL has no unsigned numbers.
@@ -193,5 +174,5 @@ fn signed(number: u64) -> i64 {
 
 /// The file is read for each connection, so that a new password is used.
 fn read_url(path: &Path) -> Result<DatabaseUrl, Error> {
-    DatabaseUrl::parse(std::fs::read_to_string(path)?.trim()).map_err(Error::Url)
+    DatabaseUrl::parse(&crate::files::secret::read_url(path)?).map_err(Error::Url)
 }

@@ -3,6 +3,7 @@
 //! A thread of its own does all the work. The event loop only puts records into a bounded queue, and never waits:
 //! if the database is slow, full or gone, the records wait, and the log says so.
 
+mod connection;
 mod database;
 
 use std::collections::VecDeque;

@@ -76,7 +76,11 @@ impl Bound {
     /// The system refuses it.
     pub fn open(addr: &str) -> Result<Self, Error> {
         let fail = |source| Error { addr: addr.to_owned(), source };
-        let listener = TcpListener::bind(addr).map_err(fail)?;
+        let (host, port) = addr.rsplit_once(':').unwrap_or((addr, ""));
+        let port = port.parse().map_err(|_| fail(std::io::ErrorKind::InvalidInput.into()))?;
+        let found = crate::dns::lookup_blocking(host.trim_matches(['[', ']']), port).map_err(fail)?;
+        #[expect(clippy::disallowed_methods, reason = "these are addresses, not names")]
+        let listener = TcpListener::bind(&found[..]).map_err(fail)?;
         listener.set_nonblocking(true).map_err(fail)?;
         let addr = listener.local_addr().map_err(fail)?;
         Ok(Self { listener, addr })

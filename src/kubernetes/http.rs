@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use http_body_util::Limited;
 use hyper_util::client::legacy::Client as HttpClient;
-use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 use kube::client::{Client, ConfigExt};
 use kube::{Config, Error};
@@ -27,8 +26,7 @@ const ANSWER_LIMIT: usize = 64 << 20;
 /// an answer. (The connection pool uses another connection if it finds one closed before any byte was
 /// written.)
 pub(super) fn client(config: &Config) -> Result<Client, Error> {
-    let mut connector = HttpConnector::new();
-    connector.enforce_http(false);
+    let mut connector = crate::dns::http_connector();
     connector.set_nodelay(true);
     connector.set_connect_timeout(Some(CONNECT_LIMIT));
     connector.set_keepalive(Some(KEEPALIVE));

@@ -1,7 +1,7 @@
 //! Reads the address and the credentials of the API server, and detects changes.
 
+use std::io;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
 use kube::Config;
 use kube::config::{AuthInfo, KubeConfigOptions, Kubeconfig, KubeconfigError};
@@ -10,6 +10,7 @@ use rustls::pki_types::pem::PemObject;
 use sha2::{Digest, Sha256};
 
 use super::SetupError;
+use crate::files;
 
 /// The folder with the token of a Pod's ServiceAccount.
 const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
@@ -103,7 +104,7 @@ async fn read_kubeconfig(path: &Path) -> Result<Reading, SetupError> {
     let kubeconfig = Kubeconfig::read_from(path).map_err(wrong)?;
     for named in named_files(&kubeconfig) {
         // The current context may not need this file. If it does, the error follows below.
-        add(&mut hasher, &fs::read(named).unwrap_or_default());
+        add(&mut hasher, &read(Path::new(&named)).unwrap_or_default());
     }
     let config =
         Config::from_custom_kubeconfig(kubeconfig, &KubeConfigOptions::default()).await.map_err(wrong)?;
@@ -122,7 +123,8 @@ fn named_files(kubeconfig: &Kubeconfig) -> Vec<String> {
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, SetupError> {
-    fs::read(path).map_err(|error| SetupError::Read { path: path.display().to_string(), error })
+    files::read_file_or_pipe(path, files::LARGEST_PEM)
+        .map_err(|error| SetupError::Read { path: path.display().to_string(), error })
 }
 
 /// Adds a file to the digest. Its length is added first, so that bytes that move from one file to the next

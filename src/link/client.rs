@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use rustls::ClientConfig;
-use tokio::net::{UnixStream, lookup_host};
+use tokio::net::UnixStream;
 use tokio::time::timeout;
 use tokio_util::codec::Decoder as _;
 
@@ -17,6 +17,7 @@ use super::LinkConfig;
 use super::dial::dial;
 use super::io::{READ_SIZE, Stream};
 use super::replies::ReplyDecoder;
+use crate::dns;
 use crate::protocol::resp::{Reply, encode_request};
 
 /// Why a request failed.
@@ -109,7 +110,7 @@ impl Client {
     /// Connects to the first address of the host that accepts a connection.
     async fn dial(&self) -> Result<Stream, Error> {
         let mut last = io::Error::from(io::ErrorKind::NotFound);
-        for address in lookup_host((self.host.as_str(), self.port)).await? {
+        for address in dns::lookup(&self.host, self.port).await? {
             match dial(address, LinkConfig { tls: self.tls.clone(), ..LinkConfig::default() }).await {
                 Ok((stream, _)) => return Ok(stream),
                 // The server's certificate isn't signed by the CA, or the server doesn't speak TLS on this port.

@@ -3,27 +3,28 @@
 //! Each receiver has a task of its own. The event loop only puts notices into a bounded queue, and never waits.
 
 mod checks;
+mod health;
+mod post;
+mod proxy;
 
 use std::collections::BTreeMap;
+use std::os::unix::fs::FileTypeExt as _;
+use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
-use http::{Request, Uri, header};
-use http_body_util::Full;
-use hyper_rustls::HttpsConnectorBuilder;
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::Connect;
-use hyper_util::rt::TokioExecutor;
+use http::Uri;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout};
 
 pub use self::checks::{CheckReport, FailedChecks};
+use self::health::Health;
+use self::post::Route;
 use crate::config::{MessageForm, MessageReceiver};
-use crate::link::tls::provider;
 use crate::telemetry::Telemetry;
 use crate::types::action::Level;
+use crate::types::explanation::Checkup;
 use crate::types::history::FailoverRecord;
 
 /// Notices that may wait for a receiver. Further ones are dropped.
@@ -37,10 +38,16 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Delivery is retried for this time, with exponential back-off that starts at one second.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(600);
 const LONGEST_WAIT: Duration = Duration::from_secs(60);
+/// Time between two checks of a receiver's URL, proxy and CA certificates.
+const CHECK_PERIOD: Duration = Duration::from_secs(60);
+/// The same while they are wrong, so that `vedette doctor` soon shows a correction.
+const RECHECK_PERIOD: Duration = Duration::from_secs(2);
 /// Where Alertmanager receives alerts.
 const ALERTS: &str = "/api/v2/alerts";
 /// The page with a section for each alert.
-const RUNBOOKS: &str = "https://github.com/vedette-dev/vedette/blob/main/docs/alerts.md#";
+const RUNBOOKS: &str = "docs/alerts.md";
+/// Where the sources of this build are published. The release workflow sets it.
+const SOURCE_URL: Option<&str> = option_env!("VEDETTE_SOURCE_URL");
 /// How long an alert lasts in Alertmanager, unless it is sent again. The attempts of a failover have a pause of six
 /// minutes by default.
 const ALERT_LASTS: Duration = Duration::from_secs(900);
@@ -62,7 +69,7 @@ impl Notice {
 
 /// The queues of all receivers.
 #[derive(Clone, Debug)]
-pub struct Notifier(Vec<mpsc::Sender<Notice>>);
+pub struct Notifier(Vec<(mpsc::Sender<Notice>, Arc<Health>)>);
 
 impl Notifier {
     /// Starts a task for each receiver. Must be called on a runtime.
@@ -70,8 +77,13 @@ impl Notifier {
     pub fn start(receivers: &[MessageReceiver], log: &Telemetry) -> Self {
         let start = |receiver: &MessageReceiver| {
             let (sender, notices) = mpsc::channel(MOST_WAITING);
-            tokio::spawn(run(receiver.clone(), notices, log.clone()));
-            sender
+            let health = Arc::new(Health::new(receiver.file.clone()));
+            let (receiver, log) = (receiver.clone(), log.clone());
+            tokio::spawn(run(
+                DeliveryTask { receiver, log, health: health.clone(), last_error: None },
+                notices,
+            ));
+            (sender, health)
         };
         Self(receivers.iter().map(start).collect())
     }
@@ -81,9 +93,17 @@ impl Notifier {
         if notice.is_empty() {
             return;
         }
-        for queue in &self.0 {
+        for (queue, _) in &self.0 {
             // A full queue means that the receiver has been failing for a long time, which is already logged.
             let _ = queue.try_send(notice.clone());
+        }
+    }
+
+    /// Adds the check of the receivers to those of a group.
+    pub(crate) fn check(&self, group: &str, checkup: &mut Checkup) {
+        match health::finding(group, self.0.iter().map(|(_, health)| &**health)) {
+            Some(finding) => checkup.findings.push(finding),
+            None => checkup.passed += 1,
         }
     }
 }
@@ -92,20 +112,20 @@ impl Notifier {
 struct DeliveryTask {
     receiver: MessageReceiver,
     log: Telemetry,
+    health: Arc<Health>,
     /// The last logged error. None after a success.
     last_error: Option<String>,
 }
 
-async fn run(receiver: MessageReceiver, mut notices: mpsc::Receiver<Notice>, log: Telemetry) {
-    let mut task = DeliveryTask { receiver, log, last_error: None };
-    if let Err(error) = read_url(&task.receiver).await {
-        task.failed(error, "Correct this before a failover; the file is read again for each message");
-    }
+async fn run(mut task: DeliveryTask, mut notices: mpsc::Receiver<Notice>) {
     // An alert ends unless it is sent again.
     let needs_reminders = task.receiver.form == MessageForm::Alertmanager;
     // The start of the outage, for each group whose last failover failed. An outage is reported only once.
     let mut failed: BTreeMap<String, u64> = BTreeMap::new();
-    while let Some(mut batch) = notices.recv().await {
+    loop {
+        let period = if task.check().await { CHECK_PERIOD } else { RECHECK_PERIOD };
+        let Ok(next) = timeout(period, notices.recv()).await else { continue };
+        let Some(mut batch) = next else { return };
         sleep(BATCH_DELAY).await;
         while let Ok(next) = notices.try_recv() {
             batch.failovers.extend(next.failovers);
@@ -127,6 +147,26 @@ async fn run(receiver: MessageReceiver, mut notices: mpsc::Receiver<Notice>, log
 }
 
 impl DeliveryTask {
+    /// Whether a message could be sent, as far as that is known without a connection. Logs why not.
+    async fn check(&mut self) -> bool {
+        // A pipe may give its URL only once.
+        if tokio::fs::metadata(&self.receiver.file).await.is_ok_and(|file| file.file_type().is_fifo()) {
+            return true;
+        }
+        let Err(error) = self.route().await else {
+            self.last_error = None;
+            return true;
+        };
+        self.failed(error, "Correct this before a failover; the file is read again for each message");
+        false
+    }
+
+    async fn route(&self) -> Result<Route, String> {
+        let route = async { Route::to(&read_url(&self.receiver).await?).await }.await;
+        self.health.problems().setup = route.as_ref().err().cloned();
+        route
+    }
+
     async fn deliver(&mut self, batch: &Notice) {
         let (begin, mut wait) = (Instant::now(), Duration::from_secs(1));
         while let Err(error) = self.post(batch).await {
@@ -152,28 +192,20 @@ impl DeliveryTask {
     }
 
     async fn post(&self, batch: &Notice) -> Result<(), String> {
-        let url = read_url(&self.receiver).await?;
-        let body = Full::new(Bytes::from(message(self.receiver.form, batch)));
-        let request = Request::post(&url).header(header::CONTENT_TYPE, "application/json").body(body);
-        let request = request.map_err(|error| format!("the URL is invalid: {error}"))?;
-        let builder = Client::builder(TokioExecutor::new());
-        if url.scheme_str() == Some("http") {
-            return send(&builder.build_http(), request).await;
-        }
-        // Reading the machine's CA certificates would delay the event loop.
-        let read = || HttpsConnectorBuilder::new().with_provider_and_native_roots(provider());
-        let connector = tokio::task::spawn_blocking(read)
-            .await
-            .unwrap_or_else(|error| Err(error.into()))
-            .map_err(|error| format!("no CA certificates: {error}"))?;
-        send(&builder.build(connector.https_only().enable_http1().build()), request).await
+        let route = self.route().await?;
+        let late = |_| Err(route.with_proxy(&format!("no answer within {} s", ATTEMPT_TIMEOUT.as_secs())));
+        let posted = timeout(ATTEMPT_TIMEOUT, route.post(message(self.receiver.form, batch))).await;
+        let posted = posted.unwrap_or_else(late);
+        self.health.problems().delivery = posted.clone().err();
+        posted
     }
 }
 
 /// The receiver's URL. The file is read for each attempt, so that a correction needs no restart.
 async fn read_url(receiver: &MessageReceiver) -> Result<Uri, String> {
-    let text = tokio::fs::read_to_string(&receiver.file).await.map_err(|error| error.to_string())?;
-    let mut text = text.trim().to_owned();
+    let file = receiver.file.clone();
+    let text = tokio::task::spawn_blocking(move || crate::files::secret::read_url(&file)).await;
+    let mut text = text.unwrap_or_else(|error| Err(error.into())).map_err(|error| error.to_string())?;
     if receiver.form == MessageForm::Alertmanager && !text.ends_with(ALERTS) {
         text = format!("{}{ALERTS}", text.trim_end_matches('/'));
     }
@@ -183,25 +215,6 @@ async fn read_url(receiver: &MessageReceiver) -> Result<Uri, String> {
     } else {
         Err("the URL must begin with http:// or https://".to_owned())
     }
-}
-
-async fn send<C>(client: &Client<C, Full<Bytes>>, request: Request<Full<Bytes>>) -> Result<(), String>
-where
-    C: Connect + Clone + Send + Sync + 'static,
-{
-    let answer = timeout(ATTEMPT_TIMEOUT, client.request(request)).await;
-    let answer = answer.map_err(|_| format!("no answer within {} s", ATTEMPT_TIMEOUT.as_secs()))?;
-    let status = answer.map_err(|error| cause(&error))?.status();
-    if status.is_success() { Ok(()) } else { Err(format!("the answer is {status}")) }
-}
-
-/// The innermost error, which says what happened: "Connection refused".
-fn cause(error: &dyn std::error::Error) -> String {
-    let mut inner = error;
-    while let Some(next) = inner.source() {
-        inner = next;
-    }
-    inner.to_string()
 }
 
 fn message(form: MessageForm, batch: &Notice) -> String {
@@ -254,7 +267,8 @@ fn check_alert(report: &CheckReport, now: Timestamp) -> Value {
 
 /// Alerts have the names and runbooks of those in deploy/alerts.yml.
 fn annotations(name: &str, summary: &str) -> Value {
-    json!({"summary": summary, "runbook_url": format!("{RUNBOOKS}{}", name.to_lowercase())})
+    let source = SOURCE_URL.filter(|url| !url.is_empty()).map(|url| format!("{url}/")).unwrap_or_default();
+    json!({"summary": summary, "runbook_url": format!("{source}{RUNBOOKS}#{}", name.to_lowercase())})
 }
 
 /// Alertmanager resolves an alert at this time.

@@ -25,7 +25,7 @@ impl ProcessHost {
     #[must_use]
     pub fn new(config: &Config, supervisor: Supervisor, background: bool, log: Telemetry) -> Self {
         let default = match config.identity {
-            Identity::Redis70 | Identity::Redis80 => "/var/run/redis.pid",
+            Identity::Redis70 | Identity::Redis80 | Identity::Redis88 => "/var/run/redis.pid",
             Identity::Valkey80 | Identity::Valkey91 => "/var/run/valkey.pid",
         };
         let named = config.general.pidfile.clone();
@@ -46,7 +46,7 @@ impl ProcessHost {
         // Redis 7.0 logs them as warnings.
         let level = match self.identity {
             Identity::Redis70 => Level::Warning,
-            Identity::Redis80 | Identity::Valkey80 | Identity::Valkey91 => Level::Notice,
+            Identity::Redis80 | Identity::Redis88 | Identity::Valkey80 | Identity::Valkey91 => Level::Notice,
         };
         self.log.line(level, None, &format!("oO0OoO0OoO0Oo {product} is starting oO0OoO0OoO0Oo"));
         let version = self.identity.version();

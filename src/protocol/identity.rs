@@ -13,13 +13,15 @@ pub enum Identity {
     Valkey80,
     /// Valkey 9.1.
     Valkey91,
+    /// Redis 8.8.
+    Redis88,
 }
 
 impl Identity {
-    const ALL: [Self; 4] = [Self::Redis70, Self::Redis80, Self::Valkey80, Self::Valkey91];
+    const ALL: [Self; 5] = [Self::Redis70, Self::Redis80, Self::Redis88, Self::Valkey80, Self::Valkey91];
 
     /// The allowed values of the directive, for error messages.
-    pub const NAMES: &'static str = "redis-7.0, redis-8.0, valkey-8.0 or valkey-9.1";
+    pub const NAMES: &'static str = "redis-7.0, redis-8.0, redis-8.8, valkey-8.0 or valkey-9.1";
 
     /// The value in the configuration.
     #[must_use]
@@ -27,6 +29,7 @@ impl Identity {
         match self {
             Self::Redis70 => "redis-7.0",
             Self::Redis80 => "redis-8.0",
+            Self::Redis88 => "redis-8.8",
             Self::Valkey80 => "valkey-8.0",
             Self::Valkey91 => "valkey-9.1",
         }
@@ -44,6 +47,7 @@ impl Identity {
         match self {
             Self::Redis70 => "7.0.15",
             Self::Redis80 => "8.0.0",
+            Self::Redis88 => "8.8.0",
             Self::Valkey80 => "8.0.0",
             Self::Valkey91 => "9.1.2",
         }
@@ -53,7 +57,7 @@ impl Identity {
     #[must_use]
     pub const fn product(self) -> &'static str {
         match self {
-            Self::Redis70 | Self::Redis80 => "Redis",
+            Self::Redis70 | Self::Redis80 | Self::Redis88 => "Redis",
             Self::Valkey80 | Self::Valkey91 => "Valkey",
         }
     }
@@ -62,7 +66,7 @@ impl Identity {
     #[must_use]
     pub const fn server_name(self) -> &'static str {
         match self {
-            Self::Redis70 | Self::Redis80 => "redis",
+            Self::Redis70 | Self::Redis80 | Self::Redis88 => "redis",
             Self::Valkey80 | Self::Valkey91 => "valkey",
         }
     }
@@ -72,7 +76,7 @@ impl Identity {
     pub const fn is_valkey(self) -> bool {
         match self {
             Self::Valkey80 | Self::Valkey91 => true,
-            Self::Redis70 | Self::Redis80 => false,
+            Self::Redis70 | Self::Redis80 | Self::Redis88 => false,
         }
     }
 }

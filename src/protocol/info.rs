@@ -159,7 +159,8 @@ fn replica<'a>(key: &str, value: &'a str) -> Option<ListedReplica<'a>> {
     let (lag, offset) = (number("lag"), number("offset"));
     Some(ListedReplica {
         host: host?,
-        port: port?.parse().ok()?,
+        // A client that only fetches a snapshot is listed without a port.
+        port: port?.parse().ok().filter(|port| *port != 0)?,
         online: state == Some("online"),
         lag,
         offset,

@@ -42,9 +42,14 @@ impl ServerConfig {
     pub(super) const fn shown_as(&self) -> (&'static str, &'static str) {
         match (self.identity, self.general.extended_redis_compatibility) {
             (Identity::Valkey80 | Identity::Valkey91, true) => ("redis", VALKEYS_REDIS),
-            (Identity::Valkey80 | Identity::Valkey91 | Identity::Redis70 | Identity::Redis80, _) => {
-                (self.identity.server_name(), self.identity.version())
-            }
+            (
+                Identity::Valkey80
+                | Identity::Valkey91
+                | Identity::Redis70
+                | Identity::Redis80
+                | Identity::Redis88,
+                _,
+            ) => (self.identity.server_name(), self.identity.version()),
         }
     }
 }

@@ -28,8 +28,9 @@ pub(super) fn line(client: &Client) -> String {
         text,
         "id={} addr={} laddr={} fd={} name={} age={} idle={} flags={} capa= db=0 sub={} psub={} ssub=0 multi=-1 watch=0 \
          qbuf={queued} qbuf-free={} argv-mem=0 multi-mem=0 rbs={output_room} rbp={output_room} obl={output} oll=0 \
-         omem=0 tot-mem={memory} events={} cmd={} user={} redir=-1 resp={} lib-name={} lib-ver={} \
-         io-thread=0 tot-net-in={} tot-net-out={} tot-cmds={}",
+         omem=0 omem-shared=0 omem-unshared=0 tot-mem={memory} events={} cmd={} user={} redir=-1 resp={} \
+         lib-name={} lib-ver={} io-thread=0 tot-net-in={} tot-net-out={} tot-cmds={} read-events=0 \
+         avg-pipeline-len-sum=0 avg-pipeline-len-cnt=0",
         client.id,
         client.peer.remote(),
         client.peer.local(),

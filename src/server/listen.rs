@@ -1,6 +1,6 @@
 //! Opens the listening sockets. This comes first, so that a daemon that can't listen changes nothing.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::net::UnixListener;
 use std::path::{Path, PathBuf};
@@ -138,7 +138,7 @@ fn resolve(addr: &str, port: u16) -> Result<SocketAddr, AddrError> {
         "::*" => return Ok(SocketAddr::new(IpAddr::V6(Ipv6Addr::UNSPECIFIED), port)),
         _ => {}
     }
-    let found = (addr, port).to_socket_addrs().ok().and_then(|mut all| all.next());
+    let found = crate::dns::lookup_blocking(addr, port).ok().and_then(|all| all.first().copied());
     found.ok_or_else(|| AddrError { text: "Name or service not known".into(), errno: None })
 }
 

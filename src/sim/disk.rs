@@ -55,6 +55,11 @@ impl Disk {
         self.write_failed
     }
 
+    /// Whether writes succeed, and take at most this time.
+    pub(crate) fn writes_within(&self, time: Duration) -> bool {
+        self.broken == 0 && self.slow.unwrap_or(Duration::from_millis(self.bounds.1)) <= time
+    }
+
     /// Checks at the start of a process whether writes fail. Returns true if they do.
     pub(crate) const fn probe_fails(&mut self) -> bool {
         self.write_failed = self.broken > 0;

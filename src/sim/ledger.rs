@@ -148,6 +148,13 @@ impl Ledger {
         }
     }
 
+    /// A replica has refused the daemon's SLAVEOF. If that was its promotion, the daemon may choose another one.
+    pub(crate) fn note_refusal(&mut self, daemon: DaemonId, group: &str, node: &str) {
+        if let Some(attempt) = self.current_mut(daemon, group) {
+            attempt.promoted.take_if(|promoted| promoted == node);
+        }
+    }
+
     /// The daemon's running attempt.
     pub(crate) fn current(&self, daemon: DaemonId, group: &str) -> Option<&Attempt> {
         let epoch = self.current.get(&(daemon, group.to_owned()))?;

@@ -7,6 +7,8 @@
 
 mod disk;
 mod facts;
+#[cfg(test)]
+mod incident_scenarios;
 mod invariants;
 mod kube;
 mod ledger;

@@ -213,6 +213,11 @@ impl Network {
         self.cuts[one][other] > 0 || self.cuts[other][one] > 0 || self.delays.0 > 0
     }
 
+    /// Whether packets between two hosts arrive in both directions, with at most this latency.
+    pub(crate) fn delivers_within(&self, one: HostId, other: HostId, latency: Duration) -> bool {
+        !self.is_disturbed(one, other) && self.latency[one][other].max(self.latency[other][one]) <= latency
+    }
+
     /// Ends one cut. Packets held back arrive up to a second later, as TCP sends them again. Returns the
     /// directions concerned, and when to call [`Network::release`] for each.
     pub(crate) fn heal(&mut self, now: Time, from: HostId, to: HostId) -> Vec<(Time, NetId, Side)> {

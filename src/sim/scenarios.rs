@@ -5,15 +5,15 @@ use std::time::Duration;
 use super::plan::{File, Step, StepKind, Target};
 use super::*;
 
-fn seconds(count: f64) -> Duration {
+pub(super) fn seconds(count: f64) -> Duration {
     Duration::from_secs_f64(count)
 }
 
-fn step(after: f64, kind: StepKind) -> Step {
+pub(super) fn step(after: f64, kind: StepKind) -> Step {
     Step { after: seconds(after), kind }
 }
 
-fn kill(target: Target, lasts: f64) -> StepKind {
+pub(super) fn kill(target: Target, lasts: f64) -> StepKind {
     StepKind::Kill {
         target,
         lasts: seconds(lasts),
@@ -38,7 +38,7 @@ fn lose_file(daemon: usize) -> StepKind {
 /// Runs a plan with three daemons and one group on several seeds. The steps are the same, the exact times
 /// differ.
 #[track_caller]
-fn run_all(change: impl Fn(&mut Plan)) -> Vec<Figures> {
+pub(super) fn run_all(change: impl Fn(&mut Plan)) -> Vec<Figures> {
     let play = |seed| {
         let mut plan = Plan::calm(seed, 3, 1);
         change(&mut plan);
@@ -242,7 +242,7 @@ fn a_returning_replica_starts_the_next_attempt_at_once() {
         plan.groups[0].nodes.truncate(2);
         plan.groups[0].priorities.truncate(2);
         plan.groups[0].failover_timeout = seconds(60.0);
-        plan.steps.push(step(1.0, kill(Target::Node(1), 8.0)));
+        plan.steps.push(step(1.0, StepKind::Pause { target: Target::Node(1), lasts: seconds(8.0) }));
         plan.steps.push(step(1.5, kill(Target::Node(0), 100.0)));
     });
     assert!(figures.iter().all(|figures| figures.promotions == 1), "{figures:?}");

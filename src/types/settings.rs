@@ -154,6 +154,8 @@ pub struct Node {
     pub plain_switchover: bool,
     /// `vedette switchover-pause-milliseconds` by group.
     pub switchover_pause: BTreeMap<GroupName, Duration>,
+    /// `vedette empty-replica-wait-milliseconds` by group.
+    pub empty_replica_wait: BTreeMap<GroupName, Duration>,
     /// `vedette fleet-key-file`: hellos and requests for votes are ignored unless they are signed with
     /// [`Secret::FleetKey`].
     ///
@@ -161,6 +163,8 @@ pub struct Node {
     pub has_fleet_key: bool,
     /// `vedette coordination kubernetes`. `None`: the daemons vote by Sentinel's protocol.
     pub fleet: Option<Fleet>,
+    /// The numbers in the configuration that contain other text.
+    pub misread_numbers: super::misread::MisreadNumbers,
     /// The configuration file was not writable at the start.
     pub file_refused: bool,
 }

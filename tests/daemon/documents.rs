@@ -160,7 +160,7 @@ fn is_directive(name: &str) -> bool {
 #[test]
 fn the_documented_directives_and_commands_are_those_that_exist() {
     let directives = documented("docs/configuration.md");
-    assert_eq!(directives.len(), 25, "{directives:?}");
+    assert_eq!(directives.len(), 26, "{directives:?}");
     assert!(directives.iter().all(|name| is_directive(name)), "{directives:?}");
     assert_eq!(documented("docs/commands.md"), commands());
 }
@@ -271,7 +271,7 @@ fn alerts_use_metrics_that_exist_and_are_explained() {
     let tests = read("tests/daemon/alerts.yml");
     for alert in alerts {
         assert!(page.contains(&format!("\n## {alert}\n")), "{alert} is not explained");
-        let runbook = format!("/docs/alerts.md#{}\n", alert.to_lowercase());
+        let runbook = format!("runbook_url: docs/alerts.md#{}\n", alert.to_lowercase());
         assert!(rules.contains(&runbook), "{alert} has no link to its section in docs/alerts.md");
         assert!(tests.contains(&format!("alertname=\"{alert}\"")), "{alert} has no test");
     }

@@ -9,6 +9,8 @@ const FOLDERS: &[&[&str]] = &[
     &["protocol"],
     &["types"],
     &["engine"],
+    &["files"],
+    &["dns"],
     &["kubernetes"],
     &["telemetry"],
     &["metrics"],

@@ -16,7 +16,8 @@ use crate::support::hosts::with_hosts;
 use crate::support::{Network, Process, external, poll, printed};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
-const OWNER: &str = "vedette-dev";
+/// Registries refuse the capital letter.
+const OWNER: &str = "Example";
 const USER: &str = "releaser";
 const TOKEN: &str = "token";
 /// The bcrypt hash of [`TOKEN`].
@@ -25,7 +26,7 @@ const TOKEN_HASH: &str = "$2b$04$F2ea0W2lp3a6Tl89LagLHOVwXzx5IJIGz0Fzy3Kmx0g4LOx
 /// Packs the charts and an image for each architecture. Both images contain this machine's program.
 const PACK: &str = r#"
 strip -o program "$VEDETTE"
-deploy/dist program dist image chart sums
+deploy/dist program dist image chart alerts sums
 container=$(buildah from --quiet oci-archive:"$(echo dist/*-image-*.tar)")
 for arch in amd64 arm64; do
     file=dist/vedette-${GITHUB_REF_NAME#v}-image-$arch.tar
@@ -89,6 +90,9 @@ impl Runner {
             [&workflow()["env"], &step["env"]].into_iter().filter_map(Value::as_object).flatten()
         {
             let value = value.as_str().unwrap().replace("${{ github.token }}", TOKEN);
+            let value = value
+                .replace("${{ github.server_url }}", "https://git.example")
+                .replace("${{ github.ref_name }}", tag);
             command.env(name, value.replace("${{ github.repository }}", &format!("{OWNER}/vedette")));
         }
         self.network.host(0).run(|| command.output()).unwrap()
@@ -136,10 +140,14 @@ fn a_tag_publishes_the_charts_and_the_image_that_they_name() {
     }
 
     let checked = runner.run("cd dist && sha256sum --check SHA256SUMS");
-    assert_eq!(checked.lines().count(), 4, "two images and two charts: {checked}");
+    assert_eq!(checked.lines().count(), 5, "two images, two charts and the alerts: {checked}");
+    let runbooks =
+        format!("runbook_url: https://git.example/{OWNER}/vedette/blob/v{VERSION}/docs/alerts.md#");
+    assert!(runner.run("cat dist/*-alerts.yml").contains(&runbooks));
+    let owner = OWNER.to_lowercase();
     let charts = printed("docs/packages.md", "helm pull");
-    runner.run(&charts);
-    let image = format!("ghcr.io/{OWNER}/vedette:{VERSION}");
+    runner.run(&charts.replace("OWNER", &owner));
+    let image = format!("ghcr.io/{owner}/vedette:{VERSION}");
     for chart in ["vedette", "vedette-operator"] {
         let objects = manifests::parse(&runner.run(&format!("helm template test {chart}-{VERSION}.tgz")));
         let containers =
@@ -150,6 +158,7 @@ fn a_tag_publishes_the_charts_and_the_image_that_they_name() {
         let script = format!(
             "container=$(buildah from --quiet --pull-always --arch {arch} {image})
              cmp program $(buildah mount $container)/usr/bin/vedette
+             test -s $(buildah mount $container)/etc/ssl/certs/mozilla.pem
              buildah inspect --format '{{{{.OCIv1.Architecture}}}}' $container"
         );
         assert_eq!(runner.run(&script).trim(), arch);

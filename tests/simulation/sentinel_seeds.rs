@@ -70,6 +70,7 @@ struct Sum {
     corrected: usize,
     restarts: usize,
     tilts: usize,
+    incidents: usize,
     writes: u64,
     lost: u64,
     slowest_ms: u64,
@@ -92,6 +93,7 @@ impl Sum {
             corrected: figures.corrected,
             restarts: figures.restarts,
             tilts: figures.tilts,
+            incidents: figures.incidents,
             writes: u64::from(figures.writes),
             lost: figures.lost,
             slowest_ms: figures.settled_after_ms,
@@ -113,6 +115,7 @@ impl Sum {
         self.corrected += other.corrected;
         self.restarts += other.restarts;
         self.tilts += other.tilts;
+        self.incidents += other.incidents;
         self.writes += other.writes;
         self.lost += other.lost;
         self.slowest_ms = self.slowest_ms.max(other.slowest_ms);
@@ -133,6 +136,7 @@ impl Sum {
         assert!(self.handovers > runs / 10, "{self:?}");
         assert!(self.not_elected > runs / 50, "{self:?}");
         assert!(self.tilts > runs / 50, "{self:?}");
+        assert!(self.incidents > runs / 10, "{self:?}");
         assert!(self.contested < self.runs / 20, "{self:?}");
     }
 }

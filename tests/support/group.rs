@@ -98,6 +98,17 @@ impl Spec {
         group
     }
 
+    /// As [`Spec::start`]. `prepare` changes the data nodes before the first Sentinel starts.
+    pub(crate) fn start_after(self, prepare: impl FnOnce(&mut Group)) -> Group {
+        let mut group = Self { programs: Vec::new(), ..self.clone() }.start_without_waiting();
+        prepare(&mut group);
+        let port = group.nodes[0].port();
+        group.sentinels.extend(self.programs.iter().map(|one| Sentinel::start(&self.sentinel(one, port))));
+        group.spec = self;
+        group.wait_until_settled();
+        group
+    }
+
     /// As [`Spec::start`], but doesn't wait.
     pub(crate) fn start_without_waiting(self) -> Group {
         let primary = Node::start(&self.node(None));
@@ -127,6 +138,13 @@ impl Group {
     /// One primary, two replicas, three Sentinels of the program under test.
     pub(crate) fn start() -> Self {
         Spec::default().start()
+    }
+
+    /// Sets a period of SENTINEL DEBUG on all running daemons.
+    pub(crate) fn set_period(&self, period: &str, milliseconds: u64) {
+        for sentinel in self.running() {
+            sentinel.ok(&["SENTINEL", "DEBUG", period, &milliseconds.to_string()]);
+        }
     }
 
     /// Waits until a running daemon has logged this text. Returns that daemon.

@@ -114,13 +114,14 @@ impl Host {
     }
 }
 
-/// A command that runs `program` with `hosts` as `/etc/hosts`. If the same folder has a `resolv.conf`, it
-/// replaces `/etc/resolv.conf`.
+/// A command that runs `program` with `hosts` as `/etc/hosts`. If the same folder has a `resolv.conf` or an
+/// `nsswitch.conf`, they replace those in `/etc`.
 pub(crate) fn with_hosts(hosts: &Path, program: &Path) -> Command {
-    let resolv = "resolv=$(dirname \"$0\")/resolv.conf";
-    let mounts = "{ [ ! -e \"$resolv\" ] || mount --bind \"$resolv\" /etc/resolv.conf; } && mount --bind \"$0\" /etc/hosts";
+    let script = r#"set -e; folder=$(dirname "$0"); mount --bind "$0" /etc/hosts
+        for name in resolv.conf nsswitch.conf; do [ ! -e "$folder/$name" ] || mount --bind "$folder/$name" /etc/$name; done
+        exec "$@""#;
     let mut command = Command::new("unshare");
-    command.args(["--mount", "sh", "-c", &format!("{resolv}; {mounts} && exec \"$@\"")]);
+    command.args(["--mount", "sh", "-c", script]);
     command.args([hosts, program]);
     command
 }
@@ -212,6 +213,12 @@ impl Network {
     pub(crate) fn split_off(&self, side: &[usize]) {
         let rest: Vec<usize> = (0..self.hosts.len()).filter(|index| !side.contains(index)).collect();
         self.cut(side, &rest);
+    }
+
+    /// Separates the hosts `side` from all others, and ends all other partitions in the same step.
+    pub(crate) fn split_off_only(&self, side: &[usize]) {
+        let rest: Vec<usize> = (0..self.hosts.len()).filter(|index| !side.contains(index)).collect();
+        self.change(|cuts| *cuts = pairs(side, &rest).into_iter().chain(pairs(&rest, side)).collect());
     }
 
     /// Ends all network partitions.

@@ -22,14 +22,19 @@ impl Names {
     /// servers, other names fail at once.
     pub(crate) fn new(servers: &[&NameServer], options: &str) -> Self {
         let names = Self { dir: TempDir::with_prefix("vedette-names").unwrap() };
+        names.configure(servers, &format!("options {options}"));
+        names.set("");
+        names
+    }
+
+    /// Replaces the name servers and the other lines of `resolv.conf`.
+    pub(crate) fn configure(&self, servers: &[&NameServer], lines: &str) {
         let mut text: String =
             servers.iter().map(|server| format!("nameserver {}\n", server.address)).collect();
         if text.is_empty() {
             text = "nameserver 127.0.0.1\n".to_owned();
         }
-        fs::write(names.dir.path().join("resolv.conf"), format!("{text}options {options}\n")).unwrap();
-        names.set("");
-        names
+        fs::write(self.dir.path().join("resolv.conf"), format!("{text}{lines}\n")).unwrap();
     }
 
     /// Replaces the names in the hosts file. All of them are 127.0.0.1.
@@ -41,6 +46,16 @@ impl Names {
     /// The program under test, with these names.
     pub(crate) fn program(&self) -> Program {
         Program::subject().with_hosts(&self.dir.path().join("hosts"))
+    }
+
+    /// As [`Names::program`], with the resolver of the static program. Each use of NSS blocks for ever, because
+    /// `/etc/nsswitch.conf` is a FIFO.
+    pub(crate) fn program_without_nss(&self) -> Program {
+        let fifo = self.dir.path().join("nsswitch.conf");
+        if !fifo.exists() {
+            rustix::fs::mkfifoat(rustix::fs::CWD, &fifo, rustix::fs::Mode::RUSR).unwrap();
+        }
+        self.program().with_variable("VEDETTE_RESOLVER", "builtin")
     }
 }
 
@@ -55,6 +70,15 @@ pub(crate) struct NameServer {
 impl NameServer {
     /// `delay` returns the time until a name is answered. `None` means that there is no answer.
     pub(crate) fn start(delay: impl Fn(&str) -> Option<Duration> + Send + 'static) -> Self {
+        Self::serve(|_| true, delay)
+    }
+
+    /// A server that answers at once, and says of all other names that they don't exist.
+    pub(crate) fn knowing(is_known: fn(&str) -> bool) -> Self {
+        Self::serve(is_known, |_| Some(Duration::ZERO))
+    }
+
+    fn serve(is_known: fn(&str) -> bool, delay: impl Fn(&str) -> Option<Duration> + Send + 'static) -> Self {
         static SERIAL: AtomicU32 = AtomicU32::new(0);
         let (address, socket) = (0..u16::MAX)
             .find_map(|_| {
@@ -71,7 +95,7 @@ impl NameServer {
             let mut question = [0; 512];
             while !end.load(Ordering::Relaxed) {
                 let Ok((length, from)) = socket.recv_from(&mut question) else { continue };
-                let (name, answer) = answer(&question[..length]);
+                let (name, answer) = answer(&question[..length], is_known);
                 let Some(delay) = delay(&name) else { continue };
                 let socket = socket.try_clone().unwrap();
                 thread::spawn(move || {
@@ -92,7 +116,7 @@ impl Drop for NameServer {
 }
 
 /// The requested name, and the response: an address for type A, no record for other types.
-fn answer(question: &[u8]) -> (String, Vec<u8>) {
+fn answer(question: &[u8], is_known: fn(&str) -> bool) -> (String, Vec<u8>) {
     let (mut labels, mut at) = (Vec::new(), 12);
     while question[at] != 0 {
         let end = at + 1 + usize::from(question[at]);
@@ -100,12 +124,13 @@ fn answer(question: &[u8]) -> (String, Vec<u8>) {
         at = end;
     }
     let end = at + 5;
-    let is_a = question[end - 4..end - 2] == [0, 1];
+    let name = labels.join(".");
+    let is_a = is_known(&name) && question[end - 4..end - 2] == [0, 1];
     let mut answer = question[..2].to_vec();
-    answer.extend([0x81, 0x80, 0, 1, 0, u8::from(is_a), 0, 0, 0, 0]);
+    answer.extend([0x81, if is_known(&name) { 0x80 } else { 0x83 }, 0, 1, 0, u8::from(is_a), 0, 0, 0, 0]);
     answer.extend(&question[12..end]);
     if is_a {
         answer.extend([0xc0, 0x0c, 0, 1, 0, 1, 0, 0, 0, 1, 0, 4, 127, 0, 0, 1]);
     }
-    (labels.join("."), answer)
+    (name, answer)
 }

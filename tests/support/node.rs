@@ -138,6 +138,14 @@ impl Node {
         });
     }
 
+    /// Kills the process if it runs, adds lines to the configuration file, and starts the process again.
+    pub(crate) fn restart_with(&mut self, lines: &[&str]) {
+        self.process = None;
+        let text = fs::read_to_string(self.conf()).unwrap();
+        fs::write(self.conf(), format!("{text}{}\n", lines.join("\n"))).unwrap();
+        self.restart();
+    }
+
     /// As [`Node::restart`], but doesn't wait.
     pub(crate) fn launch(&mut self) {
         self.process = None;
@@ -213,6 +221,12 @@ impl Node {
     /// Sends one command on a new connection.
     pub(crate) fn call(&self, words: &[&str]) -> super::Value {
         self.connect().unwrap().call(words)
+    }
+
+    /// CONFIG SET, which must succeed.
+    #[track_caller]
+    pub(crate) fn set(&self, option: &str, value: &str) {
+        assert_eq!(self.call(&["CONFIG", "SET", option, value]).text(), "OK", "{option} {value}");
     }
 
     /// Writes a key and waits until `replicas` replicas have it. (WAIT only considers

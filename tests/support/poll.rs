@@ -9,14 +9,20 @@ pub(crate) const LIMIT: Duration = Duration::from_secs(300);
 
 const STEP: Duration = Duration::from_millis(100);
 
+/// [`LIMIT`], or `VEDETTE_TEST_POLL_SECONDS`: a test that is expected to fail then fails sooner.
+fn limit() -> Duration {
+    let seconds = std::env::var("VEDETTE_TEST_POLL_SECONDS").ok();
+    seconds.map_or(LIMIT, |text| Duration::from_secs(text.parse().expect("VEDETTE_TEST_POLL_SECONDS")))
+}
+
 /// Calls `attempt` until it returns `Ok`; panics with its last `Err` after [`LIMIT`].
 #[track_caller]
 pub(crate) fn poll<T, E: Debug>(what: &str, mut attempt: impl FnMut() -> Result<T, E>) -> T {
-    let start = Instant::now();
+    let (start, limit) = (Instant::now(), limit());
     loop {
         match attempt() {
             Ok(value) => return value,
-            Err(seen) if start.elapsed() > LIMIT => {
+            Err(seen) if start.elapsed() > limit => {
                 panic!("timeout while waiting for: {what}; last result: {seen:?}")
             }
             Err(_) => thread::sleep(STEP),

@@ -5,6 +5,7 @@ use std::net::{Shutdown, TcpListener, TcpStream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
+use std::time::Duration;
 
 use super::Port;
 
@@ -19,6 +20,11 @@ pub(crate) struct PortMap {
 impl PortMap {
     /// Listens on `host` and maps to `127.0.0.1:target`.
     pub(crate) fn new(host: &str, target: u16) -> Self {
+        Self::delayed(host, target, Duration::ZERO)
+    }
+
+    /// As [`PortMap::new`], and delays the bytes of each direction.
+    pub(crate) fn delayed(host: &str, target: u16, delay: Duration) -> Self {
         let port = Port::reserve();
         let closed = Arc::new(AtomicBool::new(false));
         let listener = TcpListener::bind((host, port.number())).unwrap();
@@ -32,8 +38,8 @@ impl PortMap {
                     continue;
                 };
                 let pair = (inside.try_clone().unwrap(), outside.try_clone().unwrap());
-                thread::spawn(move || carry(inside, outside));
-                thread::spawn(move || carry(pair.1, pair.0));
+                thread::spawn(move || carry(inside, outside, delay));
+                thread::spawn(move || carry(pair.1, pair.0, delay));
             }
         });
         Self { port, host: host.to_owned(), closed }
@@ -57,9 +63,10 @@ impl Drop for PortMap {
     }
 }
 
-fn carry(mut from: TcpStream, mut to: TcpStream) {
+fn carry(mut from: TcpStream, mut to: TcpStream, delay: Duration) {
     let mut chunk = [0; 16 * 1024];
     while let Ok(count) = from.read(&mut chunk) {
+        thread::sleep(delay);
         if count == 0 || to.write_all(&chunk[..count]).is_err() {
             break;
         }

@@ -21,6 +21,8 @@ pub(crate) struct Program {
     name: &'static str,
     /// The file that replaces `/etc/hosts`, if any.
     hosts: Option<PathBuf>,
+    /// Additional environment variables.
+    variables: Vec<(&'static str, String)>,
 }
 
 impl Program {
@@ -28,7 +30,7 @@ impl Program {
     pub(crate) fn subject() -> Self {
         let path = std::env::var_os("VEDETTE_TEST_SENTINEL")
             .map_or_else(|| PathBuf::from(env!("CARGO_BIN_EXE_vedette")), PathBuf::from);
-        Self { path, identity: None, name: "redis-sentinel", hosts: None }
+        Self { path, identity: None, name: "redis-sentinel", hosts: None, variables: Vec::new() }
     }
 
     /// The program under test, at another path.
@@ -48,12 +50,24 @@ impl Program {
 
     /// redis-sentinel 7.0 of Debian 12, which `tests/run` puts on PATH.
     pub(crate) fn genuine() -> Self {
-        Self { path: on_path("redis-sentinel"), identity: None, name: "redis-sentinel", hosts: None }
+        Self {
+            path: on_path("redis-sentinel"),
+            identity: None,
+            name: "redis-sentinel",
+            hosts: None,
+            variables: Vec::new(),
+        }
     }
 
     /// valkey-sentinel 8.0, which `tests/run` puts on PATH.
     pub(crate) fn genuine_valkey() -> Self {
-        Self { path: on_path("valkey-sentinel"), identity: None, name: "valkey-sentinel", hosts: None }
+        Self {
+            path: on_path("valkey-sentinel"),
+            identity: None,
+            name: "valkey-sentinel",
+            hosts: None,
+            variables: Vec::new(),
+        }
     }
 
     /// The newest redis-sentinel.
@@ -86,6 +100,12 @@ impl Program {
         Self { hosts: Some(hosts.to_owned()), ..self }
     }
 
+    /// Sets an environment variable.
+    pub(crate) fn with_variable(mut self, name: &'static str, value: &str) -> Self {
+        self.variables.push((name, value.to_owned()));
+        self
+    }
+
     pub(crate) fn path(&self) -> &Path {
         &self.path
     }
@@ -99,7 +119,7 @@ impl Program {
                 command
             }
         };
-        command.env_remove("VEDETTE_IDENTITY").env_remove("NOTIFY_SOCKET");
+        command.env_remove("VEDETTE_IDENTITY").env_remove("NOTIFY_SOCKET").envs(self.variables.clone());
         if let Some(identity) = self.identity {
             command.env("VEDETTE_IDENTITY", identity);
         }

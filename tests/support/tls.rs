@@ -9,7 +9,7 @@ use std::sync::Arc;
 use rcgen::{BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
+use rustls::{ClientConfig, ClientConnection, RootCertStore, ServerConfig, ServerConnection, StreamOwned};
 use tempfile::TempDir;
 
 /// `ca.crt`, `node.crt` and `node.key` in a temporary folder. The certificate is valid for localhost
@@ -41,6 +41,12 @@ impl Certs {
     /// As [`Certs::issue`], with a certificate that servers refuse from a client.
     pub(crate) fn issue_for_servers_only(&self) {
         self.issue_with(|params| params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth]);
+    }
+
+    /// As [`Certs::issue`], with a certificate for these host names.
+    pub(crate) fn issue_for(&self, names: &[&str]) {
+        let names = names.iter().map(|name| rcgen::SanType::DnsName((*name).try_into().unwrap()));
+        self.issue_with(|params| params.subject_alt_names = names.collect());
     }
 
     fn issue_with(&self, change: impl FnOnce(&mut CertificateParams)) {
@@ -81,6 +87,14 @@ impl Certs {
             format!("tls-key-file {dir}/node.key"),
             format!("tls-ca-cert-file {dir}/ca.crt"),
         ]
+    }
+
+    /// A TLS server session over `stream`. Clients need no certificate.
+    pub(crate) fn server(&self, stream: TcpStream) -> impl Read + Write + use<> {
+        let chain = vec![CertificateDer::from_pem_file(self.dir().join("node.crt")).unwrap()];
+        let key = PrivateKeyDer::from_pem_file(self.dir().join("node.key")).unwrap();
+        let config = ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).unwrap();
+        StreamOwned::new(ServerConnection::new(Arc::new(config)).unwrap(), stream)
     }
 
     /// A TLS client session over `stream`.

@@ -16,3 +16,4 @@ mod fleets;
 mod guides;
 mod kubernetes;
 mod real;
+mod recovery;

@@ -1,7 +1,7 @@
-# The image of a release. Until it is published, build it from deploy/Containerfile. The fleets and the Pods of
-# the instances use the same image.
+# In the sources this is the image that you build from deploy/Containerfile, tagged with the chart's appVersion. A
+# published chart names the published image. The fleets and the Pods of the instances use the same image.
 image:
-  repository: ghcr.io/vedette-dev/vedette
+  repository: vedette
   # Empty: the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent

@@ -2,8 +2,10 @@
 # replicas and "vedette fleet-size".
 members: 3
 
+# In the sources this is the image that you build from deploy/Containerfile, tagged with the chart's appVersion. A
+# published chart names the published image.
 image:
-  repository: ghcr.io/vedette-dev/vedette
+  repository: vedette
   # Empty: the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent

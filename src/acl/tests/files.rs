@@ -76,8 +76,9 @@ fn an_invalid_file_changes_nothing_and_all_its_errors_are_reported() {
             ),
         ),
         ("user x on\nuser x on\n", "WARNING: Duplicate user 'x' found on line 2. ".to_owned()),
-        ("# c\n", format!("{file}:1 should start with user keyword followed by the username. ")),
+        ("# c\nc\n", format!("{file}:2 should start with user keyword followed by the username. ")),
         ("user x\ton\n", format!("'{file}:1: username 'x\ton' contains invalid characters. ")),
+        ("user x\t>pw\n", format!("'{file}:1: username 'x\t' contains invalid characters. ")),
         ("user x on %Z~a (on)\n", format!("{file}:1: Syntax error. ")),
         (
             "user a >x#y <z\n",
@@ -172,4 +173,22 @@ fn connections_without_permission_are_closed() {
 
     assert!(Effect::Reloaded.ends(&acl, &idle) && Effect::Reloaded.ends(&acl, &bob));
     assert!(!Effect::Reloaded.ends(&acl, &default));
+}
+
+#[test]
+fn every_form_of_a_file_with_comments_and_newer_rules_is_read() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("users.acl");
+    let text = "# who may ask\nuser a on nopass alldbs +@all -@array\nuser b DB=3,01 (resetdbs +ping)\n";
+    for (form, bytes) in crate::files::tests::saved_forms(text) {
+        std::fs::write(&path, bytes).unwrap();
+        let acl = with_file(&path).unwrap_or_else(|error| panic!("{form}: {error}"));
+        assert_eq!(listed(&acl, "a"), "on nopass resetchannels +@all", "{form}");
+        assert_eq!(listed(&acl, "b"), "off resetchannels db=1,3 -@all (resetchannels resetdbs -@all +ping)");
+    }
+    for rule in ["db=", "db=1,", "db=-1", "db=a", "alldb"] {
+        std::fs::write(&path, format!("user a {rule}")).unwrap();
+        assert!(with_file(&path).unwrap_err().to_string().contains(":1: Syntax error"), "{rule}");
+    }
+    assert!(with_file(Path::new("/dev/zero")).unwrap_err().to_string().contains("larger than the limit"));
 }

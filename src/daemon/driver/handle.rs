@@ -93,7 +93,11 @@ impl Driver {
     /// Explains groups, and skips unknown names.
     #[must_use]
     pub fn explain(&self, groups: &[String]) -> Vec<Explanation> {
-        self.machine.borrow_mut().explain(groups, self.clock.now())
+        let mut explanations = self.machine.borrow_mut().explain(groups, self.clock.now());
+        if let Some(notifier) = self.admin.notifier.get() {
+            explanations.iter_mut().for_each(|one| notifier.check(&one.facts.group, &mut one.checkup));
+        }
+        explanations
     }
 
     /// Converts the explanation of each group.

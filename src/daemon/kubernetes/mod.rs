@@ -29,7 +29,7 @@ use self::pace::Pace;
 use self::replicas::Route;
 use super::clock::Clock;
 use super::ports::{Api, Journal};
-use crate::config::system::read_regular;
+use crate::files::read_pem;
 use crate::kubernetes::{Access, Error, Events, Leases, Services, Slices};
 use crate::link::tls;
 use crate::metrics::ClusterMetrics;
@@ -88,7 +88,7 @@ pub struct Cluster {
 /// Reads the client certificate and its key. This happens for each connection, so a renewal needs no restart. `None`
 /// if the file is missing or empty: an annotation reaches the members before the file does.
 fn read_identity(path: &str) -> io::Result<Option<Vec<u8>>> {
-    match read_regular(Path::new(path)) {
+    match read_pem(Path::new(path)) {
         Ok(text) => Ok(Some(text).filter(|text| !text.is_empty())),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => {

@@ -12,6 +12,7 @@ mod forget;
 mod monitor;
 mod outcome;
 mod query;
+mod room;
 mod rows;
 pub(crate) mod set;
 #[cfg(test)]

@@ -68,6 +68,9 @@ pub(crate) fn monitor(
         ))
         .into();
     }
+    if let Some(refusal) = super::room::monitor_refusal(state, words) {
+        return refusal.into();
+    }
     let primary = HostPort { host: host.to_owned(), port };
     let mut settings = GroupSettings::new(GroupName::from(name), primary, quorum);
     settings.down_after = state.shared.periods.default_down_after();

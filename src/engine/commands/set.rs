@@ -125,6 +125,14 @@ pub(crate) fn set(
     if let Some(refusal) = words.refusal("SET", secret) {
         return refusal.into();
     }
+    // Numbers and empty values need no room, so they can be set in a full file.
+    let adds_text = |opt: &Opt| words.integer(opt.at + 1).is_none() && !words.bytes(opt.at + 1).is_empty();
+    let renames = |opt: &Opt| opt.name == Some(Name::RenameCommand);
+    if options.iter().any(|opt| adds_text(opt) || renames(opt))
+        && let Some(refusal) = super::room::refusal(state, words)
+    {
+        return refusal.into();
+    }
     if executables.is_none() && state.shared.allow_scripts_reconfig {
         let scripts = options.iter().filter(|opt| opt.name.is_some_and(Name::is_script));
         let paths = scripts.filter_map(|opt| words.text(opt.at + 1)).filter(|path| !path.is_empty());

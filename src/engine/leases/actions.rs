@@ -6,13 +6,16 @@ use std::time::Duration;
 
 use super::calls::{CallKind, LIMIT, Recipient};
 use super::connection::{FencedConnection, ReplyOutcome};
-use super::failover::{GroupLease, Input, Output, Service, Shown, Written, machine};
+use super::failover::{GroupLease, Input, Output, Role, Service, Shown, Written, machine};
 use super::labels::{EPOCH, epoch_of};
 use super::state::{LeaseContext, LeaseGroup};
 use super::{report, service};
 use crate::engine::monitor::access::is_wrong_password;
-use crate::engine::monitor::requests;
+use crate::engine::monitor::{changes, holdings, requests};
+use crate::engine::state::addresses::Address;
+use crate::engine::state::group::Group;
 use crate::engine::state::instance::{InstanceRef, Kind};
+use crate::engine::state::refusals::Change;
 use crate::protocol::resp::Reply;
 use crate::types::action::{Action, Level, LinkRole};
 use crate::types::ids::{CallNo, PodUid};
@@ -270,13 +273,30 @@ pub(crate) fn connection_replied(
 ) {
     let group = &*cx.group;
     let Some(connection) = leased.connections.get_mut(&fence) else { return };
-    match connection.handle_reply(reply, group.renamed("CLIENT"), group.renamed("INFO")) {
+    let outcome = connection.handle_reply(reply, group.renamed("CLIENT"), group.renamed("INFO"));
+    if let Some((change, reply)) = connection.take_change_reply() {
+        if change == Change::Role && !matches!(reply, Reply::Error(_)) {
+            let conn = connection.conn;
+            cx.base
+                .out
+                .extend(connection.complete_change().into_iter().map(|args| Action::Send { conn, args }));
+        }
+        if let Some(which) = node_at(cx.group, &connection.address) {
+            changes::on_reply(cx.group, &which, change, &reply, cx.base);
+        }
+    }
+    match outcome {
         ReplyOutcome::Nothing => {}
         ReplyOutcome::Send(requests) => {
             let conn = connection.conn;
             cx.base.out.extend(requests.into_iter().map(|args| Action::Send { conn, args }));
         }
-        ReplyOutcome::Answer(call, status) => {
+        ReplyOutcome::Answer(call, mut status) => {
+            // A replica whose full synchronization broke off has deleted its data, although it had a link before.
+            let had_more =
+                cx.group.last_data.is_some_and(|last| last.keys > 0 && status.offset < last.offset);
+            let is_emptied = status.empty && !status.linked && status.role != Role::Primary && had_more;
+            status.was_linked &= !is_emptied;
             let input = Input::NodeAnswered(connection.node.clone(), call, Some(status));
             process_input(leased, input, cx);
         }
@@ -304,6 +324,12 @@ pub(crate) fn connection_replied(
             close_connection(leased, fence, true, cx);
         }
     }
+}
+
+/// The group's node at an address.
+fn node_at(group: &Group, address: &Address) -> Option<InstanceRef> {
+    let mut all = group.instance_refs().into_iter();
+    all.find(|which| group.get(which).is_some_and(|node| node.address.same(address)))
 }
 
 /// Warns once. Sentinels and this fleet each have a quorum of their own: together they could promote two
@@ -393,6 +419,7 @@ pub(crate) fn process_input(leased: &mut LeaseGroup, input: Input, cx: &mut Leas
         let Some(input) = inputs.pop_front() else { return };
         let mut outputs = Vec::new();
         leased.machine.set_admission(cx.calls.admission());
+        leased.machine.may_promote_empty = holdings::is_wait_over(cx.group, cx.base.now);
         machine::handle(&mut leased.machine, input, cx.base.now, &mut outputs);
         for output in outputs {
             inputs.extend(carry_out(leased, output, cx));

@@ -14,6 +14,7 @@ use super::node_status;
 use crate::engine::monitor::access::is_wrong_password;
 use crate::engine::state::addresses::Address;
 use crate::engine::state::context::words;
+use crate::engine::state::refusals::Change;
 use crate::protocol::resp::Reply;
 use crate::types::ids::{CallNo, ConnId, PodUid};
 use crate::types::time::Time;
@@ -28,6 +29,10 @@ const MOST_CUT: usize = 256;
 enum Expected {
     /// The result shows in a later reply.
     Ignored,
+    /// A change in a transaction. The reply only shows whether it is queued.
+    Queued(Change),
+    /// A change outside the transaction, so that the node's role doesn't depend on it.
+    Optional(Change),
     /// AUTH. A node without a password rejects it too, which is no failure.
     LoggedIn,
     /// CLIENT SETNAME. Without a name, other claims could not close this connection.
@@ -79,6 +84,12 @@ pub(crate) struct FencedConnection {
     members: Option<Vec<String>>,
     /// Requests that are sent after MULTI succeeded, each with what its reply answers.
     after_multi: Vec<(Vec<Bytes>, Expected)>,
+    /// Requests that are sent if the node carries out the change.
+    after_change: Vec<(Vec<Bytes>, Expected)>,
+    /// The change in the transaction.
+    change: Option<Change>,
+    /// The reply to a change, until the caller takes it.
+    change_reply: Option<(Change, Reply)>,
     /// Every command of the transaction must succeed.
     strict: bool,
     /// The first error of a command in the transaction. The error of EXEC doesn't contain it.
@@ -108,6 +119,9 @@ impl FencedConnection {
             cut,
             members: None,
             after_multi: Vec::new(),
+            after_change: Vec::new(),
+            change: None,
+            change_reply: None,
             strict: false,
             command_error: None,
             former: false,
@@ -162,34 +176,42 @@ impl FencedConnection {
     ) -> Vec<Vec<Bytes>> {
         let mut requests = Vec::new();
         let [multi, slaveof, client, info, exec] = ["MULTI", "SLAVEOF", "CLIENT", "INFO", "EXEC"].map(word);
-        self.ask(words([multi.as_str()]), Expected::Begun, &mut requests);
         let follow = |address: &str| {
             let at = crate::engine::state::addresses::parse_address(address);
             let (host, port) = at.map_or((String::new(), String::new()), |at| (at.host, at.port.to_string()));
             words([slaveof.as_str(), &host, &port])
         };
-        let kill = |kind| words([client.as_str(), "KILL", "TYPE", kind]);
-        let parts = match command {
+        let kill = |kind| (words([client.as_str(), "KILL", "TYPE", kind]), Expected::Optional(Change::Kill));
+        let kills = || vec![kill("normal"), kill("pubsub")];
+        let unpause = || (words([client.as_str(), "UNPAUSE"]), Expected::Optional(Change::Unpause));
+        let (before, change, after) = match command {
             Command::Promote => {
-                vec![words([slaveof.as_str(), "NO", "ONE"]), kill("normal"), kill("pubsub")]
+                (Vec::new(), Some((words([slaveof.as_str(), "NO", "ONE"]), Change::Role)), kills())
             }
-            Command::Follow(address) => vec![follow(address), kill("normal"), kill("pubsub")],
-            Command::Ask => Vec::new(),
+            Command::Follow(address) => (Vec::new(), Some((follow(address), Change::Role)), kills()),
+            Command::Ask => (Vec::new(), None, Vec::new()),
             Command::BlockWrites(pause) => {
                 let millis = pause.as_millis().max(1).to_string();
-                vec![words([client.as_str(), "PAUSE", &millis, "WRITE"])]
+                (
+                    Vec::new(),
+                    Some((words([client.as_str(), "PAUSE", &millis, "WRITE"]), Change::Pause)),
+                    Vec::new(),
+                )
             }
-            Command::Demote(address) => vec![follow(address)],
-            Command::UnblockWrites => vec![words([client.as_str(), "UNPAUSE"])],
-            Command::DisconnectClients => {
-                vec![kill("normal"), kill("pubsub"), words([client.as_str(), "UNPAUSE"])]
-            }
+            Command::Demote(address) => (Vec::new(), Some((follow(address), Change::Role)), Vec::new()),
+            Command::UnblockWrites => (vec![unpause()], None, Vec::new()),
+            Command::DisconnectClients => ([kills(), vec![unpause()]].concat(), None, Vec::new()),
         };
         // If one of these fails, no later step can correct it.
         self.strict = matches!(command, Command::BlockWrites(_) | Command::Demote(_));
         self.command_error = None;
-        let parts = parts.into_iter().chain([words([info.as_str()])]).map(|part| (part, Expected::Ignored));
-        let rest = parts.chain([(words([exec.as_str()]), Expected::Done)]);
+        self.change = change.as_ref().map(|(_, change)| *change);
+        for (part, expected) in before.into_iter().chain([(words([multi.as_str()]), Expected::Begun)]) {
+            self.ask(part, expected, &mut requests);
+        }
+        let end = [(words([info.as_str()]), Expected::Ignored), (words([exec.as_str()]), Expected::Done)];
+        let rest = change.map(|(part, change)| (part, Expected::Queued(change))).into_iter().chain(end);
+        self.after_change = after;
         // CLIENT PAUSE waits until MULTI succeeded. Outside of a transaction it would block writes without
         // any use.
         if matches!(command, Command::BlockWrites(_)) {
@@ -205,7 +227,16 @@ impl FencedConnection {
     pub(crate) fn handle_reply(&mut self, reply: &Reply, client: &str, info: &str) -> ReplyOutcome {
         let expected = self.expected.pop_front();
         let mut refused = refusal(reply);
-        if expected == Some(Expected::Ignored) && self.command_error.is_none() {
+        let changed = match (expected, self.change) {
+            (Some(Expected::Optional(change)), _) => Some((change, reply)),
+            (Some(Expected::Queued(change)), _) if refused.is_some() => Some((change, reply)),
+            (Some(Expected::Done), Some(change)) => {
+                Some(change).zip(reply.elements().and_then(<[Reply]>::first))
+            }
+            _ => None,
+        };
+        self.change_reply = changed.map(|(change, reply)| (change, reply.clone()));
+        if matches!(expected, Some(Expected::Ignored | Expected::Queued(_))) && self.command_error.is_none() {
             self.command_error.clone_from(&refused);
         }
         if expected == Some(Expected::Done) {
@@ -233,7 +264,13 @@ impl FencedConnection {
             Some(Expected::Cut) if refused.as_ref().is_some_and(|error| !is_already_closed(error)) => {
                 ReplyOutcome::Failed(refused)
             }
-            Some(Expected::Ignored | Expected::LoggedIn | Expected::Cut) => ReplyOutcome::Nothing,
+            Some(
+                Expected::Ignored
+                | Expected::Queued(_)
+                | Expected::Optional(_)
+                | Expected::LoggedIn
+                | Expected::Cut,
+            ) => ReplyOutcome::Nothing,
             Some(Expected::Begun) if refused.is_some() => ReplyOutcome::Failed(refused),
             Some(Expected::Begun) => {
                 let mut requests = Vec::new();
@@ -288,6 +325,20 @@ impl FencedConnection {
         }
     }
 
+    /// The last reply, if it shows whether the node has carried out a change.
+    pub(crate) const fn take_change_reply(&mut self) -> Option<(Change, Reply)> {
+        self.change_reply.take()
+    }
+
+    /// The requests that follow a change of the role that the node has carried out.
+    pub(crate) fn complete_change(&mut self) -> Vec<Vec<Bytes>> {
+        let mut requests = Vec::new();
+        for (part, expected) in std::mem::take(&mut self.after_change) {
+            self.ask(part, expected, &mut requests);
+        }
+        requests
+    }
+
     /// Closes the connections of all ordinary clients, and sends INFO.
     fn cut_all(&mut self, client: &str, info: &str, requests: &mut Vec<Vec<Bytes>>) {
         self.ask(words([client, "KILL", "TYPE", "normal"]), Expected::Cut, requests);
@@ -340,138 +391,4 @@ fn other_claims<'a>(list: &'a str, own: &str) -> Vec<&'a str> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn other_claims_are_found_by_connection_name() {
-        let list = "id=3 addr=10.0.0.1:1 name= age=1\nid=7 addr=10.0.0.1:2 name=vedette-claim-a-1 age=1\n\
-                    id=8 addr=10.0.0.2:2 name=vedette-claim-b-1 age=1\nid=9 addr=10.0.0.2:2 name=sentinel-b-cmd age=1\n";
-        assert_eq!(other_claims(list, "vedette-claim-b-1"), ["7"]);
-        assert_eq!(other_claims(list, "vedette-claim-c-1"), ["7", "8"]);
-    }
-
-    #[test]
-    fn members_are_not_taken_for_sentinels() {
-        let list = "id=3 name=sentinel-aaaaaaaa-cmd age=1\nid=4 name=sentinel-bbbbbbbb-pubsub age=1\n";
-        assert_eq!(foreign_sentinel(list, &["bbbbbbbb0000".to_owned()]), None);
-        assert_eq!(
-            foreign_sentinel(list, &["aaaaaaaa0000".to_owned()]),
-            Some("sentinel-bbbbbbbb-pubsub".to_owned())
-        );
-        let mut connection = connection(None).without_sentinels(Vec::new());
-        let outcome = reply(&mut connection, Reply::Bulk(list.into()));
-        assert_eq!(outcome, ReplyOutcome::ForeignSentinel("sentinel-bbbbbbbb-pubsub".to_owned()));
-    }
-
-    const REFUSED: &str = "NOPERM this user has no permissions to run the 'client|kill' command";
-    const INFO: &str = "run_id:r1\r\nrole:master\r\n";
-
-    fn connection(auth: Option<Vec<Bytes>>) -> FencedConnection {
-        let address = crate::engine::state::addresses::parse_address("10.0.0.1:6379").unwrap();
-        let until = Time::from_millis(1000);
-        let mut connection =
-            FencedConnection::new((ConnId(1), CallNo(1)), (PodUid::from("a"), address), 7, true, until);
-        let named = usize::from(auth.is_some());
-        assert_eq!(connection.open(auth, "CLIENT", "INFO").len(), 2 + named);
-        for _ in 0..=named {
-            assert_eq!(reply(&mut connection, ok()), ReplyOutcome::Nothing);
-        }
-        connection
-    }
-
-    fn ok() -> Reply {
-        Reply::Simple("OK".into())
-    }
-
-    fn reply(connection: &mut FencedConnection, reply: Reply) -> ReplyOutcome {
-        connection.handle_reply(&reply, "CLIENT", "INFO")
-    }
-
-    /// The sent requests, one line each.
-    fn sent(outcome: ReplyOutcome) -> Vec<String> {
-        let ReplyOutcome::Send(requests) = outcome else { panic!("{outcome:?}") };
-        let line = |words: Vec<Bytes>| {
-            let words = words.iter().map(|word| String::from_utf8_lossy(word).into_owned());
-            words.collect::<Vec<_>>().join(" ")
-        };
-        requests.into_iter().map(line).collect()
-    }
-
-    #[test]
-    fn a_fence_fails_if_client_kill_is_refused() {
-        let mut connection = connection(None);
-        let list = Reply::Bulk("id=7 name=vedette-claim-other-1 age=1\n".into());
-        assert_eq!(sent(reply(&mut connection, list)), ["CLIENT KILL ID 7", "INFO"]);
-        assert_eq!(
-            reply(&mut connection, Reply::error(REFUSED)),
-            ReplyOutcome::Failed(Some(REFUSED.to_owned()))
-        );
-    }
-
-    #[test]
-    fn a_fence_fails_if_client_kill_type_is_refused() {
-        let mut connection = connection(None);
-        assert_eq!(sent(reply(&mut connection, Reply::error("NOPERM"))), ["CLIENT KILL TYPE normal", "INFO"]);
-        assert_eq!(
-            reply(&mut connection, Reply::error(REFUSED)),
-            ReplyOutcome::Failed(Some(REFUSED.to_owned()))
-        );
-    }
-
-    #[test]
-    fn an_aborted_transaction_reports_the_error_of_its_command() {
-        let mut connection = connection(None);
-        connection.expected.clear();
-        connection.command((CallNo(2), Time::from_millis(9)), &Command::Promote, str::to_owned);
-        let loading = || Reply::error("LOADING Redis is loading the dataset in memory");
-        for answer in [ok(), loading(), loading(), loading(), loading()] {
-            assert_eq!(reply(&mut connection, answer), ReplyOutcome::Nothing);
-        }
-        let abort = Reply::error("EXECABORT Transaction discarded because of previous errors.");
-        let ReplyOutcome::Failed(Some(error)) = reply(&mut connection, abort) else { panic!("no failure") };
-        assert!(error.starts_with("LOADING"), "{error}");
-    }
-
-    #[test]
-    fn a_connection_that_is_already_closed_is_no_failure() {
-        let mut connection = connection(None);
-        reply(&mut connection, Reply::Bulk("id=7 name=vedette-claim-other-1 age=1\n".into()));
-        assert_eq!(reply(&mut connection, Reply::error("ERR No such client")), ReplyOutcome::Nothing);
-        assert!(matches!(
-            reply(&mut connection, Reply::Bulk(INFO.into())),
-            ReplyOutcome::Answer(CallNo(1), _)
-        ));
-    }
-
-    #[test]
-    fn without_the_client_list_only_the_own_users_connections_are_closed() {
-        let auth = || Some(words(["AUTH", "vedette", "secret"]));
-        let mut of_user = connection(auth());
-        let cut = sent(reply(&mut of_user, Reply::error("NOPERM")));
-        assert_eq!(cut, ["CLIENT KILL USER vedette SKIPME yes"]);
-        assert_eq!(sent(reply(&mut of_user, Reply::Int(2))), ["INFO"]);
-        assert!(matches!(reply(&mut of_user, Reply::Bulk(INFO.into())), ReplyOutcome::Answer(CallNo(1), _)));
-        // If the server doesn't support CLIENT KILL USER, the connections of all users are closed.
-        let mut connection = connection(auth());
-        reply(&mut connection, Reply::error("NOPERM"));
-        let cut = sent(reply(&mut connection, Reply::error("ERR syntax error")));
-        assert_eq!(cut, ["CLIENT KILL TYPE normal", "INFO"]);
-    }
-
-    #[test]
-    fn writes_are_paused_only_in_a_transaction() {
-        for (multi, sends) in [(ok(), 3), (Reply::error("NOPERM"), 0)] {
-            let mut connection = connection(None);
-            reply(&mut connection, Reply::Bulk("".into()));
-            reply(&mut connection, Reply::Bulk(INFO.into()));
-            let hold = Command::BlockWrites(std::time::Duration::from_secs(1));
-            let first = connection.command((CallNo(2), Time::from_millis(1000)), &hold, str::to_owned);
-            assert_eq!(first, [words(["MULTI"])]);
-            match reply(&mut connection, multi) {
-                ReplyOutcome::Send(requests) => assert_eq!(requests.len(), sends),
-                outcome => assert_eq!((outcome, sends), (ReplyOutcome::Failed(Some("NOPERM".to_owned())), 0)),
-            }
-        }
-    }
-}
+mod tests;

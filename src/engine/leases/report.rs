@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::failover::{FORCED, Failover, Fence, GroupLease, Outcome, SWITCHOVER, Step};
 use super::state::{LeaseContext, LeaseGroup, Progress};
+use crate::engine::monitor::holdings;
 use crate::engine::state::instance::InstanceRef;
 use crate::engine::switchover::Order;
 use crate::types::action::{FailoverReason, FailoverResult, Level, Observation, Phase};
@@ -113,6 +114,11 @@ fn report_step(
     match failover.step {
         Step::Claimed => {}
         Step::Chosen => {
+            let replica = which.as_ref().and_then(|which| cx.group.get(which));
+            let is_alone = leased.machine.may_promote_empty;
+            if let Some(text) = replica.filter(|_| is_alone).and_then(|it| holdings::warning(cx.group, it)) {
+                warn(leased, "EmptyReplicaChosen", &text, cx);
+            }
             if let Some(which) = &which {
                 cx.base.event(Level::Warning, "+selected-slave", cx.group, which, "");
             }

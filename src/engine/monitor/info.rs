@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use bytes::Bytes;
 
 use super::role::ReportedRole;
-use super::{fast_down, former, lineage, reboot, requests, role};
+use super::{fast_down, former, holdings, lineage, reboot, requests, role};
 use crate::engine::state::addresses::{Address, Lookup, address};
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
@@ -57,6 +57,7 @@ pub(crate) fn on_info_reply(
         data.announced = info.announced.unwrap_or(data.announced);
     }
     data.link_down_ms = info.link_down_seconds.unwrap_or(0) * 1000;
+    data.never_linked = info.role == Some(Role::Replica) && !info.link_up && info.link_down_seconds.is_none();
     // INFO rounds down to whole seconds, so it may be nearly one more.
     data.primary_contact_at = info.silent_seconds.map(|seconds| {
         let ago = seconds.saturating_add(1).saturating_mul(1_000_000);
@@ -70,6 +71,9 @@ pub(crate) fn on_info_reply(
     note_run_id(group, which, info.run_id, cx);
     reboot::on_info_reply(group, which, cx.now);
     note_links(group, which, &info, cx);
+    if *which == InstanceRef::Primary {
+        holdings::note_primary(group);
+    }
     let blind = group.discovery_paused_until.is_some_and(|until| cx.now < until);
     if !group.duties.discover || blind {
         return reported;

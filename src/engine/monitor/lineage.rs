@@ -10,7 +10,7 @@
 //!    data.
 
 use crate::engine::state::State;
-use crate::engine::state::addresses::Names;
+use crate::engine::state::addresses::{Names, address};
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef};
@@ -109,6 +109,32 @@ pub(crate) fn leave_unchanged(group: &mut Group, name: &str, reason: &str, cx: &
         group.name, group.name
     );
     cx.log(Level::Warning, Some(group), text);
+}
+
+/// Whether a hello comes from another fleet that uses the same group name, whatever its epoch. Nothing connects its
+/// sender with this group's data: it is no known daemon, its primary is no node of this group, and no node with the
+/// group's history follows that primary.
+///
+/// A hello on the channel of this group's primary is never taken for one. Its sender monitors that node, if only under
+/// another address.
+pub(crate) fn is_from_other_fleet(group: &Group, hello: &Hello<'_>, cx: &Context<'_>) -> bool {
+    let (names, host, port) = (&cx.shared.names, hello.primary_host, hello.primary_port);
+    let follows = |node: &Instance| {
+        // Only a linked replica has the history of its primary. Before, it may have that of an old snapshot.
+        let data = node.data().filter(|data| data.role == Role::Replica && data.link_up);
+        let data = data.filter(|data| data.primary_port == port);
+        let followed = data.and_then(|data| data.primary_host.as_deref());
+        followed.is_some_and(|followed| names.equals(&address(followed, port, names), host, port))
+    };
+    // After several failovers the history is a new one. But beside a primary that works, the replica was moved.
+    let has_moved_on = |replica: &Instance| replica.was_replica() && !group.primary_works();
+    let is_own = |replica: &&Instance| has_moved_on(replica) || !is_unrelated(group, replica);
+    // A signature shows the fleet.
+    !cx.shared.node.has_fleet_key
+        && !group.histories.is_empty()
+        && !group.peers.contains(hello.run_id)
+        && !has_node(group, host, port, names)
+        && !group.replicas.values().filter(is_own).chain([&group.primary]).any(follows)
 }
 
 /// Records a hello on a data node's channel. Returns whether its sender may belong to this fleet. Another

@@ -4,8 +4,10 @@
 //! thing will be. An extra evaluation changes nothing.
 
 pub(crate) mod access;
+pub(crate) mod changes;
 pub(crate) mod fast_down;
 pub(crate) mod former;
+pub(crate) mod holdings;
 pub(crate) mod info;
 pub(crate) mod lineage;
 pub(crate) mod opinions;
@@ -20,6 +22,7 @@ use super::state::context::{Context, half, words};
 use super::state::group::Group;
 use super::state::instance::{Instance, InstanceRef, Kind};
 use super::state::links::{Channel, Link, LinkId, MAX_PENDING, Tag};
+use super::state::refusals::Change;
 use super::state::retry::Retry;
 use crate::protocol::role::Role;
 use crate::types::action::{Action, Level, LinkRole};
@@ -35,6 +38,8 @@ const MIN_REBOOT_PACE: Duration = Duration::from_millis(20);
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long after its replacement a primary counts as recently replaced.
 const REPLACED_RECENTLY: Duration = Duration::from_secs(50);
+/// A connection attempt to a daemon that went down less than [`REPLACED_RECENTLY`] ago is restarted after this time.
+const PEER_CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// A hello is delayed by up to this time to be sent together with a PING. Both then need one packet in each
 /// direction. Periodic requests are aligned to ticks, which are no longer than this. (Sentinel's tick is as
 /// long.)
@@ -184,7 +189,19 @@ fn drop_stale_link(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>)
         .data()
         .and_then(|data| data.displaced.as_ref())
         .is_some_and(|displaced| cx.now < displaced.at + REPLACED_RECENTLY);
+    // TCP repeats its packets ever more rarely, so it would notice the end of a network cut seconds late. A daemon
+    // that comes back may be needed at once for a majority.
+    let peer_down_since = instance
+        .down_since
+        .filter(|since| instance.kind == Kind::Peer && cx.now < *since + REPLACED_RECENTLY);
     let command = link.command.as_ref().filter(|conn| conn.queued_since.is_none()).and_then(|conn| {
+        match peer_down_since {
+            Some(_) if conn.local.is_none() => return Some((conn.id, conn.opened_at + PEER_CONNECT_TIMEOUT)),
+            Some(since) if conn.opened_at < since && link.pong_at < since && link.owed_since.is_some() => {
+                return Some((conn.id, since.max(link.owed_since? + PEER_CONNECT_TIMEOUT)));
+            }
+            Some(_) | None => {}
+        }
         if replaced_recently && conn.local.is_none() {
             return Some((conn.id, conn.opened_at + CONNECT_TIMEOUT));
         }
@@ -257,9 +274,15 @@ fn info_due(group: &Group, instance: &Instance, cx: &Context<'_>) -> Option<Time
     if in_role && group.duties.discover && data.replication.is_forming(cx.now) {
         period = period.min(FAST_INFO);
     }
+    // The roles of all nodes show who has replaced a primary that reports itself as a replica.
+    let is_demoted = group.primary.data().is_some_and(|data| data.role == Role::Replica);
+    if is_demoted && group.primary_confirmed {
+        period = period.min(FAST_INFO);
+    }
     if instance.kind == Kind::Replica {
         let suspected = group.duties.question_replicas && group.primary.is_down();
-        if group.odown_since.is_some() || group.failover.is_some() || data.link_down_ms != 0 || suspected {
+        let is_unlinked = data.link_down_ms != 0 || data.never_linked;
+        if group.odown_since.is_some() || group.failover.is_some() || is_unlinked || suspected {
             period = period.min(FAST_INFO);
         }
         period = fast_down::evidence_pace(group, instance, cx).map_or(period, |pace| pace.min(period));
@@ -307,9 +330,7 @@ fn check_down(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>) {
     if let Some(data) = instance.data()
         && instance.kind == Kind::Primary
     {
-        if data.role == Role::Replica {
-            deadlines.push(data.role_at + down_after + cx.shared.periods.info_period() * 2);
-        }
+        deadlines.extend(role::demoted_deadline(group, cx));
         if !reboot_after.is_zero() {
             deadlines.extend(data.rebooted_at.map(|at| at + reboot_after));
         }
@@ -347,6 +368,10 @@ fn check_down(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>) {
             }
         }
         cx.event(Level::Warning, "-sdown", group, which, "");
+        if matches!(which, InstanceRef::Peer(_)) {
+            // It may have missed a failover.
+            requests::hasten_hello(group, which, cx.now, cx);
+        }
     }
 }
 
@@ -393,7 +418,7 @@ pub(crate) fn on_ping_reply(group: &mut Group, which: &InstanceRef, text: &str, 
     }
     let busy = text.starts_with("BUSY");
     if busy && down && !killed && !group.duties.observe && !matches!(which, InstanceRef::Peer(_)) {
-        cx.send(link, words([group.renamed("SCRIPT"), "KILL"]), Tag::Ignore);
+        cx.send(link, words([group.renamed("SCRIPT"), "KILL"]), Tag::Change(Change::KillScript));
         if let Some(data) = group.get_mut(which).and_then(Instance::data_mut) {
             data.script_kill_sent = true;
         }

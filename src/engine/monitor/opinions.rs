@@ -173,6 +173,10 @@ pub(crate) fn on_reply(group: &mut Group, which: &InstanceRef, reply: &Reply, cx
     peer.reports_down = *down == 1;
     peer.answered_at = Some(cx.now);
     if leader == NO_RUN_ID {
+        // The peer has restarted since its vote, or gave it to nobody.
+        if epoch > peer.ballot.epoch {
+            peer.ballot = Ballot::restored(epoch);
+        }
         return;
     }
     let news = !peer.ballot.is_for(&leader, epoch);

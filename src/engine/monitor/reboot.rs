@@ -158,10 +158,8 @@ pub(crate) fn on_primary_pong(group: &mut Group, cx: &mut Context<'_>) {
     }
 }
 
-/// Whether a replica can't restore the data: it is loading data itself, or it has copied the data set of a
-/// primary that had lost its own.
+/// Whether a replica has copied the data set of a primary that had lost its own.
 pub(crate) fn is_emptied(group: &Group, replica: &Instance, primary_lost_data: bool) -> bool {
-    let Some(data) = replica.data() else { return false };
     let id = |instance: &Instance| instance.data().and_then(|data| data.history).map(|history| history.id);
-    data.loading || (primary_lost_data && id(replica).is_some() && id(replica) == id(&group.primary))
+    primary_lost_data && id(replica).is_some() && id(replica) == id(&group.primary)
 }

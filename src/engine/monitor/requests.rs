@@ -54,6 +54,9 @@ pub(crate) fn publish_hello(group: &mut Group, which: &InstanceRef, cx: &mut Con
     {
         instance.published_at = cx.now;
         instance.hello_wanted_at = None;
+        if let Some(data) = instance.data_mut() {
+            data.awaits_own_hello = true;
+        }
     }
 }
 

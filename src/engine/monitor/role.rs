@@ -6,8 +6,9 @@ use super::requests;
 use super::requests::PACE;
 use crate::engine::state::context::Context;
 use crate::engine::state::failover::FailoverState;
+use crate::engine::state::freshness::{FRESH_FOR, ROLE_TIMEOUT};
 use crate::engine::state::group::Group;
-use crate::engine::state::instance::{FRESH_FOR, Instance, InstanceRef, ROLE_TIMEOUT, Reconf};
+use crate::engine::state::instance::{Instance, InstanceRef, Reconf};
 use crate::protocol::resp::Reply;
 use crate::protocol::role::{Role, RoleReport};
 use crate::types::action::Level;
@@ -150,4 +151,33 @@ pub(crate) fn note_role(
         data.primary_changed_at = cx.now;
     }
     ReportedRole { changed: true, ..unchanged }
+}
+
+/// When a primary that reports itself as a replica counts as down. Another daemon may have replaced it, so its hello
+/// is awaited. That takes less time if the new primary is known, as after the server's own FAILOVER command.
+pub(crate) fn demoted_deadline(group: &Group, cx: &Context<'_>) -> Option<Time> {
+    let data = group.primary.data().filter(|data| data.role == Role::Replica)?;
+    let periods = &cx.shared.periods;
+    let usual = group.options.down_after + periods.info_period() * 2;
+    let is_primary = |node: &Instance| node.data().is_some_and(|data| data.role == Role::Primary);
+    let has_successor = group.primary_confirmed && followed(group, cx).is_some_and(is_primary);
+    Some(data.role_at + if has_successor { periods.publish_period().min(usual) } else { usual })
+}
+
+/// The replica that the primary follows, if it reports that and their link is up.
+pub(crate) fn followed<'g>(group: &'g Group, cx: &Context<'_>) -> Option<&'g Instance> {
+    let data = group.primary.data().filter(|data| data.role == Role::Replica && data.link_up)?;
+    let host = data.primary_host.as_deref()?;
+    group.replicas.values().find(|replica| cx.shared.names.equals(&replica.address, host, data.primary_port))
+}
+
+/// This daemon has received its own hello from the primary. If it had sent none there, the hello came by replication,
+/// and the primary has become a replica. INFO would show that only after its period.
+pub(crate) fn own_hello_at_primary(group: &mut Group, cx: &mut Context<'_>) {
+    let Some(data) = group.primary.data_mut() else { return };
+    let is_expected = std::mem::take(&mut data.awaits_own_hello);
+    let may_ask = data.info_sent_at.is_none_or(|at| cx.now >= at + requests::FAST_INFO);
+    if !is_expected && may_ask && data.role == Role::Primary {
+        requests::ask_info(group, &InstanceRef::Primary, cx);
+    }
 }

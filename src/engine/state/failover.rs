@@ -44,7 +44,11 @@ pub(crate) struct Failover {
     pub(crate) promoted: Option<String>,
     /// This daemon's vote and epoch are on the disk, so it may ask for votes.
     pub(crate) own_vote_saved: bool,
-    /// When this daemon starts the next election, after one that no candidate could win.
+    /// When the present election began.
+    pub(crate) election_at: Time,
+    /// Earlier elections of this attempt that this daemon didn't win.
+    pub(crate) lost_elections: u32,
+    /// When this daemon starts the next election, after one that it didn't win.
     pub(crate) again_at: Option<Time>,
     /// The promotion was seen and is being saved. This save is the commit.
     pub(crate) committing: Option<SaveNo>,

@@ -11,10 +11,11 @@ use super::fast_down::FastDown;
 use super::instance::{DataNode, Instance, InstanceRef, Kind};
 use super::instances::Instances;
 use super::newer_config::{Inquiry, Outvoted};
+use super::refusals::Refusals;
 use super::reply_cache::CachedReply;
 use super::switchover::MissingRights;
 use crate::engine::switchover::Order;
-use crate::protocol::history::ReplId;
+use crate::protocol::history::{History, ReplId};
 use crate::protocol::role::Role;
 use crate::types::ids::{GroupId, GroupName};
 use crate::types::settings::HostPort;
@@ -28,8 +29,8 @@ const LARGE_GROUP: usize = 100;
 /// their number and the share of CPU time stays the same.
 const PAUSE_PER_INSTANCE: Duration = Duration::from_micros(20);
 
-/// A vote for another daemon delays this daemon's own attempt by this time, plus up to a second at random.
-/// The delay is longer while that daemon runs its failover. An election takes less.
+/// Votes for other daemons delay this daemon's own attempt by at most this time, plus up to a second at random.
+/// The delay is longer while such a daemon runs its failover. An election takes less.
 pub(crate) const DELAY_AFTER_VOTE: Duration = Duration::from_secs(9);
 
 /// The configuration of a group.
@@ -51,6 +52,8 @@ pub(crate) struct Options {
     pub(crate) reboot_down_after: Duration,
     /// Zero: off.
     pub(crate) fast_down_after: Duration,
+    /// How long the primary's return is awaited if no replica has all data.
+    pub(crate) empty_replica_wait: Duration,
     /// Commands in lower case, with the word to send instead.
     pub(crate) renamed: Vec<(String, String)>,
 }
@@ -68,6 +71,8 @@ pub(crate) struct Group {
     pub(crate) former: Instances,
     /// Replication ids that the group's primaries have had.
     pub(crate) histories: Vec<ReplId>,
+    /// What the primary held when it last reported.
+    pub(crate) last_data: Option<History>,
     /// Daemons of another fleet that uses the same group name, with the time of their last hello.
     pub(crate) foreign_daemons: BTreeMap<String, Time>,
     /// Objectively down since.
@@ -80,8 +85,10 @@ pub(crate) struct Group {
     /// Start of the last attempt, by this daemon or by one that it voted for. The wait for the next attempt
     /// counts from here.
     pub(crate) attempt_at: Option<Time>,
-    /// The last attempt by this daemon found no usable replica.
-    pub(crate) found_no_replica: bool,
+    /// Attempts by this daemon that have failed in this outage, although they could have succeeded.
+    pub(crate) failed_attempts: u32,
+    /// Until when this daemon leaves the election to the daemon that got its last vote.
+    pub(crate) vote_wait_until: Option<Time>,
     /// `attempt_at` belongs to a daemon that this one voted for.
     pub(crate) voted_for_other: bool,
     /// Start of the last attempt by this daemon.
@@ -99,6 +106,7 @@ pub(crate) struct Group {
     pub(crate) writes_held_until: Option<Time>,
     /// Rights that a planned switchover needs and that the user at the data nodes lacks.
     pub(crate) missing_rights: MissingRights,
+    pub(crate) refusals: Refusals,
     pub(crate) adoption: Option<Adoption>,
     /// Hellos name a newer configuration, which is being verified.
     pub(crate) inquiry: Option<Inquiry>,
@@ -357,7 +365,14 @@ impl Group {
 impl Group {
     /// Whether a PUBLISH to that instance would block, and with it every later command.
     pub(crate) fn holds_writes(&self, which: &InstanceRef, now: Time) -> bool {
-        *which == InstanceRef::Primary && self.writes_held_until.is_some_and(|until| now < until)
+        // Before a switchover the administrator may have paused the writes already.
+        let is_handing_over = self.failover.as_ref().is_some_and(|failover| {
+            let is_released =
+                failover.state >= FailoverState::ReconfReplicas && self.writes_held_until.is_none();
+            failover.switchover.is_some() && !is_released
+        });
+        *which == InstanceRef::Primary
+            && (is_handing_over || self.writes_held_until.is_some_and(|until| now < until))
     }
 }
 

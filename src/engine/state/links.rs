@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use super::recent::Longest;
+use super::refusals::Change;
 use super::retry::Retry;
 use super::switchover::Ask;
 use crate::types::ids::{ConnId, GroupId};
@@ -23,8 +24,12 @@ pub(crate) struct LinkId(pub(crate) u64);
 /// What a reply is about. Replies come in the order of the requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Tag {
-    /// AUTH, CLIENT SETNAME, transactions: their effect shows in other replies.
+    /// AUTH and CLIENT SETNAME: their effect shows in other replies.
     Ignore,
+    /// A command that changes the node.
+    Change(Change),
+    /// SLAVEOF, without the commands that usually come with it.
+    RoleAlone,
     Ping,
     /// INFO, sent at that time.
     Info(Time),
@@ -37,6 +42,18 @@ pub(crate) enum Tag {
     Subscribe,
     /// A request of the coordination, about that group.
     Coordination(GroupId, Request),
+}
+
+impl Tag {
+    /// Whether the request changes the node.
+    pub(crate) const fn is_change(&self) -> bool {
+        matches!(
+            self,
+            Self::Change(_)
+                | Self::RoleAlone
+                | Self::Coordination(_, Request::Switchover { ask: Ask::Command(_) | Ask::Release, .. })
+        )
+    }
 }
 
 /// What the coordination asks for.

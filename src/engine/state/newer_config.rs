@@ -44,6 +44,8 @@ pub(crate) struct PeerConfig {
     pub(crate) primary: Option<(String, u16)>,
     /// It is replacing the primary.
     pub(crate) fails_over: bool,
+    /// Its attempt to replace the primary is not elected yet.
+    pub(crate) seeks_votes: bool,
     /// Its primary is down or disconnected.
     pub(crate) doubts: bool,
 }

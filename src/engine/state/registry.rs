@@ -14,7 +14,9 @@ use super::instance::{DataNode, Displaced, Instance, InstanceRef, Kind};
 use super::instances::Instances;
 use super::links::LinkId;
 use super::owners::Owner;
+use super::refusals::Refusals;
 use super::switchover::MissingRights;
+use crate::engine::select::EMPTY_REPLICA_WAIT;
 use crate::engine::switchover::Order;
 use crate::protocol::role::Role;
 use crate::types::action::{Actions, Level};
@@ -44,6 +46,7 @@ pub(crate) fn add_group(state: &mut State, settings: GroupSettings, now: Time) -
     let has_no_peers = settings.known_sentinels.is_empty();
     let discovery_until = has_no_peers.then(|| now + state.shared.periods.discovery());
     let fast_down_after = state.shared.node.fast_down_after.get(&settings.name).copied();
+    let empty_replica_wait = state.shared.node.empty_replica_wait.get(&settings.name).copied();
     let majority_quorum = state.shared.node.majority_quorum.contains(&settings.name);
     let mut group = Group {
         id,
@@ -61,6 +64,7 @@ pub(crate) fn add_group(state: &mut State, settings: GroupSettings, now: Time) -
             auth_user: settings.auth_user,
             reboot_down_after: settings.reboot_down_after,
             fast_down_after: fast_down_after.unwrap_or_default(),
+            empty_replica_wait: empty_replica_wait.unwrap_or(EMPTY_REPLICA_WAIT),
             renamed: settings.renamed_commands,
         },
         primary: Instance::new(Kind::Primary, settings.name.as_str().to_owned(), primary, link, now),
@@ -68,13 +72,15 @@ pub(crate) fn add_group(state: &mut State, settings: GroupSettings, now: Time) -
         peers: Instances::default(),
         former: Instances::default(),
         histories: Vec::new(),
+        last_data: None,
         foreign_daemons: BTreeMap::new(),
         odown_since: None,
         fast: FastDown::default(),
         config_epoch: settings.config_epoch,
         ballot: Ballot::restored(settings.leader_epoch),
         attempt_at: None,
-        found_no_replica: false,
+        failed_attempts: 0,
+        vote_wait_until: None,
         voted_for_other: false,
         own_attempt_at: None,
         delay_logged_for: None,
@@ -84,6 +90,7 @@ pub(crate) fn add_group(state: &mut State, settings: GroupSettings, now: Time) -
         order: Order::default(),
         writes_held_until: None,
         missing_rights: MissingRights::new(),
+        refusals: Refusals::default(),
         adoption: None,
         inquiry: None,
         refuted_at: None,
@@ -110,7 +117,7 @@ pub(crate) fn add_group(state: &mut State, settings: GroupSettings, now: Time) -
         let at = address(&replica.host, replica.port, &cx.shared.names);
         let new_ip = at.ip.is_none_or(|ip| ips.insert((ip, at.port)));
         let new_host = hosts.insert((at.host.to_ascii_lowercase(), at.port));
-        if new_ip && new_host && !at.same(&group.primary.address) {
+        if new_ip && new_host && at.port != 0 && !at.same(&group.primary.address) {
             insert_replica(&mut group, at, &mut cx);
         }
     }
@@ -309,12 +316,13 @@ pub(crate) fn reset(group: &mut Group, keep_peers: bool, cx: &mut Context<'_>) {
         // Until the daemons are discovered again, their former number counts for the quorum.
         group.options.quorum = group.quorum();
         forget_peers(group, cx);
+        group.refusals = Refusals::default();
         group.discovery_until = Some(cx.now + cx.shared.periods.discovery());
     }
     group.writes_held_until = None;
     group.ballot.leader = None;
     group.attempt_at = None;
-    group.found_no_replica = false;
+    group.failed_attempts = 0;
     group.voted_for_other = false;
     group.own_attempt_at = None;
     group.inquiry = None;
@@ -358,24 +366,34 @@ pub(crate) fn switch(group: &mut Group, to: Address, cx: &mut Context<'_>) {
         reports_primary_since: None,
         slaveof_sent_at: None,
     };
-    let known = group.replicas.values().filter_map(|replica| {
-        let data = replica.data()?;
-        Some((replica.address.clone(), data.displaced.clone(), data.linked_run_id.clone()))
-    });
-    let old = group.primary.address.clone();
-    let others: Vec<(Address, Option<Displaced>, String)> = known
-        .chain((!old.same(&to)).then_some((old, Some(displaced), String::new())))
-        .filter(|(address, ..)| !address.same(&to) && address.is_known())
-        .collect();
+    // What stays true of a node, although all instances are made anew.
+    let kept = |node: &Instance, displaced: Option<Displaced>, now: Time| {
+        let data = node.data()?;
+        let (linked_run_id, announced) = (data.linked_run_id.clone(), data.announced);
+        Some((
+            node.address.clone(),
+            DataNode { displaced, linked_run_id, announced, ..DataNode::new(Role::Replica, now) },
+        ))
+    };
+    let known = group
+        .replicas
+        .values()
+        .filter_map(|replica| kept(replica, replica.data()?.displaced.clone(), cx.now));
+    let all = known.chain(kept(&group.primary, Some(displaced), cx.now));
+    let (new, others): (Vec<_>, Vec<_>) =
+        all.filter(|(address, _)| address.is_known()).partition(|(address, _)| address.same(&to));
     reset(group, true, cx);
     group.primary.address = to;
     if let Some(data) = group.primary.data_mut() {
-        *data = DataNode::new(Role::Primary, cx.now);
+        *data = DataNode {
+            announced: new.iter().all(|(_, data)| data.announced),
+            ..DataNode::new(Role::Primary, cx.now)
+        };
     }
-    for (address, displaced, linked_run_id) in others {
+    for (address, kept) in others {
         if let Some(key) = add_replica(group, &address, cx) {
             if let Some(data) = group.replicas.get_mut(&key).and_then(Instance::data_mut) {
-                (data.displaced, data.linked_run_id) = (displaced, linked_run_id);
+                *data = kept;
             }
             cx.event(Level::Notice, "+slave", group, &InstanceRef::Replica(key), "");
         }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::refusals::Change;
 use crate::engine::switchover::{HandOver, Wanted};
 use crate::protocol::info::Info;
 use crate::protocol::role::Role;
@@ -21,11 +22,9 @@ pub(crate) enum Ask {
     /// INFO of a node. The number separates the latest request from earlier ones.
     Info(Node, u64),
     /// CLIENT PAUSE or SLAVEOF at the primary. Only an error matters.
-    Command,
+    Command(Change),
     /// CLIENT UNPAUSE. Only an error matters.
     Release,
-    /// The result shows in a later INFO.
-    Ignored,
 }
 
 /// The last request to a data node, and its reply.

@@ -98,11 +98,13 @@ fn no_new_election_begins_while_another_daemon_can_win() {
     let mut world = World::new(settings());
     world.run(3000);
     world.peers_answer(&opinion(true, &id('b'), 1));
+    // It hasn't counted its votes yet.
+    (world.fake(PEER_A).flags, world.fake(PEER_A).failover_state) =
+        ("master,failover_in_progress", "wait_start");
     world.kill(PRIMARY);
     world.run(9000);
     assert_eq!(vote_request_epochs(&world, PRIMARY), [1]);
     world.kill(PEER_B);
-    world.fake(PEER_A).opinion = opinion(true, &id('b'), 1);
     world.run(4000);
     assert!(world.saw("-failover-abort-not-elected"));
     assert_eq!(vote_request_epochs(&world, PRIMARY), [1]);

@@ -46,21 +46,19 @@ fn a_dead_primary_is_replaced_step_by_step() {
         world.events
     );
     assert!(world.saw("+switch-master mymaster 127.0.0.1 6379 127.0.0.1 6381"), "the replica with more data");
-    let transaction: Vec<&String> = world
+    let commands: Vec<&String> = world
         .sent
         .iter()
         .filter(|line| line.starts_with("6381: ") && !line.contains("PUBLISH"))
-        .take(6)
+        .take(4)
         .collect();
     assert_eq!(
-        transaction,
+        commands,
         [
-            "6381: MULTI",
             "6381: SLAVEOF NO ONE",
             "6381: CONFIG REWRITE",
             "6381: CLIENT KILL TYPE normal",
             "6381: CLIENT KILL TYPE pubsub",
-            "6381: EXEC",
         ]
     );
     let saved = &world.engine.snapshot().groups[0];
@@ -81,8 +79,8 @@ fn no_failover_without_a_quorum() {
 #[test]
 fn no_failover_without_a_majority_and_the_next_attempt_waits() {
     let mut world = World::new(settings());
-    world.peers_answer(&opinion(true, &id('b'), 1));
-    world.kill(PRIMARY);
+    world.ask(&["sentinel", "set", "mymaster", "quorum", "1"]);
+    [PEER_A, PEER_B, PRIMARY].into_iter().for_each(|port| world.kill(port));
     world.run(19_000);
     assert!(world.saw("+try-failover") && world.saw("-failover-abort-not-elected"));
     assert!(!world.saw("+elected-leader"));
@@ -329,9 +327,9 @@ fn the_remaining_replicas_are_reconfigured_at_the_timeout() {
     world.fakes.insert(THIRD, fake);
     world.run(3_000);
     world.peers_answer(&opinion(true, &id('a'), 1));
-    // The first replica refuses SLAVEOF, and the next one waits for its turn.
+    // The first replica doesn't follow, and the next one waits for its turn.
     for port in [REPLICA_B, THIRD] {
-        world.fake(port).accepts_slaveof = false;
+        world.fake(port).ignores_slaveof = true;
     }
     world.kill(PRIMARY);
     world.until("+failover-end-for-timeout");

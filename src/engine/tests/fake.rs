@@ -13,6 +13,8 @@ impl Fake {
             &port.to_string(),
             "flags",
             self.flags,
+            "failover-state",
+            self.failover_state,
             "config-epoch",
             &epoch.to_string(),
         ];

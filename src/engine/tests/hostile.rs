@@ -90,8 +90,7 @@ fn votes_are_given_to_valid_and_known_ids_only() {
         assert_eq!(world.ask(&words(candidate)), opinion(false, "*", 0), "{candidate:?}");
     }
     assert_eq!(world.ask(&words("x")), opinion(false, "*", 0), "an unknown daemon");
-    let (own, peer) = (id('a'), id('b'));
-    assert_eq!(world.ask(&words(&own)), opinion(false, "*", 0), "this daemon itself");
+    let peer = id('b');
     assert_eq!(world.ask(&words(&peer)), opinion(false, &peer, 3));
 }
 

@@ -18,6 +18,7 @@ use crate::types::time::Time;
 
 mod access;
 mod consent;
+mod elections;
 mod epochs;
 mod explain;
 mod failover;
@@ -25,11 +26,13 @@ mod fake;
 mod fastdown;
 mod forged;
 mod forgetting;
+mod holdings;
 mod hostile;
 mod lineage;
 mod monitor;
 mod names;
 mod overrides;
+mod refusals;
 mod roles;
 mod switchover;
 mod vote;
@@ -72,6 +75,8 @@ struct Fake {
     freezes_after: Option<&'static str>,
     /// Whether it accepts SLAVEOF.
     accepts_slaveof: bool,
+    /// It replies OK to SLAVEOF, but keeps its role.
+    ignores_slaveof: bool,
     priority: u32,
     /// A daemon's reply to SENTINEL IS-MASTER-DOWN-BY-ADDR.
     opinion: Reply,
@@ -80,6 +85,8 @@ struct Fake {
     /// A daemon's id, if it differs from the one in its hello.
     my_id: Option<String>,
     flags: &'static str,
+    /// The state of a daemon's failover. Empty if it has none.
+    failover_state: &'static str,
     /// Its replication history, and the previous one.
     history: (char, char),
     /// Whether it allows ROLE.
@@ -160,6 +167,7 @@ impl World {
                     paused: false,
                     burst: 0,
                     accepts_slaveof: true,
+                    ignores_slaveof: false,
                     dies_before_reply_to: None,
                     freezes_after: None,
                     priority: 100,
@@ -167,6 +175,7 @@ impl World {
                     reported_primary: (PRIMARY, 0),
                     my_id: None,
                     flags: "master",
+                    failover_state: "",
                     history: ('1', '0'),
                     role_allowed: true,
                     loading: false,
@@ -343,6 +352,7 @@ impl World {
                 Reply::OK
             }
             b"SLAVEOF" if !fake.accepts_slaveof => Reply::err("ERR refused"),
+            b"SLAVEOF" if fake.ignores_slaveof => Reply::OK,
             b"ROLE" if !fake.role_allowed => Reply::err("NOPERM this user has no permissions"),
             b"ROLE" => fake.role(),
             b"SLAVEOF" if fake.loading => Reply::err("LOADING Redis is loading the dataset in memory"),
@@ -357,7 +367,7 @@ impl World {
                 {
                     self.fakes.get_mut(&port)?.history = history;
                 }
-                Reply::Simple("QUEUED".into())
+                Reply::OK
             }
             b"SUBSCRIBE" if fake.subscription_refused => Reply::err("NOPERM this user has no permissions"),
             _ => Reply::OK,

@@ -40,7 +40,7 @@ fn a_refused_override_leaves_the_election_running() {
 fn an_attempt_that_has_chosen_a_replica_is_not_replaced() {
     let mut world = attempting(100, &id('a'), "+failover-state-wait-promotion", |world| {
         world.fake(REPLICA_B).offset = 200;
-        world.fake(REPLICA_B).accepts_slaveof = false;
+        world.fake(REPLICA_B).ignores_slaveof = true;
     });
     assert_eq!(world.ask(&OVERRIDE), INPROG);
 }

@@ -125,22 +125,20 @@ fn the_old_primary_is_demoted_at_its_first_reply() {
     world.revive(PRIMARY);
     world.run(200);
     assert!(world.saw("+convert-to-slave slave 127.0.0.1:6379 127.0.0.1 6379 @ mymaster 127.0.0.1 6380"));
-    let transaction: Vec<&String> = world
+    let commands: Vec<&String> = world
         .sent
         .iter()
-        .skip_while(|line| *line != "6379: MULTI")
+        .skip_while(|line| !line.starts_with("6379: SLAVEOF"))
         .filter(|line| line.starts_with("6379: "))
-        .take(6)
+        .take(4)
         .collect();
     assert_eq!(
-        transaction,
+        commands,
         [
-            "6379: MULTI",
             "6379: SLAVEOF 127.0.0.1 6380",
             "6379: CONFIG REWRITE",
             "6379: CLIENT KILL TYPE normal",
             "6379: CLIENT KILL TYPE pubsub",
-            "6379: EXEC",
         ]
     );
     world.run(20_000);

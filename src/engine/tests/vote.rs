@@ -36,7 +36,7 @@ fn promoted_and_voted() -> World {
     settings.groups[0].failover_timeout = Duration::from_secs(60);
     let mut world = World::new(settings);
     world.run(3_000);
-    world.fake(REPLICA_A).accepts_slaveof = false;
+    world.fake(REPLICA_A).ignores_slaveof = true;
     world.peers_answer(&opinion(true, &id('a'), 1));
     world.kill(PRIMARY);
     world.until("+failover-state-wait-promotion");
@@ -243,6 +243,6 @@ fn a_daemon_that_knows_no_suitable_replica_lets_the_others_start_first() {
     let ((usual, usually_again), (last, again)) = (turn(100), turn(0));
     assert!(last >= usual + 2 * step - 15, "{usual} ms, then {last} ms");
     let twice_the_timeout = 20_000;
-    assert!((twice_the_timeout..twice_the_timeout + 1_200).contains(&usually_again), "{usually_again} ms");
+    assert!((10_000..11_200).contains(&usually_again), "when the election ends: {usually_again} ms");
     assert!(again >= twice_the_timeout + 3_000, "{again} ms");
 }

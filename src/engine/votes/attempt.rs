@@ -1,7 +1,7 @@
 //! A failover attempt that this daemon leads: its states, its commit and its end.
 
-use crate::engine::monitor::requests;
-use crate::engine::state::addresses::Address;
+use super::turns;
+use crate::engine::monitor::{changes, requests};
 use crate::engine::state::context::{Context, Deferred, Saved, words};
 use crate::engine::state::failover::{Failover, FailoverState};
 use crate::engine::state::faults::Mistake;
@@ -11,6 +11,7 @@ use crate::engine::state::links::{Request, Tag};
 use crate::engine::state::registry;
 use crate::engine::state::switchover::Ask;
 use crate::protocol::resp::Reply;
+use crate::protocol::role::Role;
 use crate::types::action::{Action, FailoverReason, FailoverResult, Level, Observation, Phase};
 
 /// The chosen replica is a primary. Saves the new configuration, and announces it afterwards.
@@ -95,6 +96,9 @@ pub(crate) fn abort(group: &mut Group, result: FailoverResult, cx: &mut Context<
     if let Some(failover) = group.failover.take() {
         observe_end(&failover, result, cx);
     }
+    if group.odown_since.is_some() && result != FailoverResult::NoGoodReplica && turns::can_elect(group, cx) {
+        group.failed_attempts = group.failed_attempts.saturating_add(1);
+    }
     // Skip the delay by rank: the next attempt waits only for the pause between two attempts.
     group.turn_at = group.odown_since.map(|_| cx.now);
     cx.shared.marked.insert(group.id);
@@ -106,37 +110,6 @@ pub(crate) fn supersede(group: &mut Group, cx: &mut Context<'_>) {
     if let Some(failover) = group.failover.take() {
         observe_end(&failover, FailoverResult::Superseded, cx);
     }
-}
-
-/// Sends the transaction that makes a data node a replica of `target`, or a primary if there is none. Returns
-/// false, and sends nothing, if no connection is established.
-pub(crate) fn reconfigure(
-    group: &Group,
-    which: &InstanceRef,
-    target: Option<&Address>,
-    cx: &mut Context<'_>,
-) -> bool {
-    let Some(link) = group.get(which).map(|instance| instance.link) else { return false };
-    if cx.local_ip(link).is_none() {
-        return false;
-    }
-    let (host, port) = target.map_or_else(
-        || ("NO".to_owned(), "ONE".to_owned()),
-        |to| (to.shown(cx.shared.announce_hostnames), to.port.to_string()),
-    );
-    let (config, client) = (group.renamed("CONFIG"), group.renamed("CLIENT"));
-    let transaction = [
-        words([group.renamed("MULTI")]),
-        words([group.renamed("SLAVEOF"), &host, &port]),
-        words([config, "REWRITE"]),
-        words([client, "KILL", "TYPE", "normal"]),
-        words([client, "KILL", "TYPE", "pubsub"]),
-        words([group.renamed("EXEC")]),
-    ];
-    for command in transaction {
-        cx.send(link, command, Tag::Ignore);
-    }
-    true
 }
 
 pub(crate) fn observe_end(failover: &Failover, result: FailoverResult, cx: &mut Context<'_>) {
@@ -165,16 +138,14 @@ pub(crate) fn release_writes(group: &mut Group, cx: &mut Context<'_>) {
     }
 }
 
-/// In a planned switchover, disconnects the clients of the old primary. They ask for the address again,
-/// and get that of the new one.
+/// Disconnects the clients of an old primary that is a replica already, by a planned switchover or by the server's
+/// own FAILOVER. They ask for the address again, and get that of the new one.
 pub(crate) fn disconnect_clients(group: &mut Group, cx: &mut Context<'_>) {
-    if group.failover.as_ref().is_none_or(|failover| failover.switchover.is_none()) {
+    let is_demoted = is_planned(group) || group.primary.data().is_some_and(|data| data.role == Role::Replica);
+    if !is_demoted || cx.local_ip(group.primary.link).is_none() {
         return;
     }
-    let client = group.renamed("CLIENT");
-    for kind in ["normal", "pubsub"] {
-        cx.send(group.primary.link, words([client, "KILL", "TYPE", kind]), Tag::Ignore);
-    }
+    changes::disconnect_clients(group, &group.primary, cx);
     release_writes(group, cx);
     requests::publish_hello(group, &InstanceRef::Primary, cx);
 }

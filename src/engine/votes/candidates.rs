@@ -2,14 +2,17 @@
 
 use std::time::Duration;
 
-use crate::engine::monitor::{lineage, reboot};
-use crate::engine::select::{Candidate, best};
+use crate::engine::monitor::holdings::{self, Known};
+use crate::engine::monitor::{changes, lineage, reboot, role};
+use crate::engine::select::{Candidate, Holding};
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
-use crate::engine::state::instance::{Instance, InstanceRef};
+use crate::engine::state::instance::{DataNode, Instance, InstanceRef};
+use crate::engine::state::links::Link;
 use crate::engine::switchover::Order;
 use crate::protocol::role::Role;
 use crate::types::explanation::Obstacle;
+use crate::types::time::Time;
 
 /// Maximum age of a candidate's last reply, in PING periods. While the primary is down, it also limits the
 /// age of the candidate's INFO.
@@ -25,19 +28,76 @@ pub(crate) const LINK_DOWN_FACTOR: u32 = 10;
 /// Replicas whose links broke within this time, in ms, lost the primary together. INFO reports whole seconds.
 const SAME_CUT: u64 = 2_000;
 
+/// A replica that has refused SLAVEOF is the last choice for this time.
+const REFUSAL_COUNTS_FOR: Duration = Duration::from_secs(60);
+
+/// How much of the data a candidate must hold.
+struct DataRule {
+    known: Known,
+    primary_lost_data: bool,
+    least: Holding,
+}
+
+impl DataRule {
+    /// A candidate must hold as much as any replica that is up, also one that can't be promoted: that replica would
+    /// copy it. Until the wait for the primary is over, it must hold all.
+    fn new(group: &Group, accepts_loss: bool, cx: &Context<'_>) -> Self {
+        let is_own = |replica: &Instance| lineage::other_group(group, replica, cx).is_none();
+        let known = Known::of(group, is_own);
+        let has_waited = accepts_loss || holdings::end_of_wait(group).is_some_and(|end| end <= cx.now);
+        let has_reported = |replica: &Instance| replica.data().is_some_and(|data| data.info_at.is_some());
+        let up = group.replicas.values().filter(|replica| !replica.is_down() && has_reported(replica));
+        let mut rule =
+            Self { known, primary_lost_data: reboot::primary_lost_data(group), least: Holding::All };
+        // A replica that lost the primary long ago is never promoted, and may have less than one that has restarted.
+        let held = |replica: &Instance| {
+            let is_outdated = last_resort(group, replica, cx) == Some(false);
+            rule.holding(group, replica).max(if is_outdated { Holding::Part } else { Holding::All })
+        };
+        rule.least = match (rule.known.may_have_data(), has_waited) {
+            (false, _) => Holding::Nothing,
+            (true, false) => Holding::All,
+            (true, true) => up.filter(|replica| is_own(replica)).map(held).min().unwrap_or(Holding::All),
+        };
+        rule
+    }
+
+    fn holding(&self, group: &Group, replica: &Instance) -> Holding {
+        let is_emptied = reboot::is_emptied(group, replica, self.primary_lost_data);
+        if is_emptied { Holding::Nothing } else { self.known.holding(replica) }
+    }
+
+    fn excludes(&self, group: &Group, replica: &Instance, cx: &Context<'_>) -> bool {
+        self.holding(group, replica) > self.least
+            || reboot::is_data_at_stake(group, cx.now) && !reboot::holds_data(group, replica)
+    }
+}
+
+/// When a replica that lacks data may be promoted, if that is what the failover waits for.
+pub(crate) fn awaited_end(group: &Group, cx: &Context<'_>) -> Option<Time> {
+    let end = holdings::end_of_wait(group).filter(|end| cx.now < *end)?;
+    let order = Order { accepts_loss: true, ..Order::default() };
+    (choose(group, false, cx).is_none() && choose_requested(group, &order, false, cx).is_some())
+        .then_some(end)
+}
+
 /// The longest time for which a candidate may have been disconnected from the primary.
 fn max_link_down(group: &Group, cx: &Context<'_>) -> Duration {
     // If the primary was demoted, its replicas lost it when its role changed, and not only when it was marked
     // as down.
     let demoted = group.primary.data().filter(|data| data.role == Role::Replica).map(|data| data.role_at);
-    let gone = group.primary.down_since.map(|since| demoted.map_or(since, |at| since.min(at)));
+    // In TILT it is marked as down only long after its down-after is over.
+    let silent_since = cx.shared.links.get(group.primary.link).and_then(Link::silent_since);
+    let overdue = silent_since.map(|since| since + group.options.down_after);
+    let gone =
+        group.primary.down_since.map(|since| demoted.into_iter().chain(overdue).fold(since, Time::min));
     let down_for = gone.map_or(Duration::ZERO, |since| cx.now.since(since));
     group.options.down_after.saturating_mul(LINK_DOWN_FACTOR).saturating_add(down_for)
 }
 
 /// Whether a replica that was disconnected for too long may still be used as a last resort. `None` if it was
 /// not disconnected for too long. The primary may have died while this daemon was not running. But if this
-/// daemon has seen the primary alive since the link broke, the replica lacks writes and is never used.
+/// daemon has seen the primary alive for too long after the link broke, the replica lacks writes and is never used.
 fn last_resort(group: &Group, replica: &Instance, cx: &Context<'_>) -> Option<bool> {
     let data = replica.data()?;
     let link_down = Duration::from_millis(data.link_down_ms);
@@ -46,13 +106,16 @@ fn last_resort(group: &Group, replica: &Instance, cx: &Context<'_>) -> Option<bo
     }
     // INFO rounds down to whole seconds.
     let broke_at = data.info_at? - link_down - Duration::from_secs(1);
-    Some(group.primary.data()?.alive_at.is_none_or(|alive_at| alive_at < broke_at))
+    let allowed = group.options.down_after.saturating_mul(LINK_DOWN_FACTOR);
+    Some(group.primary.data()?.alive_at.is_none_or(|alive_at| alive_at < broke_at + allowed))
 }
 
-/// The warning about lost writes if this replica is a last resort. `None` for other replicas.
+/// The warning about lost writes if this replica is a last resort, or lacks data. `None` for other replicas.
 pub(crate) fn possible_loss(group: &Group, which: &InstanceRef, cx: &Context<'_>) -> Option<String> {
     let replica = group.get(which)?;
-    last_resort(group, replica, cx)?;
+    if last_resort(group, replica, cx).is_none() {
+        return holdings::warning(group, replica);
+    }
     Some(format!(
         "Replica '{}' of '{}' is promoted although it had no link to the primary for {} s: no other replica \
          is usable. Writes that the primary took in that time are lost",
@@ -65,15 +128,14 @@ pub(crate) fn possible_loss(group: &Group, which: &InstanceRef, cx: &Context<'_>
 /// How long a last resort may have been disconnected, in ms. Only the replicas that lost the primary last are
 /// used. `None` while any replica is up and within the normal limit, even if it can't be promoted at this
 /// moment.
-fn last_resort_limit(group: &Group, cx: &Context<'_>) -> Option<u64> {
-    let at_stake = reboot::is_data_at_stake(group, cx.now);
+fn last_resort_limit(group: &Group, rule: &DataRule, cx: &Context<'_>) -> Option<u64> {
     let mut limit: Option<u64> = None;
     for replica in group.replicas.values().filter(|replica| !replica.is_down()) {
         let Some(data) = replica.data().filter(|data| data.role == Role::Replica && data.info_at.is_some())
         else {
             continue;
         };
-        let lacks_data = at_stake && !reboot::holds_data(group, replica);
+        let lacks_data = rule.excludes(group, replica, cx);
         if data.priority == 0 || lacks_data || lineage::other_group(group, replica, cx).is_some() {
             continue;
         }
@@ -89,7 +151,13 @@ fn last_resort_limit(group: &Group, cx: &Context<'_>) -> Option<u64> {
 
 /// Why a replica can't be promoted, apart from its priority. `resort` is how long a last resort may have been
 /// disconnected, in ms.
-fn obstacle(group: &Group, replica: &Instance, resort: Option<u64>, cx: &Context<'_>) -> Option<Obstacle> {
+fn obstacle(
+    group: &Group,
+    replica: &Instance,
+    rule: &DataRule,
+    resort: Option<u64>,
+    cx: &Context<'_>,
+) -> Option<Obstacle> {
     let periods = &cx.shared.periods;
     let ping_validity = periods.ping_period() * PING_VALIDITY;
     let info_validity =
@@ -116,34 +184,46 @@ fn obstacle(group: &Group, replica: &Instance, resort: Option<u64>, cx: &Context
             allowed_ms: millis(allowed),
         });
     }
-    if reboot::is_data_at_stake(group, cx.now) && !reboot::holds_data(group, replica) {
-        return Some(Obstacle::LacksData);
-    }
-    lineage::other_group(group, replica, cx).map(|because| Obstacle::OtherGroup { because })
+    let other = lineage::other_group(group, replica, cx).map(|because| Obstacle::OtherGroup { because });
+    other.or_else(|| rule.excludes(group, replica, cx).then_some(Obstacle::LacksData))
 }
 
 fn millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// All replicas as candidates, each with what prevents its promotion.
-fn candidates(group: &Group, resort: Option<u64>, cx: &Context<'_>) -> Vec<(Candidate, Option<Obstacle>)> {
-    let demoted_primary = group.primary.data().filter(|data| data.role == Role::Replica && data.link_up);
-    let followed = |replica: &Instance| {
-        demoted_primary.is_some_and(|data| {
-            let host = data.primary_host.as_deref().unwrap_or_default();
-            cx.shared.names.equals(&replica.address, host, data.primary_port)
-        })
+/// Whether a replica has less than the `newest` one because it was cut off, and not only by the usual delay of
+/// replication. It lost its link earlier, or lacks even what the primary had at its last report.
+fn lags_behind(group: &Group, replica: &Instance, newest: &DataNode) -> bool {
+    let Some(data) = replica.data().filter(|data| data.role == Role::Replica && !data.link_up) else {
+        return false;
     };
-    let primary_lost_data = reboot::primary_lost_data(group);
+    let was_cut_earlier = newest.link_up || data.link_down_ms > newest.link_down_ms + SAME_CUT;
+    data.offset < newest.offset
+        && (was_cut_earlier || group.last_data.is_some_and(|last| data.offset < last.offset))
+}
+
+/// All replicas as candidates, each with what prevents its promotion.
+fn candidates(
+    group: &Group,
+    rule: &DataRule,
+    resort: Option<u64>,
+    cx: &Context<'_>,
+) -> Vec<(Candidate, Option<Obstacle>)> {
+    let followed = role::followed(group, cx);
+    let up = group.replicas.values().filter(|replica| !replica.is_down()).filter_map(Instance::data);
+    let newest = up.filter(|data| data.role == Role::Replica).max_by_key(|data| data.offset);
     let candidate = |replica: &Instance| {
-        let obstacle = obstacle(group, replica, resort, cx);
+        let obstacle = obstacle(group, replica, rule, resort, cx);
         let candidate = Candidate {
             name: replica.name.clone(),
             run_id: replica.run_id.clone(),
-            emptied: reboot::is_emptied(group, replica, primary_lost_data),
+            holding: rule.holding(group, replica),
             stray: replica.data().is_some_and(|data| data.role == Role::Primary),
-            followed: followed(replica),
+            followed: followed.is_some_and(|followed| followed.name == replica.name),
+            lags: newest.is_some_and(|newest| lags_behind(group, replica, newest)),
+            refuses: changes::role_refusal(group, replica, cx)
+                .is_some_and(|refusal| cx.now.since(refusal.at) < REFUSAL_COUNTS_FOR),
             priority: replica.data().map_or(0, |data| data.priority),
             offset: replica.data().map_or(0, |data| data.offset),
             is_excluded: obstacle.is_some(),
@@ -156,11 +236,15 @@ fn candidates(group: &Group, resort: Option<u64>, cx: &Context<'_>) -> Vec<(Cand
 /// All replicas in the order in which they would be promoted if the primary failed, with what prevents the
 /// promotion of each. Those that can't be promoted come last.
 pub(crate) fn ranking(group: &Group, cx: &Context<'_>) -> Vec<(Candidate, Option<Obstacle>)> {
-    let mut all = candidates(group, None, cx);
+    ranking_by(group, &DataRule::new(group, false, cx), cx)
+}
+
+fn ranking_by(group: &Group, rule: &DataRule, cx: &Context<'_>) -> Vec<(Candidate, Option<Obstacle>)> {
+    let mut all = candidates(group, rule, None, cx);
     if !all.iter().any(|(candidate, _)| candidate.is_eligible())
-        && let Some(limit) = last_resort_limit(group, cx)
+        && let Some(limit) = last_resort_limit(group, rule, cx)
     {
-        all = candidates(group, Some(limit), cx);
+        all = candidates(group, rule, Some(limit), cx);
     }
     all.sort_by_cached_key(|(candidate, _)| (!candidate.is_eligible(), candidate.rank()));
     all
@@ -168,17 +252,7 @@ pub(crate) fn ranking(group: &Group, cx: &Context<'_>) -> Vec<(Candidate, Option
 
 /// The replica to promote. For a planned switchover it must be linked to the primary.
 pub(crate) fn choose(group: &Group, planned: bool, cx: &Context<'_>) -> Option<String> {
-    let choose = |resort: Option<u64>| {
-        let all = candidates(group, resort, cx).into_iter();
-        let mut candidates: Vec<Candidate> = all.map(|(candidate, _)| candidate).collect();
-        if planned {
-            for candidate in &mut candidates {
-                candidate.is_excluded |= candidate.stray || !is_linked(group, candidate);
-            }
-        }
-        best(&candidates).map(|candidate| candidate.name.clone())
-    };
-    choose(None).or_else(|| choose(Some(last_resort_limit(group, cx)?)))
+    choose_requested(group, &Order::default(), planned, cx)
 }
 
 /// The replica that SENTINEL FAILOVER names, if it can be promoted, or the best one if it names none.
@@ -188,13 +262,36 @@ pub(crate) fn choose_requested(
     planned: bool,
     cx: &Context<'_>,
 ) -> Option<String> {
-    let Some(to) = &order.to else { return choose(group, planned, cx) };
-    let (candidate, obstacle) =
-        ranking(group, cx).into_iter().find(|(candidate, _)| candidate.name == *to)?;
-    let is_usable = candidate.is_eligible()
-        || order.accepts_loss && obstacle.as_ref().is_none_or(Obstacle::costs_only_writes);
-    let can_hand_over = !planned || !candidate.stray && is_linked(group, &candidate);
-    (is_usable && can_hand_over).then_some(candidate.name)
+    choose_by(group, order, planned, &DataRule::new(group, order.accepts_loss, cx), cx)
+}
+
+/// Whether SENTINEL FAILOVER can expect to find a replica. While the primary is up, a replica may have finished its
+/// synchronization since its last INFO. The choice itself asks again.
+pub(crate) fn may_be_found(group: &Group, order: &Order, cx: &Context<'_>) -> bool {
+    let rule = DataRule::new(group, order.accepts_loss, cx);
+    let rule = if group.primary.is_down() { rule } else { DataRule { least: Holding::Nothing, ..rule } };
+    choose_by(group, order, false, &rule, cx).is_some()
+}
+
+fn choose_by(
+    group: &Group,
+    order: &Order,
+    planned: bool,
+    rule: &DataRule,
+    cx: &Context<'_>,
+) -> Option<String> {
+    let can_hand_over = |candidate: &Candidate| !planned || !candidate.stray && is_linked(group, candidate);
+    let is_usable = |(candidate, obstacle): &(Candidate, Option<Obstacle>)| match &order.to {
+        None => candidate.is_eligible(),
+        Some(to) if *to != candidate.name => false,
+        Some(_) => {
+            candidate.is_eligible()
+                || order.accepts_loss && obstacle.as_ref().is_none_or(Obstacle::costs_only_writes)
+        }
+    };
+    let mut usable =
+        ranking_by(group, rule, cx).into_iter().filter(is_usable).map(|(candidate, _)| candidate);
+    usable.find(can_hand_over).map(|candidate| candidate.name)
 }
 
 fn is_linked(group: &Group, candidate: &Candidate) -> bool {

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use super::{attempt, candidates, epochs, newer_config};
+use super::{attempt, candidates, epochs, newer_config, turns};
 use crate::engine::monitor::opinions::{self, Question};
 use crate::engine::monitor::{access, requests};
 use crate::engine::state::Groups;
@@ -14,25 +14,13 @@ use crate::engine::state::failover::{Failover, FailoverState};
 use crate::engine::state::faults::Mistake;
 use crate::engine::state::group::{DELAY_AFTER_VOTE, Group};
 use crate::engine::state::instance::{Instance, InstanceRef};
-use crate::engine::state::jitter::{self, DESYNC_MS};
+use crate::engine::state::jitter::DESYNC_MS;
 use crate::engine::state::switchover::Switchover;
 use crate::engine::switchover::Order;
 use crate::protocol::hello::ABSURD_EPOCH;
 use crate::types::action::{FailoverResult, Level, Observation, Phase};
 use crate::types::ids::{ClientId, SaveNo};
 use crate::types::time::Time;
-
-/// How far apart daemons of neighbouring rank start an election.
-pub(crate) const RANK_STEP_MS: u64 = 60;
-/// A daemon that knows no replica to promote delays its next attempt by this time. It is longer than
-/// Sentinel's random delay plus the time in which a slow disk saves a vote.
-const NO_CANDIDATE_DELAY: Duration = Duration::from_secs(3);
-/// The shortest time between two attempts, in case a replica repeatedly seems usable but is not.
-const MIN_REPEAT: Duration = Duration::from_secs(1);
-/// The random part of the delay. It separates two daemons that compute the same rank.
-const CHANCE_MS: u64 = 15;
-/// How long a reply of the elected daemon counts, and how long it is awaited.
-const ANSWER: Duration = Duration::from_secs(1);
 
 // === When to stand for election ===
 
@@ -45,7 +33,7 @@ pub(crate) fn count_opinions(group: &mut Group, cx: &mut Context<'_>) {
     let down = group.primary.is_down() && opinions >= quorum && !access::is_own_fault(group, cx);
     if down && group.odown_since.is_none() {
         group.odown_since = Some(cx.now);
-        group.turn_at = Some(cx.now + Duration::from_millis(turn_delay_ms(group, cx)));
+        group.turn_at = Some(cx.now + turns::first_delay(group, cx));
         let rest = format!(" #quorum {opinions}/{quorum}");
         cx.event(Level::Warning, "+odown", group, &InstanceRef::Primary, &rest);
         if let Some(since) = group.primary.down_since {
@@ -54,45 +42,9 @@ pub(crate) fn count_opinions(group: &mut Group, cx: &mut Context<'_>) {
     } else if !down && group.odown_since.is_some() {
         group.odown_since = None;
         group.turn_at = None;
+        group.failed_attempts = 0;
         cx.event(Level::Warning, "-odown", group, &InstanceRef::Primary, "");
     }
-}
-
-/// How long this daemon waits before it starts an election.
-///
-/// All daemons compute the same order, by a hash that differs for each epoch in which this group voted. (The
-/// current epoch may differ between daemons because of other groups.) The first daemon starts at once. The
-/// others follow in steps that are long enough for a vote request of the first to arrive. A daemon that knows
-/// no replica to promote comes last: its attempt would only use up an epoch, and the daemons that vote for it
-/// would delay their own attempts.
-pub(crate) fn turn_delay_ms(group: &Group, cx: &mut Context<'_>) -> u64 {
-    if cx.shared.faults.slow() {
-        return cx.shared.jitter.below(DESYNC_MS);
-    }
-    let epoch = group.ballot.epoch.max(group.config_epoch);
-    let weight = |run_id: &str| jitter::hash(&[run_id, group.name.as_str()], epoch);
-    let own = weight(&cx.shared.my_id);
-    let before = group.peers.values().filter(|peer| !peer.is_down() && weight(&peer.run_id) < own).count();
-    let last = if candidates::choose(group, false, cx).is_some() { 0 } else { group.peers.len() };
-    match u64::try_from(before + last).unwrap_or(u64::MAX) {
-        0 => 0,
-        rank => rank.saturating_mul(RANK_STEP_MS) + cx.shared.jitter.below(CHANCE_MS),
-    }
-}
-
-/// When an attempt may follow one that began at `attempt_at`. For a daemon that voted, this is the time of
-/// its vote, which is later than the start of the attempt. So the daemon that made the attempt would always
-/// be the next to try, even if it knows no replica to promote. Such a daemon waits longer, to let the others
-/// go first.
-pub(crate) fn next_attempt_at(group: &Group, attempt_at: Time, cx: &Context<'_>) -> Time {
-    let usable = candidates::choose(group, false, cx).is_some();
-    let spacing = group.options.failover_timeout * 2;
-    // An attempt by this daemon that found no usable replica is repeated as soon as there is one.
-    let own_spacing = if group.found_no_replica && usable { MIN_REPEAT } else { spacing };
-    let end = attempt_at + if group.voted_for_other { spacing.min(DELAY_AFTER_VOTE) } else { own_spacing };
-    let end = group.own_attempt_at.map_or(end, |own| end.max(own + own_spacing));
-    let comes_last = end <= cx.now && !cx.shared.faults.slow() && !usable;
-    if comes_last { end + NO_CANDIDATE_DELAY } else { end }
 }
 
 pub(crate) fn start_if_due(group: &mut Group, cx: &mut Context<'_>) {
@@ -108,18 +60,19 @@ pub(crate) fn start_if_due(group: &mut Group, cx: &mut Context<'_>) {
         return;
     }
     if let Some(attempt_at) = group.attempt_at {
-        let end = next_attempt_at(group, attempt_at, cx);
+        let end = turns::next_attempt_at(group, attempt_at, cx);
         if !cx.due(end, "next attempt") {
             if group.delay_logged_for != Some(attempt_at) {
                 group.delay_logged_for = Some(attempt_at);
-                let seconds = end.since(cx.now).as_secs();
+                let seconds = candidates::awaited_end(group, cx).unwrap_or(end).since(cx.now).as_secs();
                 let text =
                     format!("Next failover delay: I will not start a failover before {seconds} s from now");
                 cx.log(Level::Notice, Some(group), text);
             }
             return;
         }
-        if is_leader_active(group, attempt_at, cx) {
+        let may_run = cx.now < attempt_at + group.options.failover_timeout * 2;
+        if may_run && turns::is_rival_leading(group, end, cx) {
             return;
         }
     }
@@ -140,6 +93,8 @@ pub(crate) fn start(group: &mut Group, forced: bool, switchover: Option<Switchov
         forced,
         promoted: None,
         own_vote_saved: false,
+        election_at: cx.now,
+        lost_elections: 0,
         again_at: None,
         committing: None,
         phase_at: cx.now,
@@ -149,7 +104,7 @@ pub(crate) fn start(group: &mut Group, forced: bool, switchover: Option<Switchov
     cx.event(Level::Warning, "+try-failover", group, &InstanceRef::Primary, "");
     group.attempt_at = Some(jittered_now(cx));
     group.own_attempt_at = group.attempt_at;
-    (group.voted_for_other, group.found_no_replica) = (false, false);
+    group.voted_for_other = false;
     vote_for_self(group, epoch, cx);
     cx.shared.marked.insert(group.id);
 }
@@ -185,10 +140,11 @@ pub(crate) fn wait_start(group: &mut Group, cx: &mut Context<'_>) -> bool {
     let elected = failover.own_vote_saved && (failover.forced || votes >= needed);
     if !elected {
         let end = election_end(group, failover, cx);
-        retry_election(group, cx);
         if cx.due(end, "election") {
             cx.event(Level::Warning, "-failover-abort-not-elected", group, &InstanceRef::Primary, "");
             attempt::abort(group, FailoverResult::NotElected, cx);
+        } else if turns::is_repeat_due(group, cx) {
+            repeat_election(group, cx);
         }
         return false;
     }
@@ -204,39 +160,15 @@ pub(crate) fn wait_start(group: &mut Group, cx: &mut Context<'_>) -> bool {
     true
 }
 
-/// Starts another election if no daemon can be elected in the epoch of this attempt any more. Either the
-/// votes are split, or other groups have brought a later epoch, and votes are only given in that one. The
-/// candidates start one after the other, as in the first election. The time limit of the election stays the
-/// same.
-pub(crate) fn retry_election(group: &mut Group, cx: &mut Context<'_>) {
-    let current = cx.shared.current_epoch;
-    let Some(failover) = group.failover.as_ref() else { return };
-    if cx.shared.faults.slow() {
-        return;
-    }
-    if !failover.own_vote_saved || failover.forced || group.ballot.epoch != failover.epoch {
-        return;
-    }
-    let overtaken = failover.epoch < current && epochs::may_share(group, current, cx);
-    if !overtaken && !epochs::is_vote_split(group, failover.epoch, cx) {
-        return;
-    }
-    let Some(again_at) = failover.again_at else {
-        let again_at = cx.now + Duration::from_millis(turn_delay_ms(group, cx));
-        if let Some(failover) = &mut group.failover {
-            failover.again_at = Some(again_at);
-        }
-        retry_election(group, cx);
-        return;
-    };
-    if !cx.due(again_at, "next election") {
-        return;
-    }
+/// Stands again in a later epoch. The time limit of the attempt stays the same.
+fn repeat_election(group: &mut Group, cx: &mut Context<'_>) {
+    let before = cx.shared.current_epoch;
     let epoch = epochs::of_new_attempt(group, false, cx);
     if let Some(failover) = &mut group.failover {
-        failover.epoch = epoch;
-        failover.own_vote_saved = false;
-        failover.again_at = None;
+        // In an epoch that other groups began, this group has had no election yet.
+        failover.lost_elections = failover.lost_elections.saturating_add(u32::from(epoch != before));
+        (failover.epoch, failover.election_at) = (epoch, cx.now);
+        (failover.own_vote_saved, failover.again_at) = (false, None);
     }
     vote_for_self(group, epoch, cx);
 }
@@ -253,9 +185,10 @@ pub(crate) fn asked(question: &Question<'_>, client: ClientId, groups: &mut Grou
     let Some(run_id) = question.run_id.filter(|_| question.epoch < ABSURD_EPOCH) else {
         return cx.reply(client, opinions::answer(down, None));
     };
-    // Vote only for known daemons. An unknown id may be forged, and would use up the vote. This daemon's own
-    // id counts as unknown: no other daemon requests votes for it.
-    let is_known = group.peers.contains(run_id) || cx.shared.introductions.names(run_id);
+    // Vote only for known daemons. An unknown id may be forged, and would use up the vote. Sentinel's tests ask
+    // with the daemon's own id. That vote delays nothing: the next election has a later epoch.
+    let is_known =
+        group.peers.contains(run_id) || cx.shared.introductions.names(run_id) || run_id == cx.shared.my_id;
     // If the fleet has a key, only signed requests get a vote.
     if is_known && question.is_signed {
         vote(group, question.epoch, run_id, cx);
@@ -287,40 +220,22 @@ pub(crate) fn vote(group: &mut Group, epoch: u64, run_id: &str, cx: &mut Context
     if cast.voted {
         cx.group_event(Level::Warning, "+vote-for-leader", group, format!("{run_id} {epoch}"));
         cx.observe(Observation::Vote);
-        // Votes delay this daemon's own attempt only once in an outage. Otherwise repeated requests could
-        // prevent it forever.
+        // Only the first vote of an outage starts the longest delay. Otherwise repeated requests could
+        // prevent this daemon's own attempt forever.
         let was_delayed = group.voted_for_other
             && group.attempt_at.is_some_and(|at| {
                 cx.now < at + DELAY_AFTER_VOTE
                     || group.odown_since.is_some_and(|since| since < at + DELAY_AFTER_VOTE)
             });
-        if run_id != cx.shared.my_id && !was_delayed {
-            group.attempt_at = Some(jittered_now(cx));
-            group.voted_for_other = true;
+        if run_id != cx.shared.my_id {
+            group.vote_wait_until = Some(turns::end_of_wait_after_vote(cx));
+            if !was_delayed {
+                group.attempt_at = Some(jittered_now(cx));
+                group.voted_for_other = true;
+            }
         }
     }
     save
-}
-
-/// Whether the daemon that this one voted for is running its failover, by its own reply of the last second.
-/// If there is none, asks for one. A daemon that doesn't reply within a second counts as inactive.
-pub(crate) fn is_leader_active(group: &mut Group, attempt_at: Time, cx: &mut Context<'_>) -> bool {
-    if !group.voted_for_other || cx.now >= attempt_at + group.options.failover_timeout * 2 {
-        return false;
-    }
-    let Some(name) = group.ballot.leader.clone() else { return false };
-    let Some(config) = group.peers.get(&name).and_then(Instance::peer).map(|peer| peer.config.clone()) else {
-        return false;
-    };
-    let answered = config.asked_at.is_some_and(|at| config.is_answered_since(at));
-    match config.asked_at.filter(|at| *at >= attempt_at) {
-        Some(at) if !cx.due(at + ANSWER, "the leader's answer") => !answered || config.fails_over,
-        Some(_) if !answered => false,
-        Some(_) | None => {
-            cx.wake_at(cx.now + ANSWER, "the leader's answer");
-            newer_config::ask_config(group, &name, cx)
-        }
-    }
 }
 
 /// Whether this daemon has voted for a later attempt by another one since its own attempt began. A replica

@@ -4,8 +4,6 @@
 //! epoch. If a hundred groups lost their primaries at once, and each attempt took an epoch of its own, the
 //! daemons would end each other's elections. So a group uses the current epoch if it has not voted in it yet.
 
-use std::collections::BTreeMap;
-
 use crate::engine::state::ballot;
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
@@ -31,24 +29,4 @@ pub(crate) fn may_share(group: &Group, epoch: u64, cx: &Context<'_>) -> bool {
         && cx.shared.recent_epoch.is_new(epoch, cx.now)
         && group.ballot.epoch < epoch
         && group.config_epoch < epoch
-}
-
-/// Whether all reachable peers have voted at that epoch, and no candidate can still get enough votes, even
-/// with those of unreachable peers. False if the quorum is higher than the number of daemons: another
-/// election would end at once in the same way.
-pub(crate) fn is_vote_split(group: &Group, epoch: u64, cx: &Context<'_>) -> bool {
-    let needed = ballot::needed(group.peers.len(), group.quorum());
-    if needed > group.peers.len() + 1 {
-        return false;
-    }
-    let (mut votes, mut unknown) = (BTreeMap::from([(cx.shared.my_id.as_str(), 1)]), 0);
-    for peer in group.peers.values() {
-        let ballot = peer.peer().map(|peer| &peer.ballot).filter(|ballot| ballot.epoch == epoch);
-        match ballot.and_then(|ballot| ballot.leader.as_deref()) {
-            Some(leader) => *votes.entry(leader).or_default() += 1,
-            None if peer.is_down() => unknown += 1,
-            None => return false,
-        }
-    }
-    votes.values().all(|votes| votes + unknown < needed)
 }

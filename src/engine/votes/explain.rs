@@ -1,6 +1,6 @@
 //! What the coordination by votes does for a group, for its explanation.
 
-use super::{candidates, election};
+use super::{candidates, election, turns};
 use crate::engine::coordination::Plan;
 use crate::engine::monitor::access;
 use crate::engine::state::addresses::Address;
@@ -10,6 +10,7 @@ use crate::engine::state::failover::{Failover, FailoverState};
 use crate::engine::state::group::{DELAY_AFTER_VOTE, Group};
 use crate::engine::state::instance::{Instance, Reconf};
 use crate::types::explanation::Activity;
+use crate::types::time::Time;
 
 pub(super) fn explain(group: &Group, cx: &Context<'_>) -> Plan {
     let ranking = candidates::ranking(group, cx);
@@ -43,9 +44,10 @@ fn activity(group: &Group, could_promote: bool, cx: &Context<'_>) -> Activity {
         let agree = group.peers.values().filter_map(Instance::peer).filter(|peer| peer.reports_down).count();
         return Activity::Agreeing { agree: agree + 1 };
     };
-    let next_attempt = group.attempt_at.map(|at| election::next_attempt_at(group, at, cx));
+    let next_attempt = group.attempt_at.map(|at| turns::next_attempt_at(group, at, cx));
     let until = next_attempt.map_or(turn_at, |at| at.max(turn_at)).as_millis();
     if !could_promote {
+        let until = candidates::awaited_end(group, cx).map_or(until, Time::as_millis);
         return Activity::NoReplica { until: (until > cx.now.as_millis()).then_some(until) };
     }
     let followed = group.attempt_at.filter(|at| group.voted_for_other && cx.now < *at + DELAY_AFTER_VOTE);

@@ -5,13 +5,15 @@ use std::time::Duration;
 
 use super::switchover::steps;
 use super::{attempt, candidates, election};
-use crate::engine::monitor::{lineage, reboot, requests, role};
+use crate::engine::monitor::{changes, lineage, reboot, requests, role};
 use crate::engine::state::addresses::Address;
 use crate::engine::state::context::{Context, Deferred, Saved};
 use crate::engine::state::failover::{Adoption, FailoverState};
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef, Reconf};
+use crate::engine::state::links::Link;
 use crate::engine::state::registry;
+use crate::engine::switchover::Order;
 use crate::protocol::role::Role;
 use crate::types::action::{FailoverResult, Level, Phase};
 use crate::types::time::Time;
@@ -21,22 +23,27 @@ const INFO_WAIT: Duration = Duration::from_millis(250);
 /// When an attempt has timed out, the remaining replicas are asked for their roles for this time.
 const LAST_ROLE_WAIT: Duration = Duration::from_secs(1);
 
+/// How long the switch waits for the replies to the last commands, before it closes all connections.
+const LAST_REPLY_WAIT: Duration = Duration::from_secs(1);
+
 /// Chooses the replica to promote.
 pub(crate) fn select_replica(group: &mut Group, cx: &mut Context<'_>) -> bool {
     let Some(state_at) = group.failover.as_ref().map(|failover| failover.state_at) else { return false };
     if reboot::info_is_awaited(group, state_at, cx) && !cx.due(state_at + INFO_WAIT, "fresh INFO") {
         return false;
     }
-    let planned = attempt::is_planned(group);
-    let order = group.failover.as_ref().filter(|failover| failover.forced).map(|_| &group.order);
-    let accepts_loss = order.is_some_and(|order| order.accepts_loss);
-    let chosen = match order {
-        Some(order) => candidates::choose_requested(group, order, planned, cx),
-        None => candidates::choose(group, planned, cx),
-    };
-    let Some(name) = chosen else {
+    let accepts_loss = order(group).is_some_and(|order| order.accepts_loss);
+    let Some(name) = best_replica(group, cx) else {
         cx.event(Level::Warning, "-failover-abort-no-good-slave", group, &InstanceRef::Primary, "");
-        group.found_no_replica = true;
+        if let Some(end) = candidates::awaited_end(group, cx) {
+            let text = format!(
+                "No replica of '{}' has the data of its primary. Unless the primary comes back, one is promoted in {} s \
+                 ('vedette empty-replica-wait-milliseconds'). 'vedette explain' shows how to end the wait",
+                group.name,
+                end.since(cx.now).as_secs()
+            );
+            cx.log(Level::Warning, Some(group), text);
+        }
         attempt::abort(group, FailoverResult::NoGoodReplica, cx);
         return false;
     };
@@ -62,47 +69,94 @@ pub(crate) fn select_replica(group: &mut Group, cx: &mut Context<'_>) -> bool {
     true
 }
 
+/// The administrator's request, if this attempt carries one out.
+fn order(group: &Group) -> Option<&Order> {
+    group.failover.as_ref().filter(|failover| failover.forced).map(|_| &group.order)
+}
+
+fn best_replica(group: &Group, cx: &Context<'_>) -> Option<String> {
+    let planned = attempt::is_planned(group);
+    match order(group) {
+        Some(order) => candidates::choose_requested(group, order, planned, cx),
+        None => candidates::choose(group, planned, cx),
+    }
+}
+
 /// Promotes the chosen replica.
 pub(crate) fn send_no_one(group: &mut Group, cx: &mut Context<'_>) -> bool {
     let Some((which, state_at)) = group.chosen() else { return false };
-    if attempt::reconfigure(group, &which, None, cx) {
+    if changes::reconfigure(group, &which, None, cx) {
         cx.event(Level::Notice, "+failover-state-wait-promotion", group, &which, "");
         attempt::enter(group, FailoverState::WaitPromotion, cx);
         requests::ask_role(group, &which, cx);
         return true;
     }
-    abort_if_late(group, state_at, cx);
+    abort_if_hopeless(group, &which, state_at, cx);
     false
 }
 
 /// Waits until the chosen replica reports that it is a primary. That report triggers [`attempt::commit`].
 pub(crate) fn wait_promotion(group: &mut Group, cx: &mut Context<'_>) -> bool {
-    let Some((_, state_at)) = group.chosen() else { return false };
+    let Some((which, state_at)) = group.chosen() else { return false };
     if group.failover.as_ref().is_some_and(|failover| failover.committing.is_none()) {
         if attempt::is_planned(group) {
             return steps::watch_promotion(group, cx);
         }
-        abort_if_late(group, state_at, cx);
+        if has_refused(group, &which, state_at, cx) {
+            return choose_again(group, state_at, cx);
+        }
+        abort_if_hopeless(group, &which, state_at, cx);
     }
     false
 }
 
-fn abort_if_late(group: &mut Group, state_at: Time, cx: &mut Context<'_>) {
-    if cx.due(state_at + group.options.failover_timeout, "failover-timeout") {
+/// Whether a replica has refused SLAVEOF at this time or later.
+fn has_refused(group: &Group, which: &InstanceRef, since: Time, cx: &Context<'_>) -> bool {
+    let refusal = group.get(which).and_then(|replica| changes::role_refusal(group, replica, cx));
+    refusal.is_some_and(|refusal| refusal.at >= since)
+}
+
+/// The chosen replica has refused its promotion, so it is safe to promote another one in the same epoch. Each is tried
+/// once.
+fn choose_again(group: &mut Group, state_at: Time, cx: &mut Context<'_>) -> bool {
+    let since = group.failover.as_ref().map_or(state_at, |failover| failover.election_at);
+    let next = best_replica(group, cx).map(InstanceRef::Replica);
+    if next.is_none_or(|next| has_refused(group, &next, since, cx)) {
+        cx.event(Level::Warning, "-failover-abort-slave-timeout", group, &InstanceRef::Primary, "");
+        attempt::abort(group, FailoverResult::ReplicaTimeout, cx);
+        return false;
+    }
+    if let Some(failover) = &mut group.failover {
+        failover.promoted = None;
+    }
+    attempt::enter(group, FailoverState::SelectReplica, cx);
+    requests::ask_replicas_info(group, cx);
+    true
+}
+
+/// Gives up if the chosen replica is down or the time is over. A replica that is down may have been promoted. This
+/// was not announced, and when it is back it is demoted like any node in the wrong role.
+fn abort_if_hopeless(group: &mut Group, chosen: &InstanceRef, state_at: Time, cx: &mut Context<'_>) {
+    if group.get(chosen).is_none_or(Instance::is_down)
+        || cx.due(state_at + group.options.failover_timeout, "failover-timeout")
+    {
         cx.event(Level::Warning, "-failover-abort-slave-timeout", group, &InstanceRef::Primary, "");
         attempt::abort(group, FailoverResult::ReplicaTimeout, cx);
     }
 }
 
 /// After the promotion the other replicas are sent SLAVEOF, `parallel-syncs` at a time.
-/// Returns whether this step is over: all replicas follow the new primary, or the time is up.
+/// Returns whether this step is over: all replicas follow the new primary, the time is up, or the new primary
+/// is down and must itself be replaced.
 pub(crate) fn reconf_replicas(group: &mut Group, cx: &mut Context<'_>) -> bool {
     let Some((promoted, state_at)) = group.chosen() else { return false };
     let target = group.current().address.clone();
     let end = state_at + group.options.failover_timeout;
     let timed_out = cx.due(end, "failover-timeout");
     let promoted_down = group.get(&promoted).is_some_and(Instance::is_down);
-    repoint_some(group, &promoted, &target, cx);
+    if !promoted_down {
+        repoint_some(group, &promoted, &target, cx);
+    }
     let waiting = group.replicas.values().any(|replica| {
         let done = replica.data().is_some_and(|data| data.reconf == Reconf::Done);
         promoted != InstanceRef::Replica(replica.name.clone())
@@ -111,10 +165,11 @@ pub(crate) fn reconf_replicas(group: &mut Group, cx: &mut Context<'_>) -> bool {
             && !just_promoted(replica, cx)
             && lineage::other_group(group, replica, cx).is_none()
     });
-    if !timed_out && (waiting || promoted_down) {
+    if waiting && !timed_out && !promoted_down {
         return false;
     }
-    let rest = if timed_out { replicas_to_repoint(group, &promoted, cx) } else { Vec::new() };
+    let rest =
+        if timed_out && !promoted_down { replicas_to_repoint(group, &promoted, cx) } else { Vec::new() };
     let ready: Vec<InstanceRef> =
         rest.iter().filter(|which| role::has_fresh_role(group, which, cx)).cloned().collect();
     if ready.len() < rest.len() && !cx.due(end + LAST_ROLE_WAIT, "roles of the remaining replicas") {
@@ -130,7 +185,7 @@ pub(crate) fn reconf_replicas(group: &mut Group, cx: &mut Context<'_>) -> bool {
     attempt::end_phase(group, Phase::Reconfigure, cx);
     attempt::enter(group, FailoverState::UpdateConfig, cx);
     for which in ready {
-        if attempt::reconfigure(group, &which, Some(&target), cx) {
+        if changes::reconfigure(group, &which, Some(&target), cx) {
             cx.event(Level::Notice, "+slave-reconf-sent-be", group, &which, "");
         }
     }
@@ -146,7 +201,9 @@ fn repoint_some(group: &mut Group, promoted: &InstanceRef, target: &Address, cx:
     for name in names {
         let which = InstanceRef::Replica(name);
         match group.get(&which).and_then(Instance::data).map(|data| data.reconf) {
-            Some(Reconf::Sent(at)) if cx.due(at + patience, "slave-reconf-timeout") => {
+            Some(Reconf::Sent(at))
+                if has_refused(group, &which, at, cx) || cx.due(at + patience, "slave-reconf-timeout") =>
+            {
                 cx.event(Level::Notice, "-slave-reconf-sent-timeout", group, &which, "");
                 set_reconf(group, &which, Reconf::Done);
             }
@@ -158,7 +215,7 @@ fn repoint_some(group: &mut Group, promoted: &InstanceRef, target: &Address, cx:
         if busy >= limit {
             break;
         }
-        if role::has_fresh_role(group, &which, cx) && attempt::reconfigure(group, &which, Some(target), cx) {
+        if role::has_fresh_role(group, &which, cx) && changes::reconfigure(group, &which, Some(target), cx) {
             set_reconf(group, &which, Reconf::Sent(cx.now));
             cx.event(Level::Notice, "+slave-reconf-sent", group, &which, "");
             requests::ask_role(group, &which, cx);
@@ -198,9 +255,19 @@ fn just_promoted(replica: &Instance, cx: &Context<'_>) -> bool {
     replica.data().is_some_and(|data| data.role == Role::Primary && cx.now.since(data.role_at) <= wait)
 }
 
-/// All replicas follow the new primary, or the time is up: makes it the group's primary.
-pub(crate) fn update_config(group: &mut Group, cx: &mut Context<'_>) {
+/// The last step. The switch closes the connections to all nodes, so it waits until their commands are carried out.
+pub(crate) fn finish(group: &mut Group, cx: &mut Context<'_>) {
+    let Some((_, state_at)) = group.chosen() else { return };
+    if !changes::is_reply_awaited(group, cx) || cx.due(state_at + LAST_REPLY_WAIT, "the last replies") {
+        update_config(group, cx);
+    }
+}
+
+/// Makes the promoted replica the group's primary.
+fn update_config(group: &mut Group, cx: &mut Context<'_>) {
     let to = group.current().address.clone();
+    let link = cx.shared.links.get(group.current().link).filter(|_| group.current().is_down());
+    let silent_since = link.and_then(Link::silent_since);
     registry::announce_switch(group, &to, cx);
     if let Some(failover) = group.failover.take() {
         let result = if failover.timed_out { FailoverResult::SwitchedLate } else { FailoverResult::Switched };
@@ -208,6 +275,10 @@ pub(crate) fn update_config(group: &mut Group, cx: &mut Context<'_>) {
     }
     attempt::supersede(group, cx);
     registry::switch(group, to, cx);
+    // A new primary that is down already doesn't get down-after a second time.
+    if let Some(link) = cx.shared.links.get_mut(group.primary.link).filter(|_| silent_since.is_some()) {
+        link.owed_since = silent_since;
+    }
 }
 
 /// SENTINEL RESET ends the attempt, but not its result. A promotion that was announced, or that the file

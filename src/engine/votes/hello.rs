@@ -3,12 +3,14 @@
 use std::time::Duration;
 
 use super::{attempt, introductions, newer_config};
-use crate::engine::monitor::{access, requests};
+use crate::engine::monitor::{access, lineage, requests, role};
 use crate::engine::state::addresses::{Address, address};
 use crate::engine::state::ballot::raise;
 use crate::engine::state::context::Context;
 use crate::engine::state::group::{Group, MAX_PEERS};
 use crate::engine::state::instance::{Instance, InstanceRef};
+use crate::engine::state::links::LinkId;
+use crate::engine::state::owners::Owner;
 use crate::engine::state::{Groups, State, registry};
 use crate::protocol::hello::{CHANNEL, Hello};
 use crate::types::action::{Actions, Level};
@@ -36,12 +38,18 @@ fn send_early_hello(group: &mut Group, cx: &mut Context<'_>) {
     requests::hasten_hello(group, &InstanceRef::Primary, at, cx);
 }
 
-/// Handles a hello that came by a subscription or by PUBLISH.
-pub(crate) fn hello(state: &mut State, text: &str, now: Time, out: &mut Actions) {
+/// Handles a hello that came by the subscription of the link `from`, or else by PUBLISH.
+pub(crate) fn hello(state: &mut State, from: Option<LinkId>, text: &str, now: Time, out: &mut Actions) {
     let Some(hello) = state.shared.verified(CHANNEL, text).and_then(Hello::parse) else { return };
     // Never add this daemon as its own peer, even if it receives its own hello.
     if hello.run_id == state.shared.my_id {
-        access::hello_with_own_id(&hello, &mut state.split(now, out).0);
+        let (mut cx, groups) = state.split(now, out);
+        access::hello_with_own_id(&hello, &mut cx);
+        if let Some(Owner::Node(id, InstanceRef::Primary)) = from.and_then(|link| cx.shared.owners.get(&link))
+            && let Some(group) = groups.get_mut(id).filter(|group| group.name.as_str() == hello.group)
+        {
+            role::own_hello_at_primary(group, &mut cx);
+        }
         return;
     }
     let Some(id) = state.find(hello.group) else { return };
@@ -59,6 +67,24 @@ pub(crate) fn hello(state: &mut State, text: &str, now: Time, out: &mut Actions)
         address(host, port, &cx.shared.names)
     };
     let (sender, primary) = (at(hello.host, hello.port), at(hello.primary_host, hello.primary_port));
+    let source = from.and_then(|link| cx.shared.owners.get(&link));
+    let is_at_primary = matches!(source, Some(Owner::Node(owner, InstanceRef::Primary)) if *owner == id);
+    // A daemon that was asked for its id has passed this check before.
+    let is_introduced = cx.shared.introductions.find(hello.run_id, &sender).is_some();
+    if !is_at_primary && !is_introduced && lineage::is_from_other_fleet(group, &hello, &cx) {
+        let text = format!(
+            "Ignoring the hellos of the Sentinel at '{}': it has another primary for '{}', '{}', which no data node \
+             of this group follows. Two fleets may use one group name",
+            sender.shown_with_port(true),
+            group.name,
+            primary.shown_with_port(true)
+        );
+        // A host name that has no address yet may still turn out to be this group's primary.
+        if primary.ip.is_some() {
+            cx.warn_once(Some(group), &format!("another fleet for {}", group.name), text);
+        }
+        return;
+    }
     if sender.ip.is_some() || cx.shared.names.enabled {
         note_sender(state, id, &hello, sender, text, now, out);
     }

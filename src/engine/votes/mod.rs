@@ -15,6 +15,7 @@ mod newer_config;
 mod outvoted;
 mod strays;
 mod switchover;
+mod turns;
 
 use self::switchover::steps;
 use super::coordination::{Coordination, Plan};
@@ -34,7 +35,7 @@ use crate::types::ids::{ClientId, ConnId, GroupId};
 use crate::types::time::Time;
 
 #[cfg(test)]
-pub(crate) use self::election::RANK_STEP_MS;
+pub(crate) use self::turns::RANK_STEP_MS;
 
 /// The coordination by votes. It keeps nothing for itself: everything is in the state of the groups.
 #[derive(Debug)]
@@ -83,7 +84,7 @@ impl Coordination for Votes {
         out: &mut Actions,
     ) {
         if from.is_none_or(|link| lineage::note_foreign_hello(state, link, text, now)) {
-            hello::hello(state, text, now, out);
+            hello::hello(state, from, text, now, out);
         }
     }
 
@@ -122,7 +123,7 @@ impl Coordination for Votes {
 
     fn on_own_reply(&mut self, state: &mut State, conn: ConnId, reply: &Reply, now: Time, out: &mut Actions) {
         for text in introductions::answered(state, conn, reply, now, out) {
-            hello::hello(state, &text, now, out);
+            hello::hello(state, None, &text, now, out);
         }
     }
 
@@ -195,7 +196,7 @@ fn take_step(group: &mut Group, cx: &mut Context<'_>) -> bool {
         Some(FailoverState::WaitPromotion) => failover::wait_promotion(group, cx),
         Some(FailoverState::ReconfReplicas) => failover::reconf_replicas(group, cx),
         Some(FailoverState::UpdateConfig) => {
-            failover::update_config(group, cx);
+            failover::finish(group, cx);
             false
         }
     }

@@ -8,6 +8,8 @@
 //!   the group's history. A former primary that is back doesn't qualify.
 //! - The present primary follows the named node.
 //! - A majority of the daemons that reply hold that configuration.
+//! - A known daemon holds it, the named node is a known replica that reports itself as a primary, and the histories
+//!   can't tell more: the present primary has started anew, and the named node has not followed it since.
 //! - The daemon that this one voted for in that epoch holds it, and either the present primary doesn't work
 //!   as a primary, or the named node does.
 //!
@@ -20,7 +22,7 @@ use crate::engine::monitor::requests;
 use crate::engine::state::addresses::{Address, address};
 use crate::engine::state::ballot::MAX_RAISE;
 use crate::engine::state::context::{Context, Deferred, Saved, words};
-use crate::engine::state::failover::Adoption;
+use crate::engine::state::failover::{Adoption, FailoverState};
 use crate::engine::state::faults::Mistake;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{DataNode, Instance, InstanceRef};
@@ -177,11 +179,12 @@ fn answers<'g>(group: &'g Group, inquiry: Inquiry, cx: &Context<'_>) -> Vec<Conf
     group.peers.values().filter_map(answer).collect()
 }
 
-/// The number of connected peers that have not replied yet.
+/// The number of peers that are up and connected, and have not replied yet.
 fn count_silent(group: &Group, inquiry: Inquiry, cx: &Context<'_>) -> usize {
     let is_silent = |peer: &&Instance| {
         let answered = peer.peer().is_some_and(|peer| peer.config.is_answered_since(inquiry.opened_at));
-        !answered && cx.shared.links.get(peer.link).is_some_and(|link| link.is_established())
+        let is_connected = cx.shared.links.get(peer.link).is_some_and(|link| link.is_established());
+        !answered && is_connected && !peer.is_down()
     };
     group.peers.values().filter(is_silent).count()
 }
@@ -271,11 +274,29 @@ fn confirmed_by_leader(
         };
         let is_leader = group.ballot.is_for(answer.run_id, answer.config.epoch)
             && (!works || group.replicas.values().any(is_primary));
+        let is_survivor =
+            group.replicas.values().any(|node| is_primary(node) && outlived_primary(group, node, cx));
         let is_present = works && answer.primary.same(&group.primary.address);
-        answer.config.epoch > newest_epoch && is_valid_address(&answer.primary) && (is_leader || is_present)
+        answer.config.epoch > newest_epoch
+            && is_valid_address(&answer.primary)
+            && (is_leader || is_survivor || is_present)
     })?;
     let epoch = capped_epoch(confirmed.config.epoch, cx);
     Some((confirmed.run_id.to_owned(), confirmed.primary.clone(), epoch))
+}
+
+/// Whether a node may have been promoted while the present primary was stopped, as after the loss of a site. A primary
+/// that starts from an append-only file has a new history, and one that starts from a snapshot can't be told from a
+/// promoted replica. So nothing speaks against that node, unless it is the former primary or has far less data.
+fn outlived_primary(group: &Group, node: &Instance, cx: &Context<'_>) -> bool {
+    let (Some(data), Some(primary)) = (node.data(), group.primary.data()) else { return false };
+    let (Some(own), Some(present)) = (data.history, primary.history) else { return false };
+    let is_former = data.displaced.is_some() || present.previous == Some(own.id);
+    (primary.restarted || !data.was_linked)
+        && data.freshness.is_fresh(cx.now)
+        && data.other_replica.is_none()
+        && !is_former
+        && own.keys.saturating_mul(2) >= present.keys
 }
 
 /// Saves the newer configuration, and follows it afterwards.
@@ -377,6 +398,7 @@ pub(crate) fn on_epoch(group: &mut Group, which: &InstanceRef, reply: &Reply) {
     peer.config.epoch = epoch.filter(|epoch| *epoch < ABSURD_EPOCH).unwrap_or(0);
     let flags = reply.field("flags").unwrap_or_default();
     peer.config.fails_over = instance_flags::is_being_replaced(flags);
+    peer.config.seeks_votes = reply.field("failover-state") == Some(FailoverState::WaitStart.word());
     peer.config.doubts = instance_flags::is_unreachable(flags);
 }
 

@@ -20,6 +20,7 @@ use utoipa::ToSchema;
 
 use super::json;
 use super::problem::Problem;
+use crate::files;
 use crate::http::Query;
 use crate::http::listener::Peer;
 use crate::http::routes::State;
@@ -35,7 +36,7 @@ const WINDOW: Duration = Duration::from_secs(60);
 /// Hosts whose failures are remembered.
 const MOST_HOSTS: usize = 256;
 /// Longest file with tokens, in bytes.
-const LONGEST_FILE: u64 = 64 * 1024;
+const LONGEST_FILE: usize = 64 * 1024;
 
 /// Who may use the web page and the API.
 #[derive(Debug, Default)]
@@ -103,17 +104,15 @@ impl Access {
 /// Reads the lines `NAME TOKEN`.
 fn read(path: &FilePath) -> Result<Vec<(String, String)>, String> {
     let shown = path.display();
-    let size = std::fs::metadata(path)
-        .map_err(|error| format!("the token file '{shown}' can't be read: {error}"))?
-        .len();
-    if size > LONGEST_FILE {
-        return Err(format!("the token file '{shown}' is longer than {LONGEST_FILE} bytes"));
-    }
-    let text = std::fs::read_to_string(path)
+    let text = files::read_file_or_pipe(path, LONGEST_FILE)
+        .and_then(|bytes| files::text::decode_string(&bytes))
         .map_err(|error| format!("the token file '{shown}' can't be read: {error}"))?;
     let mut found = Vec::new();
-    for (index, line) in
-        text.lines().enumerate().filter(|(_, line)| !line.trim().is_empty() && !line.starts_with('#'))
+    for (index, line) in text
+        .lines()
+        .map(files::text::trim)
+        .enumerate()
+        .filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
     {
         match line.split_whitespace().collect::<Vec<_>>()[..] {
             [name, token] if token.len() >= SHORTEST_TOKEN => found.push((name.to_owned(), token.to_owned())),

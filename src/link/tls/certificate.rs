@@ -1,8 +1,14 @@
-//! Parses X.509 certificates, as far as `verify` needs it. Two kinds must be accepted that rustls rejects,
+//! The parts of X.509 certificates that `verify` needs. Two kinds must be accepted that rustls rejects,
 //! because OpenSSL and all data nodes accept them:
 //!
 //! - certificates of version 1. `openssl x509 -req` makes them if no extensions are given.
 //! - a CA's own certificate, if a server or client uses it. `openssl req -x509` makes such certificates.
+
+use x509_cert::certificate::{CertificateInner, Raw, Version};
+use x509_cert::der::asn1::{AnyRef, BitStringRef, ObjectIdentifier};
+use x509_cert::der::{Decode as _, Reader as _, SliceReader, Tagged as _};
+use x509_cert::ext::pkix::BasicConstraints;
+use x509_cert::time::Time;
 
 /// Parts of a certificate, borrowed from its DER.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,103 +46,79 @@ pub(super) struct PublicKey<'a> {
     pub(super) bits: &'a [u8],
 }
 
-const BOOLEAN: u8 = 0x01;
-const INTEGER: u8 = 0x02;
-const BIT_STRING: u8 = 0x03;
-const OCTET_STRING: u8 = 0x04;
-const OBJECT: u8 = 0x06;
-const UTC_TIME: u8 = 0x17;
-const GENERALIZED_TIME: u8 = 0x18;
-const SEQUENCE: u8 = 0x30;
-const VERSION: u8 = 0xa0;
-const EXTENSIONS: u8 = 0xa3;
-
-/// 2.5.29.19, basicConstraints.
-const BASIC_CONSTRAINTS: &[u8] = &[0x55, 0x1d, 0x13];
-/// 1.2.840.10045.2.1: a key on an elliptic curve. The curve's identifier follows.
-const ELLIPTIC: &[u8] = &[0x2a, 0x86, 0x48, 0xce, 0x3d, 0x02, 0x01];
+/// A key on an elliptic curve. The curve's identifier follows.
+const ELLIPTIC: &str = "1.2.840.10045.2.1";
 /// Supported types of keys: RSA, Ed25519, and the elliptic curves P-256, P-384 and P-521.
-const SUPPORTED: [&[u8]; 5] = [
-    &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x01, 0x01],
-    &[0x2b, 0x65, 0x70],
-    &[0x2a, 0x86, 0x48, 0xce, 0x3d, 0x03, 0x01, 0x07],
-    &[0x2b, 0x81, 0x04, 0x00, 0x22],
-    &[0x2b, 0x81, 0x04, 0x00, 0x23],
-];
+const SUPPORTED: [&str; 5] =
+    ["1.2.840.113549.1.1.1", "1.3.101.112", "1.2.840.10045.3.1.7", "1.3.132.0.34", "1.3.132.0.35"];
 /// Unsupported types of keys that OpenSSL can make, with their names.
-const UNSUPPORTED: [(&[u8], &str); 6] = [
-    (&[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x01, 0x0a], "RSA-PSS"),
-    (&[0x2b, 0x65, 0x71], "Ed448"),
-    (&[0x2a, 0x86, 0x48, 0xce, 0x38, 0x04, 0x01], "DSA"),
-    (&[0x2b, 0x81, 0x04, 0x00, 0x0a], "ECDSA on the curve secp256k1"),
-    (&[0x2b, 0x81, 0x04, 0x00, 0x21], "ECDSA on the curve P-224"),
-    (&[0x2b, 0x24, 0x03, 0x03, 0x02, 0x08, 0x01, 0x01, 0x07], "ECDSA on the curve brainpoolP256r1"),
+const UNSUPPORTED: [(&str, &str); 6] = [
+    ("1.2.840.113549.1.1.10", "RSA-PSS"),
+    ("1.3.101.113", "Ed448"),
+    ("1.2.840.10040.4.1", "DSA"),
+    ("1.3.132.0.10", "ECDSA on the curve secp256k1"),
+    ("1.3.132.0.33", "ECDSA on the curve P-224"),
+    ("1.3.36.3.3.2.8.1.1.7", "ECDSA on the curve brainpoolP256r1"),
 ];
 
 impl<'a> Certificate<'a> {
     /// Parses a certificate. None if it is invalid.
     pub(super) fn parse(der: &'a [u8]) -> Option<Self> {
-        let (whole, rest) = expect(der, SEQUENCE)?;
-        if !rest.is_empty() {
+        let parsed = CertificateInner::<Raw>::from_der(der).ok()?;
+        let body = parsed.tbs_certificate();
+        if body.signature() != parsed.signature_algorithm() {
             return None;
         }
-        let (signed_body, after) = expect(whole, SEQUENCE)?;
-        let signed = &whole[..whole.len() - after.len()];
-        let (signature_algorithm, after) = expect(after, SEQUENCE)?;
-        let (signature, after) = expect(after, BIT_STRING)?;
-        if !after.is_empty() {
+        // Signatures and names are compared as they were received. Encoding them again could change their bytes.
+        let [signed, signature_algorithm, signature] = elements(content(der)?)?[..] else { return None };
+        let fields = elements(content(signed)?)?;
+        // The version is optional, and precedes the serial number.
+        let has_version = AnyRef::from_der(fields.first()?).ok()?.tag().is_context_specific();
+        let [_serial, _algorithm, issuer, _validity, subject, key_info, ..] =
+            fields[usize::from(has_version)..]
+        else {
             return None;
-        }
-        let (version, body) = version(signed_body)?;
-        let (_serial, body) = expect(body, INTEGER)?;
-        let (inner_algorithm, body) = expect(body, SEQUENCE)?;
-        if inner_algorithm != signature_algorithm {
-            return None;
-        }
-        let (issuer, body) = expect(body, SEQUENCE)?;
-        let (validity, body) = expect(body, SEQUENCE)?;
-        let (not_before, validity) = time(validity)?;
-        let (not_after, validity) = time(validity)?;
-        if !validity.is_empty() {
-            return None;
-        }
-        let (subject, body) = expect(body, SEQUENCE)?;
-        let (key, after) = expect(body, SEQUENCE)?;
+        };
+        let seconds = |time: Time| i64::try_from(time.to_unix_duration().as_secs()).ok();
         Some(Self {
-            version,
+            version: match body.version() {
+                Version::V1 => 1,
+                Version::V2 => 2,
+                Version::V3 => 3,
+            },
             signed,
-            signature_algorithm,
+            signature_algorithm: content(signature_algorithm)?,
             signature: bits(signature)?,
-            issuer,
-            subject,
-            is_ca: is_ca(after).unwrap_or(false),
-            not_before,
-            not_after,
-            key: PublicKey::parse(key)?,
-            key_info: &body[..body.len() - after.len()],
+            issuer: content(issuer)?,
+            subject: content(subject)?,
+            is_ca: matches!(body.get_extension(), Ok(Some((_, BasicConstraints { ca: true, .. })))),
+            not_before: seconds(body.validity().not_before)?,
+            not_after: seconds(body.validity().not_after)?,
+            key: PublicKey::from_info(key_info)?,
+            key_info,
         })
     }
 }
 
 impl<'a> PublicKey<'a> {
     /// Parses the content of a SubjectPublicKeyInfo.
-    pub(super) fn parse(content: &'a [u8]) -> Option<Self> {
-        let (algorithm, rest) = expect(content, SEQUENCE)?;
-        let (key, rest) = expect(rest, BIT_STRING)?;
-        if rest.is_empty() { Some(Self { algorithm, bits: bits(key)? }) } else { None }
+    pub(super) fn parse(info: &'a [u8]) -> Option<Self> {
+        let [algorithm, key] = elements(info)?[..] else { return None };
+        Some(Self { algorithm: content(algorithm)?, bits: bits(key)? })
     }
 
     /// Parses a SubjectPublicKeyInfo.
     pub(super) fn from_info(info: &'a [u8]) -> Option<Self> {
-        Self::parse(expect(info, SEQUENCE)?.0)
+        Self::parse(content(info)?)
     }
 
     /// The name of the key's type, if that isn't supported.
     pub(super) fn unsupported_kind(&self) -> Option<&'static str> {
-        let (kind, rest) = expect(self.algorithm, OBJECT)?;
-        let kind =
-            if kind == ELLIPTIC { expect(rest, OBJECT).map_or(kind, |(curve, _)| curve) } else { kind };
-        if SUPPORTED.contains(&kind) {
+        let parts = elements(self.algorithm)?;
+        let identifier = |at: usize| Some(<ObjectIdentifier>::from_der(parts.get(at)?).ok()?.to_string());
+        let kind = identifier(0)?;
+        let kind = if kind == ELLIPTIC { identifier(1).unwrap_or(kind) } else { kind };
+        if SUPPORTED.contains(&kind.as_str()) {
             return None;
         }
         let named = UNSUPPORTED.iter().find(|(known, _)| *known == kind);
@@ -144,124 +126,48 @@ impl<'a> PublicKey<'a> {
     }
 }
 
-/// Whether the extensions say that this is a CA's certificate. `rest` is the part of the certificate after
-/// the key.
-fn is_ca(mut rest: &[u8]) -> Option<bool> {
-    // Two optional identifiers, which are hardly ever used, may come first.
-    while *rest.first()? != EXTENSIONS {
-        (_, rest) = expect(rest, *rest.first()?)?;
-    }
-    let (tagged, _) = expect(rest, EXTENSIONS)?;
-    let (mut extensions, _) = expect(tagged, SEQUENCE)?;
-    while !extensions.is_empty() {
-        let (extension, others) = expect(extensions, SEQUENCE)?;
-        extensions = others;
-        let (name, value) = expect(extension, OBJECT)?;
-        if name == BASIC_CONSTRAINTS {
-            let value = expect(value, BOOLEAN).map_or(value, |(_critical, value)| value);
-            let (constraints, _) = expect(expect(value, OCTET_STRING)?.0, SEQUENCE)?;
-            return Some(expect(constraints, BOOLEAN)?.0 == [0xff]);
-        }
-    }
-    None
+/// An element without its header.
+fn content(element: &[u8]) -> Option<&[u8]> {
+    Some(AnyRef::from_der(element).ok()?.value())
 }
 
-fn version(body: &[u8]) -> Option<(u8, &[u8])> {
-    if body.first() != Some(&VERSION) {
-        return Some((1, body));
-    }
-    let (tagged, rest) = expect(body, VERSION)?;
-    let (number, inner) = expect(tagged, INTEGER)?;
-    match (number, inner) {
-        ([number @ 0..=2], []) => Some((number + 1, rest)),
-        _ => None,
-    }
-}
-
-/// The content of the first element, which must have this tag, and the rest of the input.
-fn expect(input: &[u8], tag: u8) -> Option<(&[u8], &[u8])> {
-    let (&first, rest) = input.split_first()?;
-    if first != tag {
-        return None;
-    }
-    let (&short, rest) = rest.split_first()?;
-    let (length, rest) = match short {
-        0..=0x7f => (usize::from(short), rest),
-        0x81..=0x83 => {
-            let (digits, rest) = rest.split_at_checked(usize::from(short & 0x7f))?;
-            (digits.iter().fold(0, |length, &digit| (length << 8) | usize::from(digit)), rest)
-        }
-        _ => return None,
-    };
-    rest.split_at_checked(length)
+/// The elements in the content of a sequence, each with its header.
+fn elements(content: &[u8]) -> Option<Vec<&[u8]>> {
+    let mut reader = SliceReader::new(content).ok()?;
+    std::iter::from_fn(|| (!reader.is_finished()).then(|| reader.tlv_bytes().ok())).collect()
 }
 
 /// A bit string of whole bytes.
-fn bits(content: &[u8]) -> Option<&[u8]> {
-    match content.split_first()? {
-        (0, bits) => Some(bits),
-        _ => None,
-    }
-}
-
-/// A UTCTime or GeneralizedTime that ends in `Z`, in seconds since the Unix epoch.
-fn time(input: &[u8]) -> Option<(i64, &[u8])> {
-    let digits = match *input.first()? {
-        UTC_TIME => 2,
-        GENERALIZED_TIME => 4,
-        _ => return None,
-    };
-    let (text, rest) = expect(input, *input.first()?)?;
-    let text = std::str::from_utf8(text).ok()?.strip_suffix('Z')?;
-    if text.len() != digits + 10 || !text.bytes().all(|byte| byte.is_ascii_digit()) {
-        return None;
-    }
-    let number = |from: usize, to: usize| text.get(from..to).and_then(|part| part.parse::<i16>().ok());
-    let year = match number(0, digits)? {
-        short @ 0..=49 if digits == 2 => 2000 + short,
-        short if digits == 2 => 1900 + short,
-        long => long,
-    };
-    let part = |n: usize| number(digits + 2 * n, digits + 2 * n + 2).and_then(|part| i8::try_from(part).ok());
-    let civil = jiff::civil::DateTime::new(year, part(0)?, part(1)?, part(2)?, part(3)?, part(4)?, 0).ok()?;
-    let stamp = civil.to_zoned(jiff::tz::TimeZone::UTC).ok()?.timestamp().as_second();
-    Some((stamp, rest))
+fn bits(element: &[u8]) -> Option<&[u8]> {
+    BitStringRef::from_der(element).ok()?.as_bytes()
 }
 
 #[cfg(test)]
 mod tests {
+    use rcgen::{CertificateParams, IsCa, KeyPair, PublicKeyData as _, date_time_ymd};
+
     use super::*;
 
-    #[test]
-    fn times_of_both_kinds_are_read() {
-        assert_eq!(time(b"\x17\x0d700101000001Z").unwrap().0, 1);
-        assert_eq!(time(b"\x17\x0d491231235959Zrest"), Some((2_524_607_999, &b"rest"[..])));
-        assert_eq!(time(b"\x18\x0f20501231235959Z").unwrap().0, 2_556_143_999);
-        for bad in [
-            &b"\x17\x0d70010100000aZ"[..],
-            b"\x17\x0c7001010000Z",
-            b"\x17\x0d701301000000Z",
-            b"\x02\x01\x00",
-            b"",
-        ] {
-            assert_eq!(time(bad), None, "{bad:?}");
-        }
+    fn self_signed(key: &KeyPair, is_ca: IsCa) -> Vec<u8> {
+        let mut params = CertificateParams::default();
+        // RFC 5280 allows 20 bytes, and has another type for times from 2050 on.
+        params.serial_number = Some(vec![0x55; 32].into());
+        (params.not_before, params.not_after) = (date_time_ymd(1970, 1, 2), date_time_ymd(2051, 1, 1));
+        params.is_ca = is_ca;
+        params.self_signed(key).unwrap().der().to_vec()
     }
 
     #[test]
-    fn lengths_never_reach_beyond_the_input() {
-        assert_eq!(expect(b"\x30\x02ab!", SEQUENCE), Some((&b"ab"[..], &b"!"[..])));
-        assert_eq!(expect(b"\x30\x81\x02ab", SEQUENCE), Some((&b"ab"[..], &b""[..])));
-        for bad in [
-            &b"\x30\x03ab"[..],
-            b"\x30\x84\xff\xff\xff\xff",
-            b"\x30\x83\xff\xff\xff",
-            b"\x30\x80",
-            b"\x30",
-            b"",
-        ] {
-            assert_eq!(expect(bad, SEQUENCE), None, "{bad:?}");
-        }
+    fn the_parts_are_read_also_with_a_long_serial_number() {
+        let key = KeyPair::generate().unwrap();
+        let der = self_signed(&key, IsCa::Ca(rcgen::BasicConstraints::Constrained(0)));
+        let parsed = Certificate::parse(&der).unwrap();
+        assert_eq!((parsed.version, parsed.is_ca), (3, true));
+        assert_eq!((parsed.not_before, parsed.not_after), (86_400, 2_556_144_000));
+        assert_eq!((parsed.issuer, parsed.key.bits), (parsed.subject, key.der_bytes()));
+        assert_eq!(parsed.key_info, key.subject_public_key_info());
+        assert_eq!(parsed.key.unsupported_kind(), None);
+        assert!(!Certificate::parse(&self_signed(&key, IsCa::NoCa)).unwrap().is_ca);
     }
 
     #[test]
@@ -269,5 +175,8 @@ mod tests {
         for garbage in [&b""[..], b"\x30\x00", b"\x30\x06\x30\x00\x30\x00\x03\x00", &[0xff; 64]] {
             assert_eq!(Certificate::parse(garbage), None);
         }
+        let der = self_signed(&KeyPair::generate().unwrap(), IsCa::NoCa);
+        assert!((0..der.len()).all(|length| Certificate::parse(&der[..length]).is_none()));
+        assert_eq!(Certificate::parse(&[&der[..], &[0]].concat()), None);
     }
 }

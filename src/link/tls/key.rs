@@ -12,7 +12,7 @@ use pkcs8::EncryptedPrivateKeyInfo;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{PrivateKeyDer, PrivatePkcs1KeyDer, PrivatePkcs8KeyDer, PrivateSec1KeyDer};
 
-use crate::config::system::read_regular;
+use crate::files::read_pem;
 
 /// Length of the salt. It is the first part of the initialization vector.
 const SALT: usize = 8;
@@ -20,7 +20,7 @@ const WRONG_PASSWORD: &str = "the password in the configuration doesn't decrypt 
 
 /// Reads the first private key of a PEM file. `pass` decrypts it, and is ignored if it isn't encrypted.
 pub(super) fn load(path: &Path, pass: Option<&str>) -> Result<PrivateKeyDer<'static>, String> {
-    let text = read_regular(path).map_err(|error| error.to_string())?;
+    let text = read_pem(path).map_err(|error| error.to_string())?;
     let sections = pem::parse_many(&text).unwrap_or_default();
     let key = sections.iter().find(|section| section.tag().ends_with("PRIVATE KEY"));
     let Some(key) = key.filter(|key| is_encrypted(key)) else {

@@ -17,7 +17,7 @@ use rustls::sign::{CertifiedKey, SigningKey, SingleCertAndKey};
 use rustls::{ClientConfig, RootCertStore, SupportedProtocolVersion};
 pub use verify::CaVerifier;
 
-use crate::config::system::read_regular;
+use crate::files::read_pem;
 
 /// The TLS settings for connections to data nodes and peers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -216,7 +216,7 @@ fn may_belong(certificate: &CertificateDer<'_>, signer: &dyn SigningKey) -> bool
 }
 
 fn certificates(path: &Path, what: &'static str) -> Result<Vec<CertificateDer<'static>>, Error> {
-    let text = read_regular(path).map_err(|error| unusable(what, path, &error))?;
+    let text = read_pem(path).map_err(|error| unusable(what, path, &error))?;
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text).collect();
     let found = found.map_err(|error| unusable(what, path, &error))?;
     if found.is_empty() {

@@ -109,7 +109,11 @@ pub(super) fn next_expiry(passwords: &Passwords, now: Timestamp) -> Option<Durat
 /// The password by which the fleet logs in to the instances. The fleet reads it as a file, and uses the first line.
 pub(super) fn fleet_password(group: &RedisGroup, seen: &Observed) -> Option<String> {
     let file = render::text(seen.objects.get(&id(group, "v1", "Secret", fleet::SECRET))?, fleet::PASSWORD)?;
-    file.lines().map(str::trim_ascii_end).find(|line| !line.is_empty()).map(str::to_owned)
+    file.trim_start_matches('\u{feff}')
+        .lines()
+        .map(str::trim_ascii_end)
+        .find(|line| !line.is_empty())
+        .map(str::to_owned)
 }
 
 /// The rules of each user for ACL SETUSER. Empty rules leave a user unchanged.

@@ -13,7 +13,7 @@ mod server;
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::ByteString;
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
@@ -185,7 +185,7 @@ pub(super) fn digest(value: &Value) -> String {
 
 /// The `data` of a Secret.
 fn secret_data<T: Into<String>>(entries: impl IntoIterator<Item = (T, T)>) -> Value {
-    let encode = |text: String| serde_json::to_value(ByteString(text.into())).unwrap_or_default();
+    let encode = |text: String| BASE64_STANDARD.encode(text);
     entries.into_iter().map(|(key, text)| (key.into(), encode(text.into()))).collect()
 }
 

@@ -23,6 +23,11 @@ pub(super) fn primary_service(group: &RedisGroup, authority: Option<&str>) -> Wa
             },
         }}),
     );
+    if group.spec.storage.is_some() {
+        // The primary's volume has the data, and an empty successor would overwrite it. So only a person decides that.
+        service["metadata"]["annotations"]["vedette.dev/empty-replica-wait-milliseconds"] =
+            u32::MAX.to_string().into();
+    }
     if group.spec.source.is_some() {
         let observe = if group.may_change() { "no" } else { "yes" };
         service["metadata"]["annotations"]["vedette.dev/observe"] = observe.into();

@@ -1,6 +1,6 @@
 //! Passwords: the Secret for applications, and the one for the server.
 
-use k8s_openapi::ByteString;
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
@@ -92,8 +92,8 @@ const FLEET_RIGHTS: &str = "resetchannels &* -@all +multi +slaveof +ping +exec +
 
 /// A text in the data of a Secret. `None` if the key is missing or no text.
 pub(in crate::operator) fn text(secret: &Value, key: &str) -> Option<String> {
-    let data: ByteString = serde_json::from_value(secret.pointer("/data")?.get(key)?.clone()).ok()?;
-    String::from_utf8(data.0).ok().filter(|text| !text.is_empty())
+    let data = BASE64_STANDARD.decode(secret.pointer("/data")?.get(key)?.as_str()?).ok()?;
+    String::from_utf8(data).ok().filter(|text| !text.is_empty())
 }
 
 /// The password in the Secret of a group.

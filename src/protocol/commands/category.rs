@@ -1,12 +1,15 @@
 //! Command categories, as in ACL rules (`+@admin`).
 
+#[cfg(feature = "daemon")]
+use crate::protocol::identity::Identity;
+
 /// A category. Their order is that of `ACL CAT`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Category(u8);
 
 /// Names in the order of `ACL CAT`. Most of these categories contain no command in Sentinel mode, but ACL
 /// rules can name them.
-const NAMES: [&str; 21] = [
+const NAMES: [&str; 22] = [
     "keyspace",
     "read",
     "write",
@@ -15,6 +18,7 @@ const NAMES: [&str; 21] = [
     "list",
     "hash",
     "string",
+    "array",
     "bitmap",
     "hyperloglog",
     "geo",
@@ -32,17 +36,17 @@ const NAMES: [&str; 21] = [
 
 impl Category {
     /// `@pubsub`
-    pub const PUBSUB: Self = Self(12);
+    pub const PUBSUB: Self = Self(13);
     /// `@admin`
-    pub const ADMIN: Self = Self(13);
+    pub const ADMIN: Self = Self(14);
     /// `@fast`
-    pub const FAST: Self = Self(14);
+    pub const FAST: Self = Self(15);
     /// `@slow`
-    pub const SLOW: Self = Self(15);
+    pub const SLOW: Self = Self(16);
     /// `@dangerous`
-    pub const DANGEROUS: Self = Self(17);
+    pub const DANGEROUS: Self = Self(18);
     /// `@connection`
-    pub const CONNECTION: Self = Self(18);
+    pub const CONNECTION: Self = Self(19);
 
     /// All categories, in order.
     pub fn all() -> impl Iterator<Item = Self> {
@@ -53,6 +57,12 @@ impl Category {
     #[must_use]
     pub fn name(self) -> &'static str {
         NAMES.get(usize::from(self.0)).copied().unwrap_or_default()
+    }
+
+    /// Whether `ACL CAT` lists it. Rules can name every category, whatever the identity.
+    #[cfg(feature = "daemon")]
+    pub(crate) fn is_listed_by(self, identity: Identity) -> bool {
+        self.name() != "array" || identity == Identity::Redis88
     }
 
     /// The category with this name, without `@` and in any case.

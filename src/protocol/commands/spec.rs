@@ -251,10 +251,13 @@ impl Listing {
     pub const fn by(self, identity: Identity) -> bool {
         match (self, identity) {
             (Self::All, _)
-            | (Self::AfterRedis70, Identity::Redis80 | Identity::Valkey80 | Identity::Valkey91)
+            | (
+                Self::AfterRedis70,
+                Identity::Redis80 | Identity::Redis88 | Identity::Valkey80 | Identity::Valkey91,
+            )
             | (Self::Valkey, Identity::Valkey80 | Identity::Valkey91) => true,
             (Self::AfterRedis70, Identity::Redis70)
-            | (Self::Valkey, Identity::Redis70 | Identity::Redis80)
+            | (Self::Valkey, Identity::Redis70 | Identity::Redis80 | Identity::Redis88)
             | (Self::Own | Self::Unlisted, _) => false,
         }
     }

@@ -47,14 +47,14 @@ impl Section {
     }
 }
 
-/// The engine's section. Only Valkey 9 has the field `sentinel_total_tilt`.
+/// The engine's section. Only Valkey 9 and Redis 8.8 have the field `sentinel_total_tilt`.
 fn sentinel(server: &Inner, client: &Client) -> String {
     let mut text = server.backend.info_sentinel();
     if server.is_outside(client) {
         text = server.backend.outside().info(&text);
     }
     match server.config.identity {
-        Identity::Valkey91 => text,
+        Identity::Valkey91 | Identity::Redis88 => text,
         Identity::Redis70 | Identity::Redis80 | Identity::Valkey80 => {
             text.split_inclusive('\n').filter(|line| !line.starts_with("sentinel_total_tilt:")).collect()
         }

@@ -12,6 +12,9 @@ use crate::protocol::identity::Identity;
 use crate::server::config::VALKEYS_REDIS;
 use crate::server::inner::Inner;
 
+/// A client counts as active for this time after a request.
+const ACTIVE_FOR: Duration = Duration::from_millis(512);
+
 /// Fields of one section.
 struct Fields(String);
 
@@ -34,7 +37,9 @@ pub(super) fn server(server: &Inner) -> String {
     let (config, general) = (&server.config, &server.config.general);
     let mut fields = Fields::new("Server");
     match config.identity {
-        Identity::Redis70 | Identity::Redis80 => fields.add("redis_version", config.identity.version()),
+        Identity::Redis70 | Identity::Redis80 | Identity::Redis88 => {
+            fields.add("redis_version", config.identity.version());
+        }
         Identity::Valkey80 | Identity::Valkey91 => {
             fields.add("redis_version", VALKEYS_REDIS);
             fields.add("server_name", config.identity.server_name());
@@ -91,7 +96,7 @@ pub(super) fn server(server: &Inner) -> String {
             fields.add("availability_zone", "");
             listeners(server, &mut fields);
         }
-        Identity::Redis80 => listeners(server, &mut fields),
+        Identity::Redis80 | Identity::Redis88 => listeners(server, &mut fields),
     }
     fields.0
 }
@@ -153,6 +158,9 @@ pub(super) fn clients(server: &Inner) -> String {
         fields.add("watching_clients", 0);
     }
     fields.add("clients_in_timeout_table", 0);
+    if server.config.identity == Identity::Redis88 {
+        fields.add("active_clients", count(&|client| client.active_at.get().elapsed() < ACTIVE_FOR));
+    }
     if server.config.identity != Identity::Redis70 {
         fields.zeros(&["total_watched_keys", "total_blocking_keys", "total_blocking_keys_on_nokey"]);
     }
@@ -197,10 +205,18 @@ pub(super) fn stats(server: &Inner) -> String {
     fields.add("instantaneous_output_repl_kbps", "0.00");
     fields.add("rejected_connections", counters.rejected.get());
     fields.zeros(&["sync_full", "sync_partial_ok", "sync_partial_err"]);
-    if identity == Identity::Redis80 {
-        fields.zeros(&["expired_subkeys"]);
+    match identity {
+        Identity::Redis80 => fields.zeros(&["expired_subkeys", "expired_keys"]),
+        Identity::Redis88 => {
+            fields.zeros(&[
+                "expired_subkeys",
+                "expired_subkeys_active",
+                "expired_keys",
+                "expired_keys_active",
+            ]);
+        }
+        Identity::Redis70 | Identity::Valkey80 | Identity::Valkey91 => fields.zeros(&["expired_keys"]),
     }
-    fields.zeros(&["expired_keys"]);
     if newest {
         fields.zeros(&["expired_fields"]);
     }
@@ -248,11 +264,10 @@ pub(super) fn stats(server: &Inner) -> String {
         if newest {
             fields.zeros(&["io_threaded_accept_processed"]);
         }
-        fields.zeros(&[
-            "io_threaded_poll_processed",
-            "io_threaded_total_prefetch_batches",
-            "io_threaded_total_prefetch_entries",
-        ]);
+        fields.zeros(&["io_threaded_poll_processed"]);
+    }
+    if identity.is_valkey() || identity == Identity::Redis88 {
+        fields.zeros(&["io_threaded_total_prefetch_batches", "io_threaded_total_prefetch_entries"]);
     }
     if later {
         fields.add("client_query_buffer_limit_disconnections", counters.query_limit.get());
@@ -262,13 +277,24 @@ pub(super) fn stats(server: &Inner) -> String {
     if later {
         fields.zeros(&["eventloop_cycles", "eventloop_duration_sum", "eventloop_duration_cmd_sum"]);
         fields.zeros(&["instantaneous_eventloop_cycles_per_sec", "instantaneous_eventloop_duration_usec"]);
+        if identity == Identity::Redis88 {
+            fields.zeros(&["eventloop_cycles_with_clients_processing", "total_client_processing_events"]);
+            fields.zeros(&["avg_pipeline_length_sum", "avg_pipeline_length_cnt"]);
+            fields.add("avg_pipeline_length", "0.00");
+            fields.add("slowlog_commands_count", 0);
+            fields.add("slowlog_commands_time_ms_max", "0.00");
+            fields.add("slowlog_commands_time_ms_sum", "0.00");
+        }
         fields.add("acl_access_denied_auth", counters.denied_auth.get());
         fields.add("acl_access_denied_cmd", counters.denied_commands.get());
         fields.add("acl_access_denied_key", 0);
         fields.add("acl_access_denied_channel", counters.denied_channels.get());
     }
+    if newest || identity == Identity::Redis88 {
+        fields.zeros(&["acl_access_denied_tls_cert"]);
+    }
     if newest {
-        fields.zeros(&["acl_access_denied_tls_cert", "acl_access_denied_db"]);
+        fields.zeros(&["acl_access_denied_db"]);
     }
     fields.0
 }

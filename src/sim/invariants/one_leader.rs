@@ -1,5 +1,5 @@
-//! Per group and epoch at most one daemon is elected. Only an elected daemon promotes, and only one replica.
-//! SENTINEL FAILOVER needs no votes, so only the last part applies to it.
+//! Per group and epoch at most one daemon is elected. Only an elected daemon promotes, and only one replica,
+//! not counting those that refuse. SENTINEL FAILOVER needs no votes, so only the last part applies to it.
 //!
 //! Source: Redis's Sentinel documentation, "Configuration epochs": an epoch is a version number unique to one
 //! failover.

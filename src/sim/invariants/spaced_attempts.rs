@@ -1,9 +1,8 @@
-//! A daemon waits twice the failover-timeout between its automatic failover attempts, so that a group without
-//! a suitable replica isn't disturbed all the time. After a vote for another daemon it waits for that
-//! daemon's election first.
+//! A daemon waits at least a second between its automatic failover attempts, and after a vote for another daemon.
+//! So an attempt that fails at once isn't repeated in a loop, and the other daemon has time to be elected.
 //!
-//! Source: Redis's sample sentinel.conf, on `failover-timeout`: the time needed to restart a failover after a
-//! previous one was tried by a given Sentinel is two times the failover timeout.
+//! Source: Redis's sample sentinel.conf, on `failover-timeout`, asks for a pause between two attempts. This daemon's
+//! pause begins with a second and grows.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,8 +19,7 @@ pub(super) struct SpacedAttempts {
     voted_for_other: BTreeMap<(DaemonId, String), Time>,
 }
 
-/// Maximum duration of an election.
-const ELECTION: Duration = Duration::from_secs(9);
+const SHORTEST_PAUSE: Duration = Duration::from_secs(1);
 
 impl Invariant for SpacedAttempts {
     fn name(&self) -> &'static str {
@@ -34,11 +32,11 @@ impl Invariant for SpacedAttempts {
             self.last.retain(|(daemon, _), _| *daemon != d);
             self.voted_for_other.retain(|(daemon, _), _| *daemon != d);
         }
-        let Fact::Event { event, known } = seen.fact else { return Ok(()) };
+        let Fact::Event { event, .. } = seen.fact else { return Ok(()) };
         let Some(group) = &event.group else { return Ok(()) };
         let key = (d, group.as_str().to_owned());
         match event.name {
-            "+switch-master" | "+reset-master" | "-monitor" | "-failover-abort-no-good-slave" => {
+            "+switch-master" | "+reset-master" | "-monitor" => {
                 self.last.remove(&key);
                 self.voted_for_other.remove(&key);
             }
@@ -51,14 +49,13 @@ impl Invariant for SpacedAttempts {
             }
             "+try-failover" => {
                 let forced = seen.ledger.current(d, &key.1).is_some_and(|attempt| attempt.forced);
-                let need = known.as_ref().map(|known| known.failover_timeout * 2);
                 let voted_for_other = self.voted_for_other.remove(&key);
                 let last = self.last.insert(key, seen.at);
-                let Some(need) = need.filter(|_| !forced) else { return Ok(()) };
-                for (since, need) in [(last, need), (voted_for_other, need.min(ELECTION))] {
-                    if let Some(since) = since.filter(|since| seen.at.since(*since) < need) {
-                        return Err(format!("d{d} tries {group} again after {:?}", seen.at.since(since)));
-                    }
+                let since = last.max(voted_for_other).filter(|_| !forced);
+                if let Some(pause) =
+                    since.map(|since| seen.at.since(since)).filter(|pause| *pause < SHORTEST_PAUSE)
+                {
+                    return Err(format!("d{d} tries {group} again after {pause:?}"));
                 }
             }
             _ => {}

@@ -84,6 +84,7 @@ impl World {
             backlog: 1000,
             transfer,
             info_has_keyspace: true,
+            unknown_command: None,
         };
         let mut durable = pod.durable.clone();
         let mut loading = Duration::ZERO;

@@ -1,6 +1,7 @@
 //! The plan of a run: fleet, groups, network, faults and administrators' commands, all drawn from one seed.
 
 mod draw;
+mod incidents;
 mod step;
 
 use std::time::Duration;
@@ -8,6 +9,7 @@ use std::time::Duration;
 use super::rng::Rng;
 use crate::engine::state::faults::{Faults, Mistake};
 
+pub(crate) use self::incidents::kill;
 pub(crate) use self::step::{File, ForgedMessage, Step, StepKind, Target};
 
 pub(crate) type DaemonId = usize;
@@ -62,6 +64,10 @@ pub(crate) struct GroupPlan {
     pub(crate) scripts: bool,
     /// Zero turns it off.
     pub(crate) fast_down_after: Duration,
+    /// How long the daemons wait before they promote an empty replica.
+    pub(crate) empty_replica_wait: Duration,
+    /// A command that is renamed away on all nodes. The daemons don't know that.
+    pub(crate) unknown_command: Option<&'static str>,
     /// Quorum and down-after of each daemon; empty if all are equal.
     pub(crate) daemon_options: Vec<(u32, Duration)>,
 }
@@ -95,6 +101,7 @@ impl Plan {
             plan.steps.push(Step { after, kind });
         }
         plan.plain_switchover = rng.chance(200);
+        plan.add_incident(&mut Rng::new(seed, 6));
         plan
     }
 
@@ -119,6 +126,8 @@ impl Plan {
                     password: None,
                     scripts: false,
                     fast_down_after: Duration::ZERO,
+                    empty_replica_wait: Duration::from_secs(60),
+                    unknown_command: None,
                     daemon_options: Vec::new(),
                 }
             })

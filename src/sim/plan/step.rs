@@ -75,6 +75,14 @@ pub(crate) enum StepKind {
     BrokenResolver { daemon: DaemonId, lasts: Duration },
     /// A data node runs a script and replies with BUSY.
     Busy { target: Target, lasts: Duration, killable: bool },
+    /// A data node's ACL denies SLAVEOF.
+    RefuseSlaveof { node: NodeId, lasts: Duration },
+    /// A replica restarts empty, and its link breaks at the end of each full synchronization.
+    NeverSynchronize { node: NodeId, lasts: Duration },
+    /// Each message of a daemon and each write of its file takes `by`.
+    SlowDaemon { daemon: DaemonId, by: Duration, lasts: Duration },
+    /// `after` the group's next promotion the new primary is killed, or is `cut` off together with a daemon.
+    SecondFault { group: usize, after: Duration, cut: bool, lasts: Duration },
     /// An administrator sends SLAVEOF to a replica, with another node of its group.
     SlaveofByHand { node: NodeId, to: NodeId },
     /// An administrator sends SLAVEOF NO ONE to a replica.

@@ -42,7 +42,8 @@ impl FakeRedis {
         let words = upper(args);
         let allowed =
             LISTED.iter().any(|listed| words.starts_with(listed) && word_ends(&words, listed.len()));
-        let refusal = if !allowed {
+        let is_removed = self.config.unknown_command.is_some_and(|command| words.starts_with(command));
+        let refusal = if !allowed || is_removed {
             Some("ERR unknown command")
         } else if self.refuses.is_some_and(|refused| words.starts_with(refused)) {
             Some("NOPERM this user has no permissions to run that command")

@@ -88,6 +88,8 @@ pub(crate) struct NodeConfig {
     pub(crate) transfer: Duration,
     /// INFO contains the keyspace section.
     pub(crate) info_has_keyspace: bool,
+    /// A command that `rename-command` has removed.
+    pub(crate) unknown_command: Option<&'static str>,
 }
 
 /// A primary that restarts within this time keeps the start time of its role: daemons have noticed no

@@ -22,6 +22,7 @@ fn config(n: usize) -> NodeConfig {
         backlog: 8,
         transfer: Duration::from_millis(100),
         info_has_keyspace: false,
+        unknown_command: None,
     }
 }
 
@@ -306,4 +307,16 @@ fn a_pause_holds_back_writes_publish_and_all_later_requests() {
     assert_eq!(rig.ask(0, 1, "CLIENT PAUSE 500 WRITE"), Reply::OK);
     rig.advance(600);
     assert!(rig.write(0, 9), "a pause expires");
+}
+
+#[test]
+fn an_unknown_command_discards_the_whole_transaction() {
+    let mut rig = Rig::replicated(2);
+    rig.nodes[1].config.unknown_command = Some("CONFIG");
+    let replies = ["MULTI", "SLAVEOF NO ONE", "CONFIG REWRITE", "EXEC"].map(|text| rig.ask(1, 1, text));
+    let first_words = replies.each_ref().map(|reply| reply.text().unwrap().split(' ').next().unwrap());
+    assert_eq!(first_words, ["OK", "QUEUED", "ERR", "EXECABORT"]);
+    assert!(!rig.nodes[1].is_primary());
+    assert_eq!(rig.ask(1, 1, "SLAVEOF NO ONE"), Reply::OK);
+    assert!(rig.nodes[1].is_primary());
 }

@@ -92,10 +92,19 @@ impl World {
         let groups = self.plan.groups.iter();
         let fast_down_after =
             groups.map(|group| (GroupName::from(group.name.as_str()), group.fast_down_after)).collect();
+        let groups = self.plan.groups.iter();
+        let empty_replica_wait =
+            groups.map(|group| (GroupName::from(group.name.as_str()), group.empty_replica_wait)).collect();
         let plain_switchover = self.plan.plain_switchover;
         let file_refused = machine.disk.probe_fails();
-        let node =
-            Node { port: DAEMON_PORT, fast_down_after, plain_switchover, file_refused, ..Node::default() };
+        let node = Node {
+            port: DAEMON_PORT,
+            fast_down_after,
+            empty_replica_wait,
+            plain_switchover,
+            file_refused,
+            ..Node::default()
+        };
         let faults = self.plan.mistakes.slowed(self.plan.slow.contains(&daemon));
         let settings = machine.disk.saved().clone();
         // The last process may have ended between SENTINEL MONITOR and the last SENTINEL SET.

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::forger::Forgery;
+use super::incidents::SecondFault;
 use super::{Delivery, Event, HostId, Undo, World};
 use crate::sim::facts::canonical;
 use crate::sim::plan::{File, StepKind, Target};
@@ -27,6 +28,7 @@ impl World {
         if let Some(step) = self.plan.steps.get(step) {
             let kind = step.kind.clone();
             self.execute(kind);
+            self.check_elections();
         }
     }
 
@@ -36,6 +38,7 @@ impl World {
             StepKind::Forge { message, in_name_of, group, every, lasts } => {
                 let until = self.now + lasts;
                 let until = self.chaos.map_or(until, |(_, last)| until.min(last));
+                self.forged_until = self.forged_until.max(until);
                 self.forge(Forgery { message, in_name_of, group, every, until, next: 0 });
             }
             StepKind::Kill { target, lasts, power, lose_data, loading, file } => {
@@ -106,6 +109,16 @@ impl World {
                     process.make_busy(until, killable);
                 }
             }
+            StepKind::RefuseSlaveof { node, lasts } => {
+                self.figures.incidents += 1;
+                self.refuse_slaveof(node, true);
+                self.later(lasts, Undo::AllowSlaveof(node));
+            }
+            StepKind::NeverSynchronize { node, lasts } => self.never_synchronize(node, lasts),
+            StepKind::SlowDaemon { daemon, by, lasts } => self.slow_down(daemon, by, lasts),
+            StepKind::SecondFault { group, after, cut, lasts } => {
+                self.second_faults.insert(group, SecondFault { after, cut, lasts });
+            }
             StepKind::SlaveofByHand { node, to } => {
                 let group = &self.plan.groups[self.plan.group_of(node)];
                 if group.nodes.contains(&to) && to != node {
@@ -172,6 +185,8 @@ impl World {
             Undo::Monitor { daemon, group } => {
                 self.removed.remove(&(daemon, group));
             }
+            Undo::AllowSlaveof(node) => self.refuse_slaveof(node, false),
+            Undo::WorkingCopies(node) => self.nodes[node].failing_copies -= 1,
             Undo::FastDisk(daemon) => self.daemons[daemon].disk.slow = None,
             Undo::Resolver(daemon) => self.daemons[daemon].resolver_failures -= 1,
             Undo::WorkingDisk(daemon) => self.daemons[daemon].disk.broken -= 1,
@@ -224,7 +239,7 @@ impl World {
     }
 
     /// Schedules the end of a fault, at the latest at the end of all faults.
-    fn later(&mut self, lasts: Duration, undo: Undo) {
+    pub(super) fn later(&mut self, lasts: Duration, undo: Undo) {
         let end = self.now + lasts;
         let end = self.chaos.map_or(end, |(_, last)| end.min(last.max(self.now)));
         self.queue.push(end, Event::Undo(undo));

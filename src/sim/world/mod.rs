@@ -7,8 +7,11 @@ mod administrator;
 mod boot;
 mod daemon;
 mod deliver;
+mod elections;
 mod faults;
 mod forger;
+mod incidents;
+mod less_data;
 mod node;
 mod observe;
 mod settle;
@@ -20,6 +23,7 @@ use std::time::Duration;
 
 use self::daemon::Daemon;
 use self::forger::Forgery;
+use self::incidents::SecondFault;
 use self::node::DataHost;
 use self::writer::Writes;
 use super::facts::{Fact, Seen};
@@ -80,6 +84,8 @@ pub struct Figures {
     pub repaired_by_hand: usize,
     /// Times that a daemon entered TILT.
     pub tilts: usize,
+    /// Replicas that refused SLAVEOF or could not synchronize, and second faults.
+    pub incidents: usize,
     /// Acknowledged writes.
     pub writes: u32,
     /// Acknowledged writes that the data nodes have lost.
@@ -159,6 +165,8 @@ enum Undo {
     FastDisk(usize),
     WorkingDisk(usize),
     Resolver(usize),
+    AllowSlaveof(usize),
+    WorkingCopies(usize),
 }
 
 #[derive(Debug, Default)]
@@ -202,6 +210,14 @@ pub(crate) struct World {
     removed: BTreeSet<(usize, usize)>,
     /// Groups added by SENTINEL MONITOR whose options are not set yet, by daemon.
     without_options: BTreeSet<(usize, String)>,
+    /// Faults that wait for the next promotion, by group.
+    second_faults: BTreeMap<usize, SecondFault>,
+    /// By daemon and group: since when the daemon could have been elected.
+    candidates: BTreeMap<(usize, usize), Time>,
+    /// By daemon and group: the primary's last `+sdown`, on the daemon's clock.
+    primary_down_at: BTreeMap<(usize, usize), Time>,
+    /// When the last forged message is sent.
+    forged_until: Time,
     digest: u64,
 }
 
@@ -230,6 +246,10 @@ impl World {
             forgot_state: BTreeSet::new(),
             removed: BTreeSet::new(),
             without_options: BTreeSet::new(),
+            second_faults: BTreeMap::new(),
+            candidates: BTreeMap::new(),
+            primary_down_at: BTreeMap::new(),
+            forged_until: Time::ZERO,
             digest: 0xcbf2_9ce4_8422_2325,
             plan,
         };
@@ -311,7 +331,10 @@ impl World {
             }
             Event::Step(n) => self.begin(n),
             Event::Undo(undo) => self.undo(undo),
-            Event::Client => self.client(),
+            Event::Client => {
+                self.client();
+                self.check_elections();
+            }
             Event::Burst { group, until } => self.burst(group, until),
             Event::Forge(forgery) => self.forge(forgery),
         }

@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::{Delivery, NODE_PORT, NetId, Packet, Side, World};
+use crate::protocol::resp::Reply;
 use crate::sim::facts::{Fact, canonical};
 use crate::sim::net::HostId;
 use crate::sim::plan::{DaemonId, NodeId};
-use crate::sim::redis::{Durable, Effect, FakeRedis, NodeConfig};
+use crate::sim::redis::{Durable, Effect, FakeRedis, NodeConfig, ReplMsg};
 use crate::sim::rng::Rng;
 use crate::types::time::Time;
 
@@ -16,6 +17,8 @@ pub(super) struct DataHost {
     pub(super) config: NodeConfig,
     pub(super) durable: Durable,
     pub(super) process: Option<FakeRedis>,
+    /// Number of active faults that break its link at the end of a full synchronization.
+    pub(super) failing_copies: u32,
     primary: Option<NetId>,
     /// Accepted connections.
     clients: BTreeSet<NetId>,
@@ -45,6 +48,7 @@ impl World {
                     backlog: 60,
                     transfer: self.rng.millis(20, 1500),
                     info_has_keyspace: true,
+                    unknown_command: group.unknown_command,
                 };
                 let replica_of = (at > 0).then_some((primary, NODE_PORT));
                 let durable = Durable { replica_of, ..Durable::default() };
@@ -52,6 +56,7 @@ impl World {
                     config,
                     durable,
                     process: None,
+                    failing_copies: 0,
                     primary: None,
                     clients: BTreeSet::new(),
                     unplanned_since: None,
@@ -148,6 +153,10 @@ impl World {
                         self.break_rule("data nodes are sent only documented commands", what);
                         return;
                     }
+                    let is_error = matches!(effects.last(), Some(Effect::Reply(_, Reply::Error(_))));
+                    if follow && is_error && !process.is_primary() {
+                        self.note_refusal(net, node);
+                    }
                     if late {
                         self.allow_losses(node);
                     }
@@ -166,6 +175,9 @@ impl World {
                 }
                 match packet {
                     Packet::Accept => process.primary_up(now, &mut effects),
+                    Packet::Repl(ReplMsg::FullData { .. }) if data_host.failing_copies > 0 => {
+                        process.receive_from_primary(ReplMsg::Refused, now, &mut effects);
+                    }
                     Packet::Repl(message) => process.receive_from_primary(message, now, &mut effects),
                     Packet::Refuse | Packet::Close => {
                         data_host.primary = None;
@@ -268,6 +280,7 @@ impl World {
         let promoted = target.is_none();
         if promoted {
             self.promoted.insert(node);
+            self.check_data_of_promoted(daemon, node);
         } else {
             self.nodes[node].sent_slaveof_by.insert(daemon);
             self.nodes[node].last_slaveof_at = Some(self.now);
@@ -281,6 +294,13 @@ impl World {
             Some((old, new)) if old == address => self.note_restored_primary(daemon, &new),
             Some(_) | None => {}
         }
+    }
+
+    /// A replica has replied to SLAVEOF on this connection with an error.
+    fn note_refusal(&mut self, net: NetId, node: NodeId) {
+        let Some(daemon) = self.net.host(net, Side::Dialer) else { return };
+        let address = self.node_address(node);
+        self.ledger.note_refusal(daemon, &self.plan.groups[self.plan.group_of(node)].name, &address);
     }
 
     /// A planned switchover is undone. If the candidate can't be reached, it may have become a primary, and

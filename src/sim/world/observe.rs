@@ -164,6 +164,13 @@ impl World {
             "+tilt" => self.figures.tilts += 1,
             _ => {}
         }
+        self.note_election_event(daemon, &event);
+        if event.name == "+promoted-slave"
+            && let [_, _, host, port, ..] = event.payload.split(' ').collect::<Vec<_>>()[..]
+            && let Some(node) = self.node_at(&format!("{}:{port}", canonical(host)))
+        {
+            self.schedule_second_fault(daemon, node);
+        }
         if let ("-monitor", Some(name)) = (event.name, &event.group) {
             self.figures.forgotten += 1;
             let name = name.as_str().to_owned();
@@ -183,6 +190,7 @@ impl World {
             && let Ok(epoch) = epoch.parse()
         {
             self.check_fact(daemon, &Fact::VotedForSelf { group: name.as_str().to_owned(), epoch });
+            self.note_candidate(daemon, name.as_str());
         }
         if event.name == "+reset-master" {
             self.figures.forgotten += 1;

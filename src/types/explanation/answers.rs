@@ -210,6 +210,8 @@ fn watching(facts: &Facts) -> Answer {
     }
     let why = if fit == 0 {
         "no replica is fit"
+    } else if facts.all_fit_refuse() {
+        "the replicas refuse SLAVEOF"
     } else if up < facts.votes_needed() {
         "too few daemons are up"
     } else {

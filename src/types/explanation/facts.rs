@@ -3,6 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::refusal::Refusal;
 use super::text::Moment;
 
 /// After a switch, the connections to the replicas are made again. Their INFO replies arrive within this time, in
@@ -55,11 +56,17 @@ pub struct Facts {
     /// How many replicas synchronize with a new primary at the same time.
     #[serde(default)]
     pub parallel_syncs: u32,
+    /// Numbers in the configuration file that contained other text when the daemon started.
+    #[serde(default)]
+    pub misread_numbers: Vec<crate::types::misread::MisreadNumber>,
     /// Who last requested a switchover from this daemon.
     #[serde(default)]
     pub requested: Option<Requested>,
     /// Rights that the daemon's user lacks at the data nodes, as in ACL rules.
     pub missing_rights: Vec<String>,
+    /// Commands of this daemon that data nodes have refused within the last day, and not accepted since.
+    #[serde(default)]
+    pub refusals: Vec<Refusal>,
 }
 
 /// Who requested a switchover, and why. The caller supplies both; they are not verified.
@@ -401,10 +408,21 @@ impl Facts {
         self.now < since.saturating_add(SETTLED_AFTER)
     }
 
+    /// Whether there are replicas that can be promoted, and all of them have just refused to change their role.
+    pub(super) fn all_fit_refuse(&self) -> bool {
+        let refuses = |replica: &Replica| {
+            self.refusals.iter().any(|refusal| refusal.prevents_promotion(&replica.node.address, self.now))
+        };
+        self.fit().next().is_some() && self.fit().all(refuses)
+    }
+
     /// Whether a failover would work now.
     #[must_use]
     pub fn could_fail_over(&self) -> bool {
         let voters = self.daemons.iter().filter(|daemon| !daemon.down && daemon.other_primary.is_none());
-        self.problems.is_empty() && voters.count() >= self.votes_needed() && self.fit().next().is_some()
+        self.problems.is_empty()
+            && voters.count() >= self.votes_needed()
+            && self.fit().next().is_some()
+            && !self.all_fit_refuse()
     }
 }

@@ -70,7 +70,9 @@ const CHECKS: &[(&str, Check)] = &[
     ("spare-daemon", spare_daemon),
     ("hosts", hosts),
     ("lone-quorum", lone_quorum),
+    ("numbers", super::numbers::numbers),
     ("rights", rights),
+    ("refusals", refusals),
     ("second-replica", second_replica),
     ("addresses", addresses::addresses),
     ("unreachable", addresses::unreachable),
@@ -271,6 +273,27 @@ fn rights(facts: &Facts) -> Verdict {
     let why = format!("The daemon's user lacks the right +{right} on the data nodes.");
     let command = format!("{} acl setuser USER \"+{right}\"", redis_cli(at));
     advice_with("Switchovers can lose writes", why, "Grant it on every data node:", command)
+}
+
+fn refusals(facts: &Facts) -> Verdict {
+    const MOST_SHOWN: usize = 3;
+    if facts.refusals.is_empty() {
+        return Verdict::Passed;
+    }
+    let shown = facts.refusals.iter().take(MOST_SHOWN).map(|refusal| refusal.text(facts.now));
+    let more = facts.refusals.len().saturating_sub(MOST_SHOWN);
+    let why = shown.chain((more > 0).then(|| format!("'vedette explain' lists {more} more.")));
+    let found = Found {
+        title: "A data node has refused a command",
+        why: why.collect::<Vec<_>>().join(" "),
+        remedy:
+            "Correct the node's configuration or the rights of the daemon's user. For a renamed command, set \
+                 'sentinel rename-command'."
+                .to_owned(),
+        command: String::new(),
+        short: format!("Let the data nodes of {} accept the daemon's commands", facts.group),
+    };
+    Verdict::Found(if facts.all_fit_refuse() { Severity::Fails } else { Severity::Advice }, found)
 }
 
 fn second_replica(facts: &Facts) -> Verdict {

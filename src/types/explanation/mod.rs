@@ -8,6 +8,8 @@ mod facts;
 mod findings;
 mod fleet;
 mod loss;
+mod numbers;
+mod refusal;
 mod remedies;
 mod server;
 mod servers;
@@ -23,6 +25,7 @@ pub use self::facts::{
 pub use self::findings::{Checkup, Finding, STALE_AFTER, why_not};
 pub use self::fleet::{Fleet, NodeMark, Row, Status};
 pub use self::loss::{Aftermath, Lost};
+pub(crate) use self::refusal::Refusal;
 pub use self::remedies::{Remedy, daemon_cli_at, redis_cli};
 pub use self::text::{Moment, Part, Text, grouped, millis, short_span, size, span};
 pub use self::verdict::Severity;

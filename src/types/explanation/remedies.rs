@@ -87,6 +87,14 @@ pub(super) fn remedies(facts: &Facts) -> Vec<Remedy> {
     });
     if let Some(replica) = least_behind(&|obstacle| matches!(obstacle, Obstacle::LinkBroken { .. })) {
         found.push(accept_loss(facts, replica));
+    } else if let Some(replica) = least_behind(&|obstacle| *obstacle == Obstacle::LacksData) {
+        let at = &replica.node.address;
+        found.push(Remedy {
+            short: format!("Promote {at} without the data"),
+            text: format!("Promote {at}, although it doesn't have the data of the primary."),
+            loss: "May lose all data: the other nodes copy it".to_owned(),
+            ..accept_loss(facts, replica)
+        });
     }
     found
 }

@@ -49,8 +49,10 @@ fn healthy() -> Facts {
         down_after_ms: 5000,
         failover_timeout_ms: 180_000,
         parallel_syncs: 1,
+        misread_numbers: Vec::new(),
         requested: None,
         missing_rights: Vec::new(),
+        refusals: Vec::new(),
     }
 }
 

@@ -22,8 +22,8 @@ fn client_list_and_client_info_show_and_filter_clients() {
     assert_eq!(
         names.join(" "),
         "id addr laddr fd name age idle flags capa db sub psub ssub multi watch qbuf qbuf-free argv-mem multi-mem rbs rbp obl \
-         oll omem tot-mem events cmd user redir resp lib-name lib-ver io-thread tot-net-in \
-         tot-net-out tot-cmds"
+         oll omem omem-shared omem-unshared tot-mem events cmd user redir resp lib-name lib-ver io-thread tot-net-in \
+         tot-net-out tot-cmds read-events avg-pipeline-len-sum avg-pipeline-len-cnt"
     );
     for (name, value) in [
         ("id", "1"),

@@ -8,4 +8,5 @@ mod files;
 mod forged;
 mod lineage;
 mod names;
+mod resolver;
 mod start;

@@ -5,6 +5,7 @@
 //! `VEDETTE_SOAK_REPORT` names.
 
 mod administrators;
+mod elections;
 mod endurance;
 mod faults;
 mod fleet;

@@ -111,9 +111,7 @@ fn without_chart(objects: &mut [Value]) {
                 for container in
                     template["spec"].get_mut(place).and_then(Value::as_array_mut).into_iter().flatten()
                 {
-                    if container["image"]
-                        == concat!("ghcr.io/vedette-dev/vedette:", env!("CARGO_PKG_VERSION"))
-                    {
+                    if container["image"] == concat!("vedette:", env!("CARGO_PKG_VERSION")) {
                         container["image"] = "vedette".into();
                         own += 1;
                     }
@@ -159,7 +157,7 @@ fn the_operator_is_the_same_by_helm_and_kustomize() {
             assert!(labels.remove("helm.sh/chart").is_some());
             if object["kind"] == "Deployment" {
                 let image = &mut object["spec"]["template"]["spec"]["containers"][0]["image"];
-                assert_eq!(*image, concat!("ghcr.io/vedette-dev/vedette:", env!("CARGO_PKG_VERSION")));
+                assert_eq!(*image, concat!("vedette:", env!("CARGO_PKG_VERSION")));
                 *image = "vedette".into();
             }
         }

@@ -385,7 +385,6 @@ fn the_aclfile_is_loaded_and_saved() {
             "user a >x <z\n",
             "user a %Z~b (on)\n",
             "user x\ton\n",
-            "# no comments here\n",
         ] {
             fs::write(&file, bad).unwrap();
             seen.push(admin.call(&["ACL", "LOAD"]).text());

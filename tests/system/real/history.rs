@@ -1,7 +1,7 @@
 //! Past failovers in SQLite, PostgreSQL and MariaDB: the same scenario for all three, with Debian's servers.
 
 use std::fs;
-use std::net::TcpListener;
+use std::net::{TcpListener, TcpStream};
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::process::Command;
@@ -14,7 +14,8 @@ use vedette::config::{DatabaseUrl, HistoryPlace};
 use vedette::history::{History, News};
 use vedette::types::history::{FailoverRecord, FailoverStep, Reason, StepName};
 
-use crate::support::{Certs, Port, Process, eventually, external, poll};
+use crate::support::sentinel::SentinelSpec;
+use crate::support::{Certs, Names, Port, Process, Sentinel, Value, eventually, external, poll};
 
 /// Contains characters that must be percent-encoded in a URL.
 const PASSWORD: &str = "p@ss:word/secret";
@@ -224,6 +225,31 @@ fn loaded(place: HistoryPlace, me: &str) -> Vec<FailoverRecord> {
     }
 }
 
+/// A daemon with the static program's resolver reaches the server by its name, and verifies that name.
+fn connects_without_nss(database: &Database) {
+    let names = Names::new(&[], "attempts:1");
+    names.set("other.test");
+    let ca = format!("?sslrootcert={}", database.certs.ca().display());
+    let HistoryPlace::Server(url) = database.place("") else { panic!() };
+    let url = format!("{}{ca}", url.with_password());
+    let start = |url: String| {
+        let program = names.program_without_nss().with_variable("HOME", "");
+        let lines = vec![format!("vedette history {url}")];
+        Sentinel::start(&SentinelSpec { program, lines, ..SentinelSpec::default() })
+    };
+    let daemon = start(url.replace("127.0.0.1", "localhost"));
+    eventually(
+        "the records are read",
+        || matches!(daemon.call(&["SENTINEL", "HISTORY"]), Value::Array(records) if !records.is_empty()),
+    );
+    start(url.replace("127.0.0.1", "other.test")).wait_for_log("not valid for name \"other.test\"");
+    if database.kind == Kind::Postgres {
+        // sqlx would ask NSS for the user's name and for the folder of the password file.
+        start(format!("postgres://{}", url.split_once('@').unwrap().1))
+            .wait_for_log("error returned from database");
+    }
+}
+
 fn keeps_failovers(kind: Kind) {
     // A server that accepts connections and never answers.
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -267,6 +293,7 @@ fn keeps_failovers(kind: Kind) {
         assert_eq!(leader.waiting(), 0);
         let ca = format!("?sslrootcert={}", database.certs.ca().display());
         assert_eq!(loaded(database.place(&ca), "a").len(), 3);
+        connects_without_nss(&database);
         let (_history, mut news) = start(database.place("?sslmode=require"), "a");
         let text = problem(&mut news);
         assert!(text.contains("certificate"), "{text}");
@@ -305,4 +332,44 @@ fn postgresql_keeps_failovers() {
 #[test]
 fn mariadb_keeps_failovers() {
     keeps_failovers(Kind::MariaDb);
+}
+
+/// PgBouncer has its default settings. The daemons share two sessions, and get the other one for each transaction.
+#[test]
+fn postgresql_keeps_failovers_behind_pgbouncer_in_transaction_mode() {
+    let mut database = Database::create(Kind::Postgres);
+    database.start();
+    let (server, port) = (database.port.number(), Port::reserve());
+    let (first, _) = start(database.place(""), "first");
+    first.save(record(0, "b", &[]));
+    eventually("the server is ready", || first.waiting() == 0);
+    fs::write(database.path("users"), format!("\"vedette\" \"{PASSWORD}\"\n")).unwrap();
+    let settings = format!(
+        "[databases]\npostgres = host=127.0.0.1 port={server}\n[pgbouncer]\nlisten_addr = 127.0.0.1\n\
+         listen_port = {}\nunix_socket_dir =\nauth_type = scram-sha-256\nauth_file = {}\npool_mode = transaction\n\
+         default_pool_size = 2\nmin_pool_size = 2\nserver_round_robin = 1\n",
+        port.number(),
+        database.path("users").display()
+    );
+    fs::write(database.path("pgbouncer.ini"), settings).unwrap();
+    let mut command = program("usr/sbin/pgbouncer");
+    command.arg(database.path("pgbouncer.ini"));
+    let _pooler = Process::spawn("PgBouncer", command, database.folder.path());
+    poll("PgBouncer listens", || TcpStream::connect(("127.0.0.1", port.number())));
+
+    let url = format!("postgres://vedette:{ENCODED}@127.0.0.1:{}/postgres", port.number());
+    let place = HistoryPlace::Server(DatabaseUrl::parse(&url).unwrap());
+    let mut daemons: Vec<_> = (1..=4).map(|number| start(place.clone(), &format!("d{number}"))).collect();
+    for (epoch, (history, _)) in (1..).zip(&daemons) {
+        history.save(record(epoch, "b", &[]));
+    }
+    for (history, news) in &mut daemons {
+        eventually("the record is saved", || {
+            if let Ok(News::Problem(text)) = news.try_recv() {
+                panic!("{text}");
+            }
+            history.waiting() == 0
+        });
+    }
+    assert_eq!(loaded(place, "a"), Vec::from_iter((0..=4).map(|epoch| record(epoch, "b", &[]))));
 }

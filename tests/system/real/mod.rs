@@ -16,6 +16,7 @@ mod metrics;
 mod migration;
 mod monitoring;
 mod newer;
+mod notifications;
 mod parity;
 mod reload;
 mod roles;

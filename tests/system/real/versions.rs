@@ -1,12 +1,12 @@
 //! Compares each identity with the program whose version it shows: the same fields in the same
-//! order, and the same commands.
+//! order, and the same commands. Also reads the files of the newest versions.
 
 use std::collections::BTreeSet;
 
 use crate::support::group::NAME;
-use crate::support::node::NodeSpec;
+use crate::support::node::{NodeSpec, newest_valkey, redis_8_8};
 use crate::support::sentinel::SentinelSpec;
-use crate::support::{Node, Program, Sentinel, Value, eventually};
+use crate::support::{Login, Node, Program, Sentinel, Value, eventually};
 
 /// The genuine program and this one. Both monitor the same data node.
 fn pair(genuine: Program, subject: Program, lines: &[&str]) -> (Node, [Sentinel; 2]) {
@@ -126,4 +126,62 @@ fn the_identity_valkey_9_1_looks_like_valkey_9_1() {
         same(&paused);
         assert_eq!(info_field(subject, "paused_actions").as_deref(), Some("write"));
     }
+}
+
+#[test]
+fn the_identity_redis_8_8_looks_like_redis_8_8() {
+    let subject = Program::subject().identified("redis-8.8");
+    let (_node, [genuine, subject]) = pair(with_version(Program::redis_8_8(), "8.8"), subject, &[]);
+    look_alike(&genuine, &subject);
+    assert_eq!(subject.call(&["ACL", "CAT"]), genuine.call(&["ACL", "CAT"]));
+}
+
+/// vedette starts with the file that the genuine Sentinel has written, and the genuine one starts with vedette's.
+fn takes_over_and_hands_back(genuine: &Program, user: &str) {
+    let lines = vec![format!("sentinel monitor {NAME} 127.0.0.1 0 1"), format!("user app on >pw {user}")];
+    let spec = SentinelSpec { program: genuine.clone(), lines, ..SentinelSpec::default() };
+    let mut sentinel = Sentinel::start(&spec);
+    let state = |sentinel: &Sentinel| {
+        let user = sentinel.call(&["ACL", "GETUSER", "app"]);
+        let databases = user.items().chunks(2).find(|pair| pair[0].text() == "databases");
+        sentinel.connect_bare().unwrap().login(&Login::user("app", "pw")).unwrap();
+        (sentinel.call(&["SENTINEL", "MYID"]), databases.map(|pair| pair[1].text()))
+    };
+    let before = state(&sentinel);
+    let identity = if before.1.is_some() { "valkey-9.1" } else { "redis-8.8" };
+    for program in [Program::subject().identified(identity), genuine.clone()] {
+        sentinel.ok(&["SENTINEL", "FLUSHCONFIG"]);
+        sentinel.replace_by(program);
+        assert_eq!(state(&sentinel), before);
+    }
+}
+
+/// vedette starts with every directive and every ACL category of a data node.
+fn accepts_the_settings_of(program: &'static str) {
+    let node = Node::start(&NodeSpec { program, ..NodeSpec::default() });
+    let mut settings = node.call(&["CONFIG", "GET", "*"]).fields();
+    // The test sets these itself.
+    settings.retain(|name, _| !["bind", "dir", "logfile", "port"].contains(&name.as_str()));
+    let mut lines: Vec<String> = settings.iter().map(|(name, value)| format!("{name} \"{value}\"")).collect();
+    let categories = node.call(&["ACL", "CAT"]).texts();
+    lines.push(format!("user app on +@{}", categories.join(" +@")));
+    let sentinel = Sentinel::start(&SentinelSpec { lines, ..SentinelSpec::default() });
+    sentinel.wait_for_log("'appendonly'");
+    sentinel.ok(&["SENTINEL", "FLUSHCONFIG"]);
+    assert!(!sentinel.conf_text().contains("# ???"), "{}", sentinel.conf_text());
+}
+
+#[test]
+fn the_files_of_valkey_9_1_are_read() {
+    takes_over_and_hands_back(
+        &with_version(Program::newest_valkey(), "9.1"),
+        "db=1,2 +@all (resetdbs +ping)",
+    );
+    accepts_the_settings_of(newest_valkey());
+}
+
+#[test]
+fn the_files_of_redis_8_8_are_read() {
+    takes_over_and_hands_back(&Program::redis_8_8(), "+@all -@array");
+    accepts_the_settings_of(redis_8_8());
 }

@@ -161,3 +161,19 @@ fn flushconfig_saves() {
     assert_eq!(harness.ask("sentinel flushconfig"), OK);
     assert_eq!(harness.saves, 1);
 }
+
+#[test]
+fn names_and_values_that_would_not_fit_into_the_file_are_refused() {
+    let mut harness = Harness::new();
+    let long = "\u{e9}".repeat(8000);
+    let full = "-ERR names and values would need more than 32 MiB in the configuration file";
+    let refused =
+        (0..100).find(|at| harness.ask(&format!("sentinel monitor {long}{at} 127.0.0.1 0 1")) == full);
+    assert_eq!(refused, Some(47));
+    harness.check(&[
+        (&format!("sentinel set mm auth-pass {long}"), full),
+        (&format!("sentinel set {long}0 quorum 2"), OK),
+        (&format!("sentinel remove {long}0"), OK),
+        (&format!("sentinel set mm auth-pass {long}"), OK),
+    ]);
+}

@@ -112,6 +112,8 @@ fn optional_fields_are_in_the_order_of_sentinel() {
         forced: true,
         promoted: None,
         own_vote_saved: true,
+        election_at: Time::ZERO,
+        lost_elections: 0,
         again_at: None,
         committing: None,
         phase_at: now,

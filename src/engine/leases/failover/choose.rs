@@ -13,7 +13,7 @@ use super::messages::{Listed, NodeStatus, Role, Target};
 use super::progress::{Failover, SWITCHOVER};
 use super::rules::Rule;
 use super::state::FailoverMachine;
-use crate::engine::select::{self, Candidate};
+use crate::engine::select::{self, Candidate, Holding};
 use crate::engine::switchover::MAX_LAG;
 use crate::types::explanation::Obstacle;
 use crate::types::ids::{PodUid, RunId};
@@ -47,7 +47,9 @@ fn as_candidate(name: String, status: &NodeStatus, is_excluded: bool) -> Candida
         run_id: status.run_id.to_string(),
         stray: status.role == Role::Primary,
         followed: false,
-        emptied: false,
+        holding: Holding::All,
+        lags: false,
+        refuses: false,
         priority: status.priority,
         offset: status.offset,
         is_excluded,
@@ -273,9 +275,10 @@ pub(crate) fn candidate(
         let may = hold.target.is_none() && no_recorded_data && !awaited && (all || waited);
         may.then(|| choose_restarted(&hold.fences, &machine.nodes, &hold.lease, all)).flatten()
     };
+    let last_resort = || choose_empty(machine, hold);
     // A node that is down, or that was just asked again, may still answer.
     let is_pending = machine.nodes.keys().any(|uid| hold.fences.awaits_answer(uid));
-    match continued.cloned().or_else(replica).or_else(retried).or_else(restarted) {
+    match continued.cloned().or_else(replica).or_else(retried).or_else(restarted).or_else(last_resort) {
         // A node that just restarted may hold data.
         Some(candidate) if is_pending && is_empty(hold, &candidate) => Choice::Wait,
         Some(candidate) => Choice::Candidate(candidate),
@@ -290,6 +293,20 @@ pub(crate) fn candidate(
         None if tried_cannot_be_promoted(machine, hold, failover, now) => Choice::None { no_recorded_data },
         None => Choice::AskAgain,
     }
+}
+
+/// Chooses an empty replica, so that a cache comes back without its primary. All nodes that are up must be empty, and
+/// the wait for the primary must be over, or an administrator accepts the loss.
+fn choose_empty(machine: &FailoverMachine, hold: &HeldLease) -> Option<Instance> {
+    let is_accepted = hold.target.as_ref().map(|target| target.accepts_loss);
+    let has_waited = is_accepted.unwrap_or(machine.may_promote_empty && is_wanted(machine, hold));
+    let is_empty =
+        |uid: &PodUid, node: &Listed| hold.fences.status(uid).map_or(node.down, |status| status.empty);
+    if !has_waited || !machine.nodes.iter().all(|(uid, node)| is_empty(uid, node)) {
+        return None;
+    }
+    let is_named = |uid: &PodUid| hold.target.as_ref().is_none_or(|target| target.uid == *uid);
+    best(hold.fences.statuses(), &machine.nodes, |uid, status| status.busy || !is_named(uid))
 }
 
 /// Whether every listed node has answered over a fenced connection, or isn't waited for any more: it is down,

@@ -61,6 +61,7 @@ impl FailoverMachine {
             view: View::Unknown,
             nodes: BTreeMap::new(),
             gathered: None,
+            may_promote_empty: false,
             roles_differ: false,
             request: None,
             terminating: false,
@@ -325,6 +326,8 @@ pub struct FailoverMachine {
     pub(crate) nodes: BTreeMap<PodUid, Listed>,
     /// The opinions, and from when this member may act on them.
     pub(crate) gathered: Option<(Gathered, Time)>,
+    /// The primary's return is no longer awaited, even if all replicas are empty.
+    pub(crate) may_promote_empty: bool,
     pub(crate) roles_differ: bool,
     /// A requested failover or switchover that hasn't begun yet.
     pub(crate) request: Option<FailoverRequest>,

@@ -280,3 +280,20 @@ fn diverged_data_is_checked_every_minute() {
     assert_eq!(world.lease().primary.as_ref().unwrap().instance, instance("a"), "{:?}", world.log);
     assert!(world.logged("b Follow"));
 }
+
+#[test]
+fn an_empty_replica_is_promoted_after_the_wait_if_no_node_has_data() {
+    for (has_waited, c_is_empty, primary) in [(false, true, "a"), (true, false, "a"), (true, true, "b")] {
+        let mut world = World::new();
+        world.down.push("a");
+        for (pod, empty, priority) in [("b", true, 100), ("c", c_is_empty, 0)] {
+            let status = world.nodes.get_mut(&PodUid::from(pod)).unwrap();
+            (status.empty, status.priority) = (empty, priority);
+            (status.linked, status.was_linked) = (false, !empty);
+        }
+        let mut member = world.member("m");
+        member.may_promote_empty = has_waited;
+        world.feed(&mut member, world.gathered());
+        assert_eq!(world.lease().primary.as_ref().unwrap().instance.pod, primary);
+    }
+}

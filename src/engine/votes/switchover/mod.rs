@@ -17,14 +17,18 @@ use std::time::Duration;
 
 use super::{attempt, candidates, election};
 use crate::engine::manual::{self, NO_SUITABLE_REPLICA};
+use crate::engine::monitor::changes;
 use crate::engine::state::context::Context;
 use crate::engine::state::failover::Failover;
 use crate::engine::state::group::Group;
+use crate::engine::state::instance::InstanceRef;
+use crate::engine::state::links::Tag;
+use crate::engine::state::refusals::Change;
 use crate::engine::state::switchover::{Ask, Report, Switchover};
 use crate::engine::switchover::{HandOver, Order};
 use crate::protocol::resp::Reply;
 use crate::protocol::role::Role;
-use crate::types::action::FailoverResult;
+use crate::types::action::{Action, FailoverResult};
 
 /// How long the two nodes may take to be ready, before anything is changed.
 const READY_LIMIT: Duration = Duration::from_secs(5);
@@ -42,7 +46,7 @@ pub(crate) fn manual_failover(
     let planned = manual::check_request(group, order.wanted, reachable, running, cx.shared, cx.now)?;
     // Whether a replica is linked to the primary is checked again later: the last INFO may be as old as its
     // period.
-    if candidates::choose_requested(group, &order, false, cx).is_none() {
+    if !candidates::may_be_found(group, &order, cx) {
         return Err(NO_SUITABLE_REPLICA);
     }
     if let Some(replaced) = group.failover.take() {
@@ -53,7 +57,24 @@ pub(crate) fn manual_failover(
     let ready_until = cx.now + READY_LIMIT.min(group.options.failover_timeout);
     let hand_over = HandOver::new(manual::write_pause(group, cx), ready_until);
     election::start(group, true, planned.then(|| Switchover::new(wanted, hand_over, cx.now)), cx);
+    if planned {
+        unblock_connection(group, cx);
+    }
     Ok(())
+}
+
+/// Stop hooks often pause the writes themselves before they request the switchover. A hello then blocks the
+/// connection, and so would every later command. A new connection gets no hello until the switchover is over.
+fn unblock_connection(group: &Group, cx: &mut Context<'_>) {
+    let Some(link) = cx.shared.links.get_mut(group.primary.link) else { return };
+    let Some(conn) = link.command.as_ref().filter(|conn| conn.pending.contains(&Tag::Publish(group.id)))
+    else {
+        return;
+    };
+    let conn = conn.id;
+    link.retry_at_once();
+    cx.shared.links.forget_conn(conn);
+    cx.out.push(Action::Close { conn });
 }
 
 /// Whether the primary replies, and reports itself as a primary.
@@ -66,10 +87,15 @@ fn primary_is_reachable(group: &Group, cx: &Context<'_>) -> bool {
 
 /// Handles the reply to a request of a switchover.
 pub(crate) fn on_reply(group: &mut Group, ask: Ask, epoch: u64, reply: &Reply, cx: &mut Context<'_>) {
+    match ask {
+        Ask::Command(Change::Pause) => note_pause(group, Change::Pause, "client|pause", reply, cx),
+        Ask::Command(change) => changes::on_reply(group, &InstanceRef::Primary, change, reply, cx),
+        Ask::Release => note_pause(group, Change::Unpause, "client|unpause", reply, cx),
+        Ask::Info(..) => {}
+    }
     let failover = group.failover.as_mut().filter(|failover| failover.epoch == epoch);
     let switchover = failover.and_then(|failover| failover.switchover.as_mut());
     match (ask, switchover) {
-        (Ask::Release, _) => attempt::note_right(group, "client|unpause", reply, cx),
         (Ask::Info(node, number), Some(switchover)) => {
             let side = switchover.side(node);
             if side.number == number {
@@ -77,12 +103,17 @@ pub(crate) fn on_reply(group: &mut Group, ask: Ask, epoch: u64, reply: &Reply, c
                 side.reported_at = Some(cx.now);
             }
         }
-        (Ask::Command, Some(switchover)) => {
+        (Ask::Command(_), Some(switchover)) => {
             switchover.refusal = reply.text().filter(|_| matches!(reply, Reply::Error(_))).map(str::to_owned);
-            if switchover.hand_over.demoted_at.is_none() {
-                attempt::note_right(group, "client|pause", reply, cx);
-            }
         }
-        (Ask::Info(..) | Ask::Command | Ask::Ignored, _) => {}
+        (Ask::Info(..) | Ask::Command(_) | Ask::Release, _) => {}
+    }
+}
+
+/// The reply to CLIENT PAUSE or UNPAUSE. A missing right has its own report, with the remedy.
+fn note_pause(group: &mut Group, change: Change, right: &'static str, reply: &Reply, cx: &mut Context<'_>) {
+    attempt::note_right(group, right, reply, cx);
+    if !group.missing_rights.contains(right) {
+        changes::on_reply(group, &InstanceRef::Primary, change, reply, cx);
     }
 }

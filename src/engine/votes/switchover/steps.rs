@@ -5,12 +5,13 @@
 use std::time::Duration;
 
 use super::sides;
-use crate::engine::monitor::requests;
+use crate::engine::monitor::{changes, requests};
 use crate::engine::state::context::Context;
 use crate::engine::state::failover::FailoverState;
 use crate::engine::state::faults::Mistake;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef};
+use crate::engine::state::refusals::Change;
 use crate::engine::state::switchover::{Ask, Node, Report};
 use crate::engine::switchover::{Next, OldPrimary, Reports, Wanted};
 use crate::engine::votes::attempt::{self, is_permission_error};
@@ -125,7 +126,7 @@ fn block_writes(group: &mut Group, cx: &mut Context<'_>) {
     // command on the connection.
     group.writes_held_until = Some(cx.now + pause);
     let request = ["CLIENT", "PAUSE", &pause.as_millis().to_string(), "WRITE"];
-    sides::send(group, Node::Primary, &request, Ask::Command, cx);
+    sides::send(group, Node::Primary, &request, Ask::Command(Change::Pause), cx);
     sides::request_report(group, Node::Primary, cx);
 }
 
@@ -133,7 +134,7 @@ fn demote(group: &mut Group, cx: &mut Context<'_>) {
     let candidate = sides::which(group, Node::Candidate).and_then(|which| group.get(&which));
     let Some(address) = candidate.map(|candidate| candidate.address.clone()) else { return };
     let (host, port) = (address.shown(cx.shared.announce_hostnames), address.port.to_string());
-    sides::send(group, Node::Primary, &["SLAVEOF", &host, &port], Ask::Command, cx);
+    sides::send(group, Node::Primary, &["SLAVEOF", &host, &port], Ask::Command(Change::Role), cx);
     sides::request_report(group, Node::Primary, cx);
 }
 
@@ -143,7 +144,8 @@ fn refused(group: &mut Group, error: &str, is_pause: bool, cx: &mut Context<'_>)
         group.writes_held_until = None;
     }
     let wanted = sides::switchover(group).map(|switchover| switchover.wanted);
-    if is_pause && is_permission_error(error) && wanted == Some(Wanted::Plain) {
+    let may_lose = is_permission_error(error) || group.order.accepts_loss;
+    if is_pause && may_lose && wanted == Some(Wanted::Plain) {
         let text = format!(
             "The switchover of '{}' continues without blocking writes, as Sentinel does: writes to the \
              old primary may be lost",
@@ -156,9 +158,7 @@ fn refused(group: &mut Group, error: &str, is_pause: bool, cx: &mut Context<'_>)
         return true;
     }
     let what = if is_pause { "to block writes" } else { "SLAVEOF" };
-    let shown: String = error.chars().take(200).collect();
-    let text =
-        format!("The primary of '{}' refuses {what}, the switchover is cancelled: {shown}", group.name);
+    let text = format!("The primary of '{}' refuses {what}, the switchover is cancelled", group.name);
     cx.log(Level::Warning, Some(group), text);
     attempt::release_writes(group, cx);
     give_up(group, "-failover-abort-master-refused", FailoverResult::PrimaryRefused, cx);
@@ -190,9 +190,9 @@ fn follows_candidate(group: &Group, report: &Report, cx: &Context<'_>) -> bool {
 fn promote(group: &mut Group, cx: &mut Context<'_>) {
     // Send CONFIG REWRITE only now: it waits for the disk, and would delay the earlier steps while clients
     // are blocked.
-    sides::send(group, Node::Primary, &["CONFIG", "REWRITE"], Ask::Ignored, cx);
+    changes::rewrite(group, &group.primary, cx);
     let which = sides::which(group, Node::Candidate);
-    let Some(which) = which.filter(|which| attempt::reconfigure(group, which, None, cx)) else {
+    let Some(which) = which.filter(|which| changes::reconfigure(group, which, None, cx)) else {
         return begin_restore(group, cx);
     };
     cx.event(Level::Notice, "+failover-state-wait-promotion", group, &which, "");
@@ -234,7 +234,7 @@ pub(crate) fn watch_promotion(group: &mut Group, cx: &mut Context<'_>) -> bool {
         begin_restore(group, cx);
         return true;
     }
-    if report.is_some() && attempt::reconfigure(group, &which, None, cx) {
+    if report.is_some() && changes::reconfigure(group, &which, None, cx) {
         check_promotion(group, &which, cx);
     }
     false
@@ -295,9 +295,8 @@ fn restore(group: &mut Group, since: Time, cx: &mut Context<'_>) -> bool {
     if first || cx.due(switchover.again_at + RESTORE_RETRY, "restore the old primary") {
         switchover.asked += 1;
         switchover.again_at = cx.now;
-        for request in [&["MULTI"][..], &["SLAVEOF", "NO", "ONE"], &["CONFIG", "REWRITE"], &["EXEC"]] {
-            sides::send(group, Node::Primary, request, Ask::Ignored, cx);
-        }
+        sides::send(group, Node::Primary, &["SLAVEOF", "NO", "ONE"], Ask::Command(Change::Role), cx);
+        changes::rewrite(group, &group.primary, cx);
         sides::request_report(group, Node::Primary, cx);
         cx.wake_at(cx.now + RESTORE_RETRY, "restore the old primary");
     }

@@ -1,0 +1,114 @@
+//! Sends the commands that change a data node, and reads their replies.
+//!
+//! Sentinel sends them in one transaction. A server that lacks one of them then carries out none, not even the
+//! change of its role. So they are sent together, but each on its own.
+
+use crate::engine::state::addresses::Address;
+use crate::engine::state::context::{Context, words};
+use crate::engine::state::group::Group;
+use crate::engine::state::instance::{Instance, InstanceRef};
+use crate::engine::state::links::Tag;
+use crate::engine::state::refusals::{Change, Refused};
+use crate::protocol::resp::Reply;
+use crate::types::action::Level;
+
+/// Makes a data node a replica of `target`, or a primary if there is none. It then saves its role, and disconnects
+/// its clients. Returns false, and sends nothing, if no connection is established.
+pub(crate) fn reconfigure(
+    group: &Group,
+    which: &InstanceRef,
+    target: Option<&Address>,
+    cx: &mut Context<'_>,
+) -> bool {
+    let Some(node) = group.get(which).filter(|node| cx.local_ip(node.link).is_some()) else { return false };
+    let (host, port) = target.map_or_else(
+        || ("NO".to_owned(), "ONE".to_owned()),
+        |to| (to.shown(cx.shared.announce_hostnames), to.port.to_string()),
+    );
+    let request = words([group.renamed("SLAVEOF"), &host, &port]);
+    // A node that keeps refusing its role must not lose its clients each time.
+    if role_refusal(group, node, cx).is_some() {
+        cx.send(node.link, request, Tag::RoleAlone);
+    } else {
+        cx.send(node.link, request, Tag::Change(Change::Role));
+        rewrite(group, node, cx);
+        disconnect_clients(group, node, cx);
+    }
+    true
+}
+
+/// Lets a node save its role in its configuration file.
+pub(crate) fn rewrite(group: &Group, node: &Instance, cx: &mut Context<'_>) {
+    cx.send(node.link, words([group.renamed("CONFIG"), "REWRITE"]), Tag::Change(Change::Rewrite));
+}
+
+/// Disconnects the clients of a node, so that they ask for the primary again.
+pub(crate) fn disconnect_clients(group: &Group, node: &Instance, cx: &mut Context<'_>) {
+    for kind in ["normal", "pubsub"] {
+        cx.send(node.link, words([group.renamed("CLIENT"), "KILL", "TYPE", kind]), Tag::Change(Change::Kill));
+    }
+}
+
+/// The reply to a SLAVEOF that was sent alone. If the node has accepted it, the other commands follow.
+pub(crate) fn on_role_alone(group: &mut Group, which: &InstanceRef, reply: &Reply, cx: &mut Context<'_>) {
+    on_reply(group, which, Change::Role, reply, cx);
+    if let Some(node) = group.get(which).filter(|_| !matches!(reply, Reply::Error(_))) {
+        rewrite(group, node, cx);
+        disconnect_clients(group, node, cx);
+    }
+}
+
+/// Records the reply to a change. A refusal is logged once.
+pub(crate) fn on_reply(
+    group: &mut Group,
+    which: &InstanceRef,
+    change: Change,
+    reply: &Reply,
+    cx: &mut Context<'_>,
+) {
+    let Some(node) = group.get(which) else { return };
+    let address = key(node);
+    let Reply::Error(text) = reply else { return group.refusals.accepted(&address, change) };
+    let refused = Refused::new(text, &node.run_id, cx.now);
+    let line = format!(
+        "'{}' of '{}' refuses {}: {}. {}",
+        node.address.shown_with_port(cx.shared.announce_hostnames),
+        group.name,
+        change.command(),
+        refused.reply.trim_end_matches('.'),
+        change.effect().trim_end_matches('.')
+    );
+    let is_temporary = refused.is_temporary();
+    if group.refusals.refused(&address, change, refused) && !is_temporary {
+        cx.log(Level::Warning, Some(group), line);
+    }
+}
+
+fn key(node: &Instance) -> String {
+    node.address.shown_with_port(false)
+}
+
+/// What the present process of a node has refused.
+pub(crate) fn refusals<'g>(
+    group: &'g Group,
+    node: &Instance,
+    cx: &Context<'_>,
+) -> Vec<(Change, &'g Refused)> {
+    if group.refusals.is_empty() {
+        return Vec::new();
+    }
+    group.refusals.of(&key(node)).filter(|(_, refused)| refused.holds_for(&node.run_id, cx.now)).collect()
+}
+
+/// The node's reply, if it has refused the last SLAVEOF.
+pub(crate) fn role_refusal<'g>(group: &'g Group, node: &Instance, cx: &Context<'_>) -> Option<&'g Refused> {
+    let mut all = refusals(group, node, cx).into_iter();
+    all.find_map(|(change, refused)| (change == Change::Role).then_some(refused))
+}
+
+/// Whether a node that is up has not yet replied to a change. Closing its connection could discard the command.
+pub(crate) fn is_reply_awaited(group: &Group, cx: &Context<'_>) -> bool {
+    let nodes = std::iter::once(&group.primary).chain(group.replicas.values()).filter(|node| !node.is_down());
+    let mut conns = nodes.filter_map(|node| cx.shared.links.get(node.link)?.command.as_ref());
+    conns.any(|conn| conn.pending.iter().any(Tag::is_change))
+}
