@@ -2,7 +2,7 @@
 //!
 //! It polls the data node's role and the primary that the daemons know. While both say that this node is the
 //! primary, it requests a switchover. If the daemons already move the role, for example because they saw the
-//! Pod's deletion, it only waits.
+//! Pod's deletion, it only waits. At the end it waits until the node is able to stop.
 
 use std::fmt;
 use std::fs::File;
@@ -37,6 +37,10 @@ const LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// Largest lag of a replica in sync, in seconds. Replicas send an acknowledgement every second, but none
 /// while they load the data set that they received.
 const MAX_LAG: u64 = 2;
+
+/// How long the end of a full synchronization is awaited, so that it doesn't fall between this command and SIGTERM.
+const SYNC_TIMEOUT: Duration = Duration::from_secs(5);
+const WAITS_FOR_FILE: &str = "waiting for the data node to write its append-only file: until then it may ignore SIGTERM";
 
 /// Arguments of `vedette leave`.
 #[derive(Args, Clone, Debug)]
@@ -122,14 +126,41 @@ pub fn leave(args: &LeaveArgs) -> io::Result<Outcome> {
     let outcome = super::block_on(async {
         match args.conn.clients() {
             Ok((node, fleet)) => {
-                let group = args.group.clone();
-                Handover { group, node, fleet }.run(Duration::from_secs(args.within), &mut log).await
+                let (start, within) = (Instant::now(), Duration::from_secs(args.within));
+                let mut handover = Handover { group: args.group.clone(), node, fleet };
+                let outcome = handover.run(within, &mut log).await;
+                if !matches!(outcome, Outcome::Silent(_) | Outcome::Refused(..)) {
+                    wait_until_stoppable(&mut handover.node, start + within, &mut log).await;
+                }
+                outcome
             }
             Err(error) => Outcome::Options(error),
         }
     })?;
     log.line(&outcome.to_string());
     Ok(outcome)
+}
+
+/// After a full synchronization a server writes its append-only file anew. It drops a SIGTERM that arrives meanwhile,
+/// and the kubelet sends no second one: the Pod would stay for its whole grace period.
+async fn wait_until_stoppable(node: &mut Client, end: Instant, log: &mut Log) {
+    let sync_end = Instant::now() + SYNC_TIMEOUT;
+    let mut is_logged = false;
+    while Instant::now() < end
+        && let Ok(reply) = node.ask(&["INFO"]).await
+    {
+        let own = reply.text().and_then(Info::parse).unwrap_or_default();
+        // While it loads the received data, the file is switched off.
+        let ends_sync = own.synchronizes && (own.appends || own.loading) && Instant::now() < sync_end;
+        let writes_file = own.appends && own.rewrites;
+        if !ends_sync && !writes_file {
+            return;
+        }
+        if writes_file && !std::mem::replace(&mut is_logged, true) {
+            log.print(WAITS_FOR_FILE);
+        }
+        sleep(POLL_INTERVAL).await;
+    }
 }
 
 /// The file that `--log` names. Errors are ignored: the switchover matters more than the log.

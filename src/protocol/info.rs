@@ -54,6 +54,10 @@ pub(crate) struct Info<'a> {
     pub(crate) full_syncs: Option<u64>,
     /// Number of keys in all databases.
     pub(crate) keys: u64,
+    /// It has an append-only file.
+    pub(crate) appends: bool,
+    /// It writes its append-only file anew, or will as soon as it can.
+    pub(crate) rewrites: bool,
     persistent: bool,
 }
 
@@ -101,7 +105,9 @@ impl<'a> Info<'a> {
                 "sync_full" => info.full_syncs = value.parse().ok(),
                 "master_replid" => info.replication_id = value,
                 "master_replid2" if value != NO_HISTORY => info.previous_id = value,
-                "aof_enabled" | "rdb_last_load_keys_loaded" => info.persistent |= value != "0",
+                "aof_enabled" => info.appends = value != "0",
+                "aof_rewrite_in_progress" | "aof_rewrite_scheduled" => info.rewrites |= value != "0",
+                "rdb_last_load_keys_loaded" => info.persistent = value != "0",
                 _ => {
                     if info.replicas.len() < MAX_REPLICAS {
                         info.replicas.extend(replica(key, value));
@@ -124,7 +130,7 @@ impl<'a> Info<'a> {
             previous: repl_id(self.previous_id),
             offset: self.offset(),
             keys: self.keys,
-            persistent: self.persistent,
+            persistent: self.persistent || self.appends,
         })
     }
 }

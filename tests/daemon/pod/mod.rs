@@ -156,6 +156,37 @@ fn leave_waits_for_a_replica_that_synchronizes() {
 }
 
 #[test]
+fn leave_ends_when_a_replica_can_be_stopped() {
+    let primary = Node::start(&NodeSpec::default());
+    assert_eq!(primary.call(&["SET", "key", "value"]).text(), "OK");
+    let mut replica = Node::start(&NodeSpec { lines: vec!["appendonly yes".to_owned()], ..NodeSpec::default() });
+    // The process that writes the file sleeps for half an hour.
+    replica.set("rdb-key-save-delay", "1800000000");
+    replica.call(&["REPLICAOF", "127.0.0.1", &primary.port().to_string()]);
+    eventually("the replica writes its file", || replica.info("aof_rewrite_in_progress") == "1");
+    let (log, closed) = (replica.dir().join("leave.txt"), Port::reserve());
+    let mut command = tool("leave", closed.number(), replica.port());
+    command.args(["--within", "600", "--log"]).arg(&log).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut leaving = command.spawn().unwrap();
+    let first = poll("vedette leave logs a line", || {
+        fs::read_to_string(&log).ok().filter(|text| text.ends_with('\n')).ok_or("no line")
+    });
+    let has_ended = leaving.try_wait().unwrap().is_some();
+    // This ends the sleeping process, and starts another.
+    replica.set("rdb-key-save-delay", "0");
+    let switch = [["CONFIG", "SET", "appendonly", "no"], ["CONFIG", "SET", "appendonly", "yes"]];
+    let mut client = replica.connect().unwrap();
+    client.call(&["MULTI"]);
+    switch.iter().for_each(|words| drop(client.call(words)));
+    assert_eq!(client.call(&["EXEC"]).texts(), ["OK", "OK"]);
+    assert!(first.contains("to write its append-only file") && !has_ended, "{first}");
+    let output = leaving.wait_with_output().unwrap();
+    assert!(output.status.success(), "{}", output_text(&output));
+    // The server refuses this in the same cases as SIGTERM.
+    replica.shut_down();
+}
+
+#[test]
 fn leave_works_with_genuine_sentinels() {
     let group = fleet(Spec { programs: vec![Program::genuine(); 3], ..Spec::default() });
     let output = leave(group.sentinels[0].port(), group.primary_port(), &["--within", "60"]);
