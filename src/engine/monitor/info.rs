@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use bytes::Bytes;
 
 use super::role::ReportedRole;
-use super::{fast_down, former, holdings, lineage, reboot, requests, role};
+use super::{fast_down, former, holdings, lineage, reboot, requests, returned, role};
 use crate::engine::state::addresses::{Address, Lookup, address};
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
@@ -34,6 +34,7 @@ pub(crate) fn on_info_reply(
     data.info_pending = data.info_pending.saturating_sub(1);
     let Reply::Bulk(bytes) = reply else { return None };
     let info = Info::parse(bytes)?;
+    let had_no_link = data.info_at.is_some() && data.role == Role::Replica && !data.link_up;
     data.info_at = Some(cx.now);
     // A copy, because the received bytes are part of a larger buffer.
     data.info_text = (bytes.len() <= MAX_KEPT_INFO).then(|| Bytes::copy_from_slice(bytes));
@@ -70,7 +71,9 @@ pub(crate) fn on_info_reply(
     fast_down::reported(group, which, cx);
     note_run_id(group, which, info.run_id, cx);
     reboot::on_info_reply(group, which, cx.now);
-    note_links(group, which, &info, cx);
+    if note_links(group, which, &info, cx) && had_no_link {
+        returned::note_new_link(group, cx);
+    }
     if *which == InstanceRef::Primary {
         holdings::note_primary(group);
     }
@@ -104,9 +107,9 @@ fn links(info: &Info<'_>) -> (usize, usize) {
 }
 
 /// Records whether a replica is linked to the group's primary, and whether it is itself a primary with a
-/// replica that the group doesn't have.
-fn note_links(group: &mut Group, which: &InstanceRef, info: &Info<'_>, cx: &Context<'_>) {
-    let InstanceRef::Replica(_) = which else { return };
+/// replica that the group doesn't have. Returns the first.
+fn note_links(group: &mut Group, which: &InstanceRef, info: &Info<'_>, cx: &Context<'_>) -> bool {
+    let InstanceRef::Replica(_) = which else { return false };
     let names = &cx.shared.names;
     let followed = info.primary.filter(|_| info.role == Some(Role::Replica) && info.link_up);
     let linked = followed.is_some_and(|(host, port)| names.equals(&group.primary.address, host, port));
@@ -114,7 +117,7 @@ fn note_links(group: &mut Group, which: &InstanceRef, info: &Info<'_>, cx: &Cont
     let mut replicas = info.replicas.iter().filter(|_| info.role == Some(Role::Primary));
     let other = replicas.find(|other| !lineage::has_node(group, other.host, other.port, names));
     let other = other.map(|other| format!("{}:{}", other.host, other.port));
-    let Some(instance) = group.get_mut(which) else { return };
+    let Some(instance) = group.get_mut(which) else { return false };
     let run_id = in_group.then(|| instance.run_id.clone());
     if let Some(data) = instance.data_mut() {
         data.was_linked |= linked;
@@ -123,6 +126,7 @@ fn note_links(group: &mut Group, which: &InstanceRef, info: &Info<'_>, cx: &Cont
         }
         data.other_replica = other;
     }
+    linked
 }
 
 /// Records the run id. A new run id belongs to another process.

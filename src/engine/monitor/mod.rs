@@ -13,6 +13,7 @@ pub(crate) mod lineage;
 pub(crate) mod opinions;
 pub(crate) mod reboot;
 pub(crate) mod requests;
+pub(crate) mod returned;
 pub(crate) mod role;
 
 use std::time::Duration;

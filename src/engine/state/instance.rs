@@ -122,6 +122,10 @@ pub(crate) struct DataNode {
     /// The run id that it had when it was last linked, as a replica, to another node of this group. It is
     /// kept when another node becomes the primary. Empty if there was none.
     pub(crate) linked_run_id: String,
+    /// The primary: when a replica first got a new link to it after it had gone down.
+    pub(crate) return_reported_at: Option<Time>,
+    /// The primary: how many keys its earlier process had.
+    pub(crate) earlier_keys: u64,
     /// Replicas: they received something from their primary at this time or later.
     pub(crate) primary_contact_at: Option<Time>,
     pub(crate) priority: u32,
@@ -182,6 +186,8 @@ impl DataNode {
             replication: Replication::new(now),
             full_syncs: Rise::default(),
             was_linked: false,
+            return_reported_at: None,
+            earlier_keys: 0,
             linked_run_id: String::new(),
             primary_contact_at: None,
             priority: 100,

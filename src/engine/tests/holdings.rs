@@ -216,3 +216,33 @@ fn a_failover_is_followed_by_a_site_that_was_stopped() {
         assert_eq!(world.saw("+switch-master"), is_followed, "{:#?}", world.events);
     }
 }
+
+/// The daemon waits for the primary. Then the only replica gets a link and the data.
+fn replica_finds_the_primary() -> World {
+    let mut world = world("");
+    world.kill(REPLICA_B);
+    assert_eq!(chosen_within(&mut world, 5), None);
+    let a = world.fake(REPLICA_A);
+    (a.linked, a.offset, a.extra) = (true, 100, KEYS.to_owned());
+    world
+}
+
+#[test]
+fn a_primary_that_a_replica_finds_first_is_not_replaced() {
+    // The daemon's own attempts to connect are a second apart.
+    for delay in 0..10 {
+        let mut world = replica_finds_the_primary();
+        world.fake(REPLICA_A).linked = false;
+        world.fake(REPLICA_A).extra.clear();
+        world.run(delay * 100);
+        world.revive(PRIMARY);
+        (world.fake(REPLICA_A).linked, world.fake(REPLICA_A).extra) = (true, KEYS.to_owned());
+        world.reset(REPLICA_A);
+        assert_eq!(elect(&mut world, 5), None, "{delay}");
+    }
+}
+
+#[test]
+fn a_primary_that_only_a_replica_reaches_is_replaced() {
+    assert_eq!(elect(&mut replica_finds_the_primary(), 5), Some(REPLICA_A));
+}

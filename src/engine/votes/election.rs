@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::{attempt, candidates, epochs, newer_config, turns};
 use crate::engine::monitor::opinions::{self, Question};
-use crate::engine::monitor::{access, requests};
+use crate::engine::monitor::{access, requests, returned};
 use crate::engine::state::Groups;
 use crate::engine::state::ballot::{self, votes};
 use crate::engine::state::context::{Context, Deferred, Saved};
@@ -56,7 +56,7 @@ pub(crate) fn start_if_due(group: &mut Group, cx: &mut Context<'_>) {
     if cx.shared.no_vote_until.is_some_and(|until| !cx.due(until, "end of the pause in voting")) {
         return;
     }
-    if newer_config::is_pending(group, cx) {
+    if newer_config::is_pending(group, cx) || returned::is_reply_awaited(group, cx) {
         return;
     }
     if let Some(attempt_at) = group.attempt_at {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::switchover::steps;
 use super::{attempt, candidates, election};
-use crate::engine::monitor::{changes, lineage, reboot, requests, role};
+use crate::engine::monitor::{changes, lineage, reboot, requests, returned, role};
 use crate::engine::state::addresses::Address;
 use crate::engine::state::context::{Context, Deferred, Saved};
 use crate::engine::state::failover::{Adoption, FailoverState};
@@ -30,6 +30,15 @@ const LAST_REPLY_WAIT: Duration = Duration::from_secs(1);
 pub(crate) fn select_replica(group: &mut Group, cx: &mut Context<'_>) -> bool {
     let Some(state_at) = group.failover.as_ref().map(|failover| failover.state_at) else { return false };
     if reboot::info_is_awaited(group, state_at, cx) && !cx.due(state_at + INFO_WAIT, "fresh INFO") {
+        return false;
+    }
+    if order(group).is_none() && returned::is_reply_awaited(group, cx) {
+        return false;
+    }
+    if order(group).is_none() && returned::is_confirmed(group) {
+        let text = format!("The failover of '{}' ends without a change: its primary is back", group.name);
+        cx.log(Level::Warning, Some(group), text);
+        attempt::abort(group, FailoverResult::Superseded, cx);
         return false;
     }
     let accepts_loss = order(group).is_some_and(|order| order.accepts_loss);

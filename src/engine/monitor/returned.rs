@@ -1,0 +1,46 @@
+//! A primary that is back, while this daemon still counts it as down.
+//!
+//! A replica can find it first, get its data, and so become the candidate that the failover has waited for. Promoting
+//! that replica would replace a primary that works.
+
+use std::time::Duration;
+
+use crate::engine::state::context::Context;
+use crate::engine::state::group::Group;
+use crate::engine::state::links::Link;
+use crate::types::time::Time;
+
+/// How long the primary's own reply is awaited. This happens once in each outage, so that a link that comes and goes
+/// can't prevent a failover.
+const REPLY_WAIT: Duration = Duration::from_secs(1);
+
+/// A replica that had no link to the primary has one now.
+pub(super) fn note_new_link(group: &mut Group, cx: &mut Context<'_>) {
+    if !group.primary.is_down() || reported_at(group, group.primary.down_since).is_some() {
+        return;
+    }
+    if let Some(data) = group.primary.data_mut() {
+        data.return_reported_at = Some(cx.now);
+    }
+    if let Some(link) = cx.shared.links.get_mut(group.primary.link) {
+        link.retry_at_once();
+    }
+    cx.shared.marked.insert(group.id);
+}
+
+/// When a replica reported the return from the outage that began at `down_at`.
+fn reported_at(group: &Group, down_at: Option<Time>) -> Option<Time> {
+    group.primary.data()?.return_reported_at.filter(|at| down_at.is_some_and(|down_at| down_at <= *at))
+}
+
+/// Whether a replica has just reached the primary, and the primary hasn't answered this daemon yet.
+pub(crate) fn is_reply_awaited(group: &Group, cx: &mut Context<'_>) -> bool {
+    let is_silent = cx.shared.links.get(group.primary.link).and_then(Link::silent_since).is_some();
+    let reported = reported_at(group, group.primary.down_since).filter(|_| is_silent);
+    reported.is_some_and(|at| !cx.due(at + REPLY_WAIT, "the reply of a primary that is back"))
+}
+
+/// Whether the primary's last outage has ended, for a replica and for this daemon.
+pub(crate) fn is_confirmed(group: &Group) -> bool {
+    !group.primary.is_down() && reported_at(group, group.primary.last_down_at).is_some()
+}
