@@ -40,7 +40,8 @@ const MAX_LAG: u64 = 2;
 
 /// How long the end of a full synchronization is awaited, so that it doesn't fall between this command and SIGTERM.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(5);
-const WAITS_FOR_FILE: &str = "waiting for the data node to write its append-only file: until then it may ignore SIGTERM";
+const WAITS_FOR_FILE: &str =
+    "waiting for the data node to write its append-only file: until then it may ignore SIGTERM";
 
 /// Arguments of `vedette leave`.
 #[derive(Args, Clone, Debug)]

@@ -93,7 +93,7 @@ pub(crate) fn warning(group: &Group, replica: &Instance) -> Option<String> {
         Holding::Part | Holding::All => return None,
     };
     Some(format!(
-        "Replica '{}' of '{}' is promoted although {what}: the primary has not come back, and no replica has more. \
+        "Replica '{}' of '{}' is promoted although {what}: the primary has not come back with its data, and no replica has more. \
          Data that only the primary has is lost when it returns",
         replica.name, group.name
     ))

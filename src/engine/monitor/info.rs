@@ -135,6 +135,7 @@ fn note_run_id(group: &mut Group, which: &InstanceRef, run_id: &str, cx: &mut Co
         return;
     }
     let watch_reboots = *which == InstanceRef::Primary && !group.options.reboot_down_after.is_zero();
+    let last_keys = group.last_data.map_or(0, |history| history.keys);
     let Some(instance) = group.get_mut(which) else { return };
     if instance.run_id == run_id {
         return;
@@ -144,6 +145,7 @@ fn note_run_id(group: &mut Group, which: &InstanceRef, run_id: &str, cx: &mut Co
     if rebooted {
         if let Some(data) = instance.data_mut() {
             data.restarted = true;
+            data.earlier_keys = last_keys;
             data.was_linked = false;
             data.loaded_at = None;
             data.rebooted_at = watch_reboots.then_some(cx.now).or(data.rebooted_at);

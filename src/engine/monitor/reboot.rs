@@ -31,14 +31,25 @@ pub(crate) fn holds_data(group: &Group, replica: &Instance) -> bool {
         })
 }
 
+/// Whether a replica of this group has restarted too, and has read most of what the primary lost from its own files.
+/// An append-only file holds no replication history, so only the numbers of keys can be compared.
+fn has_read_data_back(group: &Group, replica: &Instance) -> bool {
+    let (Some(primary), Some(data)) = (group.primary.data(), replica.data()) else { return false };
+    let (Some(present), Some(own)) = (primary.history, data.history) else { return false };
+    let is_usable = !replica.is_down() && data.priority != 0 && !data.loading;
+    let has_restarted = data.never_linked && !data.linked_run_id.is_empty();
+    is_usable && has_restarted && present.keys.saturating_mul(2) < own.keys.min(primary.earlier_keys)
+}
+
 /// A replica that has most of the data that the primary lost at its restart.
 fn replica_with_lost_data(group: &Group, now: Time) -> Option<&Instance> {
     let data = group.primary.data().filter(|data| data.role == Role::Primary && !data.loading)?;
     data.loaded_at.filter(|at| now <= *at + CHECK_TIME)?;
     let history = data.history.filter(|_| group.duties.compare_data)?;
     let lacks = |held: &DataNode| held.history.is_some_and(|held| history.lacks_most(&held));
-    let mut replicas = group.replicas.values().filter(|replica| holds_data(group, replica));
-    replicas.find(|replica| replica.data().is_some_and(lacks))
+    group.replicas.values().find(|replica| {
+        holds_data(group, replica) && replica.data().is_some_and(lacks) || has_read_data_back(group, replica)
+    })
 }
 
 /// Whether the primary came back without its data, while a replica has the data.
@@ -53,11 +64,14 @@ pub(crate) fn loading_deadline(group: &Group) -> Option<Time> {
     held.then(|| since + group.options.down_after)
 }
 
-/// Whether only a replica with the data of the primary's earlier process may replace the primary.
-pub(crate) fn is_data_at_stake(group: &Group, now: Time) -> bool {
+/// Whether only a replica with the data of the primary's earlier process may replace the primary, and this one lacks
+/// them.
+pub(crate) fn lacks_data_at_stake(group: &Group, replica: &Instance, now: Time) -> bool {
+    if came_back_empty(group, now) {
+        return !holds_data(group, replica) && !has_read_data_back(group, replica);
+    }
     let loads = group.primary.data().is_some_and(|data| data.loading_since.is_some());
-    came_back_empty(group, now)
-        || (loads && group.replicas.values().any(|replica| holds_data(group, replica)))
+    loads && !holds_data(group, replica) && group.replicas.values().any(|other| holds_data(group, other))
 }
 
 /// Why a primary that replies counts as down, for the log.

@@ -246,3 +246,29 @@ fn a_primary_that_a_replica_finds_first_is_not_replaced() {
 fn a_primary_that_only_a_replica_reaches_is_replaced() {
     assert_eq!(elect(&mut replica_finds_the_primary(), 5), Some(REPLICA_A));
 }
+
+/// Replica B has started again from an append-only file, and the primary with this INFO. Replica A copies the primary.
+fn chosen_after_both_restarted(earlier: &str, present: &str) -> Option<u16> {
+    let mut world = world("");
+    world.fake(PRIMARY).extra = earlier.to_owned();
+    world.run(11_000);
+    world.kill(PRIMARY);
+    let b = world.fake(REPLICA_B);
+    (b.run_id, b.history, b.offset, b.linked) = (id('7'), ('7', '0'), 0, false);
+    world.reset(REPLICA_B);
+    world.run(200);
+    for port in [PRIMARY, REPLICA_A] {
+        let fake = world.fake(port);
+        (fake.history, fake.offset, fake.linked, fake.extra) = (('e', '0'), 14, true, present.to_owned());
+    }
+    world.fake(PRIMARY).run_id = id('e');
+    world.revive(PRIMARY);
+    elect(&mut world, 4)
+}
+
+#[test]
+fn a_primary_that_restarts_empty_is_replaced_by_a_replica_that_restarted_with_the_data() {
+    assert_eq!(chosen_after_both_restarted(KEYS, ""), Some(REPLICA_B));
+    assert_eq!(chosen_after_both_restarted(KEYS, KEYS), None, "the primary has read its data");
+    assert_eq!(chosen_after_both_restarted("", ""), None, "clients had deleted the keys");
+}

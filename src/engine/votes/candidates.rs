@@ -44,11 +44,17 @@ impl DataRule {
     fn new(group: &Group, accepts_loss: bool, cx: &Context<'_>) -> Self {
         let is_own = |replica: &Instance| lineage::other_group(group, replica, cx).is_none();
         let known = Known::of(group, is_own);
-        let has_waited = accepts_loss || holdings::end_of_wait(group).is_some_and(|end| end <= cx.now);
+        // A primary that came back without its data has nothing to wait for.
+        let is_empty = reboot::came_back_empty(group, cx.now);
+        let has_waited =
+            accepts_loss || is_empty || holdings::end_of_wait(group).is_some_and(|end| end <= cx.now);
         let has_reported = |replica: &Instance| replica.data().is_some_and(|data| data.info_at.is_some());
         let up = group.replicas.values().filter(|replica| !replica.is_down() && has_reported(replica));
-        let mut rule =
-            Self { known, primary_lost_data: reboot::primary_lost_data(group), least: Holding::All };
+        let mut rule = Self {
+            known,
+            primary_lost_data: is_empty || reboot::primary_lost_data(group),
+            least: Holding::All,
+        };
         // A replica that lost the primary long ago is never promoted, and may have less than one that has restarted.
         let held = |replica: &Instance| {
             let is_outdated = last_resort(group, replica, cx) == Some(false);
@@ -68,8 +74,7 @@ impl DataRule {
     }
 
     fn excludes(&self, group: &Group, replica: &Instance, cx: &Context<'_>) -> bool {
-        self.holding(group, replica) > self.least
-            || reboot::is_data_at_stake(group, cx.now) && !reboot::holds_data(group, replica)
+        self.holding(group, replica) > self.least || reboot::lacks_data_at_stake(group, replica, cx.now)
     }
 }
 

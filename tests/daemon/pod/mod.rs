@@ -159,7 +159,8 @@ fn leave_waits_for_a_replica_that_synchronizes() {
 fn leave_ends_when_a_replica_can_be_stopped() {
     let primary = Node::start(&NodeSpec::default());
     assert_eq!(primary.call(&["SET", "key", "value"]).text(), "OK");
-    let mut replica = Node::start(&NodeSpec { lines: vec!["appendonly yes".to_owned()], ..NodeSpec::default() });
+    let mut replica =
+        Node::start(&NodeSpec { lines: vec!["appendonly yes".to_owned()], ..NodeSpec::default() });
     // The process that writes the file sleeps for half an hour.
     replica.set("rdb-key-save-delay", "1800000000");
     replica.call(&["REPLICAOF", "127.0.0.1", &primary.port().to_string()]);

@@ -109,6 +109,28 @@ fn by_default_the_daemons_wait_for_the_primary_instead_of_promoting_an_empty_rep
 }
 
 #[test]
+fn a_primary_that_restarts_empty_does_not_overwrite_a_replica_that_restarted_with_the_data() {
+    for file in ["appendonly no", "appendonly yes"] {
+        let mut group = patient(1).start_after(|group| {
+            group.nodes[1].restart_with(&[file]);
+            fill(group);
+        });
+        let replica = &group.nodes[1];
+        eventually("the replica's file is complete", || replica.info("aof_rewrite_in_progress") == "0");
+        assert_eq!(replica.call(&["SAVE"]).text(), "OK");
+        let old = group.primary_port();
+        group.nodes[1].shut_down();
+        group.nodes[0].kill();
+        group.nodes[1].restart();
+        group.wait_for_log("+odown");
+        drop(std::fs::remove_file(group.nodes[0].dir().join("dump.rdb")));
+        group.nodes[0].restart_with(&["repl-diskless-sync-delay 3600"]);
+        assert_eq!(expect_new_primary(&group, old), group.nodes[1].port());
+        eventually("the old primary gets the data", || keys(&group.nodes[0]) == KEYS);
+    }
+}
+
+#[test]
 fn an_empty_replica_is_promoted_with_a_warning_after_the_wait() {
     let mut group = with_empty_replica(pair_that_waits(4000));
     let (old, begin) = (group.primary_port(), Instant::now());
