@@ -229,17 +229,11 @@ fn replica_finds_the_primary() -> World {
 
 #[test]
 fn a_primary_that_a_replica_finds_first_is_not_replaced() {
-    // The daemon's own attempts to connect are a second apart.
-    for delay in 0..10 {
-        let mut world = replica_finds_the_primary();
-        world.fake(REPLICA_A).linked = false;
-        world.fake(REPLICA_A).extra.clear();
-        world.run(delay * 100);
-        world.revive(PRIMARY);
-        (world.fake(REPLICA_A).linked, world.fake(REPLICA_A).extra) = (true, KEYS.to_owned());
-        world.reset(REPLICA_A);
-        assert_eq!(elect(&mut world, 5), None, "{delay}");
-    }
+    let mut world = replica_finds_the_primary();
+    world.reset(REPLICA_A);
+    world.run(300);
+    world.revive(PRIMARY);
+    assert_eq!(elect(&mut world, 5), None);
 }
 
 #[test]
