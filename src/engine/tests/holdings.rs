@@ -21,7 +21,7 @@ fn world(info: &str) -> World {
 
 impl World {
     /// The daemon starts again with this file.
-    fn restart_with(&mut self, settings: Settings) {
+    pub(super) fn restart_with(&mut self, settings: Settings) {
         self.engine = Engine::new(settings, Node::default(), 1, Level::Notice, self.now);
         self.conns.clear();
         let mut out = Vec::new();

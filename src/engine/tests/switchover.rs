@@ -421,3 +421,19 @@ fn a_candidate_that_restarts_without_its_data_is_not_promoted() {
     assert_eq!(sent_to(&world, REPLICA_B).iter().filter(|line| *line == "SLAVEOF NO ONE").count(), 1);
     assert_eq!(world.fake(PRIMARY).follows, None);
 }
+
+#[test]
+fn a_primary_is_replaced_by_force_only_if_it_has_had_time_to_answer() {
+    for (waited, refuses, is_forced) in [(100, false, false), (100, true, true), (2100, false, true)] {
+        let mut world = World::new(settings());
+        world.run(11_000);
+        let mut settings = world.engine.snapshot();
+        settings.groups[0].down_after = std::time::Duration::from_secs(30);
+        (world.fake(PRIMARY).up, world.fake(PRIMARY).refuses) = (false, refuses);
+        world.restart_with(settings);
+        world.run(waited);
+        assert_eq!(start(&mut world), Reply::OK);
+        world.run(300);
+        assert_eq!(world.saw("+promoted-slave"), is_forced, "{waited} {refuses}");
+    }
+}

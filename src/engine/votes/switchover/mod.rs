@@ -77,12 +77,15 @@ fn unblock_connection(group: &Group, cx: &mut Context<'_>) {
     cx.out.push(Action::Close { conn });
 }
 
-/// Whether the primary replies, and reports itself as a primary.
+/// Whether the primary may be able to hand its role over. Unlike on Leases, replies may be overdue on an open
+/// connection: a hello blocks it while a stop hook pauses the writes.
 fn primary_is_reachable(group: &Group, cx: &Context<'_>) -> bool {
-    !group.primary.is_down()
-        && group.odown_since.is_none()
-        && cx.local_ip(group.primary.link).is_some()
-        && group.primary.data().is_some_and(|data| data.role == Role::Primary)
+    let Some(link) = cx.shared.links.get(group.primary.link) else { return false };
+    let is_primary = group.primary.data().is_some_and(|data| data.role == Role::Primary);
+    let is_connected = link.is_established() && is_primary && !group.primary.is_down();
+    let is_first_attempt = link.command.is_some() && link.command_retry.tries <= 1;
+    let is_connecting = is_first_attempt && manual::primary_may_answer(group, cx.shared, cx.now);
+    group.odown_since.is_none() && (is_connected || is_connecting)
 }
 
 /// Handles the reply to a request of a switchover.
