@@ -371,14 +371,10 @@ fn is_wanted(machine: &FailoverMachine, hold: &HeldLease) -> bool {
 /// Whether this is a planned switchover that has stopped, while the old primary may still accept writes. Then no
 /// replica is promoted: it would lack them. A primary that doesn't answer this member may well answer clients.
 fn is_stopped_switchover(machine: &FailoverMachine, hold: &HeldLease, failover: &Failover) -> bool {
-    let leads = |node: &Instance| {
-        let status = hold.fences.status(&node.uid)?;
-        Some(status.role == Role::Primary && status.run_id == node.run_id)
-    };
     failover.why == SWITCHOVER
         && !is_wanted(machine, hold)
-        && failover.from.as_ref().is_some_and(|from| leads(from) != Some(false))
-        && !failover.tried.iter().any(|candidate| leads(candidate) == Some(true))
+        && failover.from.as_ref().is_some_and(|from| hold.fences.is_primary(from) != Some(false))
+        && !failover.tried.iter().any(|candidate| hold.fences.is_primary(candidate) == Some(true))
 }
 
 /// Whether there is nothing to do: no failover is wanted any more, the old primary works, and there can be no
@@ -389,11 +385,7 @@ pub(crate) fn is_false_alarm(
     failover: &Failover,
     now: Time,
 ) -> bool {
-    let lives = failover.from.as_ref().is_some_and(|from| {
-        hold.fences
-            .status(&from.uid)
-            .is_some_and(|status| status.role == Role::Primary && status.run_id == from.run_id)
-    });
+    let lives = failover.from.as_ref().is_some_and(|from| hold.fences.is_primary(from) == Some(true));
     let stays = lives && !is_wanted(machine, hold) || is_stopped_switchover(machine, hold, failover);
     stays && tried_cannot_be_promoted(machine, hold, failover, now)
 }

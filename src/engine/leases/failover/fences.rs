@@ -169,6 +169,12 @@ impl Fences {
         })
     }
 
+    /// Whether this process is a primary. `None` if its Pod has not answered.
+    pub(crate) fn is_primary(&self, instance: &Instance) -> Option<bool> {
+        let status = self.status(&instance.uid)?;
+        Some(status.role == Role::Primary && status.run_id == instance.run_id)
+    }
+
     /// Sends a command, unless another one is pending or the same one was sent just before.
     pub(crate) fn send(
         &mut self,

@@ -21,11 +21,8 @@ pub(crate) fn choose_target(machine: &mut FailoverMachine, now: Time, out: &mut 
     let Some(hold) = &machine.hold else { return false };
     let Some(planned) = hold.planned else { return false };
     let from = hold.failover().and_then(|failover| failover.from.clone());
-    let leads = |from: &Instance| {
-        let status = hold.fences.status(&from.uid)?;
-        (status.role == Role::Primary && status.run_id == from.run_id).then_some(status)
-    };
-    let leader = from.as_ref().and_then(leads);
+    let leading = from.as_ref().filter(|from| hold.fences.is_primary(from) == Some(true));
+    let leader = leading.and_then(|from| hold.fences.status(&from.uid));
     let target =
         leader.and_then(|leader| choose::switchover_target(hold, &machine.nodes, from.as_ref(), leader));
     if let Some(chosen) = target {
