@@ -354,6 +354,11 @@ impl Writers {
     #[track_caller]
     pub(crate) fn check(&self, site: &Site, group: &str) {
         self.wait_for_writes();
+        self.expect_no_loss(site, group);
+    }
+
+    #[track_caller]
+    fn expect_no_loss(&self, site: &Site, group: &str) {
         let mut primary = site.connect(group, &site.primary(group).expect("a primary"));
         for writer in &self.0 {
             assert_eq!(writer.missing_on(&mut primary), 0, "lost writes");
@@ -362,12 +367,10 @@ impl Writers {
 
     /// Checks that both write, ends them, and checks that the group has each acknowledged write.
     #[track_caller]
-    pub(crate) fn end(self, site: &Site, group: &str) {
+    pub(crate) fn end(mut self, site: &Site, group: &str) {
         self.wait_for_writes();
-        let primary = site.primary(group).expect("a primary");
-        for writer in self.0 {
-            assert_eq!(writer.lost_on(site.connect(group, &primary)), 0, "lost writes");
-        }
+        self.0.iter_mut().for_each(Writer::end);
+        self.expect_no_loss(site, group);
     }
 }
 

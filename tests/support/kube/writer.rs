@@ -74,7 +74,7 @@ impl Writer {
         }
     }
 
-    fn end(&mut self) {
+    pub(super) fn end(&mut self) {
         self.stop.store(true, Ordering::SeqCst);
         if let Some(thread) = self.thread.take() {
             let _ = thread.join();
