@@ -4,9 +4,10 @@
 //! - certificates of version 1. `openssl x509 -req` makes them if no extensions are given.
 //! - a CA's own certificate, if a server or client uses it. `openssl req -x509` makes such certificates.
 
-use x509_cert::certificate::{CertificateInner, Raw, Version};
 use x509_cert::der::asn1::{AnyRef, BitStringRef, ObjectIdentifier};
-use x509_cert::der::{Decode as _, Reader as _, SliceReader, Tagged as _};
+use x509_cert::der::oid::AssociatedOid as _;
+use x509_cert::der::{Decode as _, Reader as _, SliceReader, Tag, Tagged as _};
+use x509_cert::ext::Extensions;
 use x509_cert::ext::pkix::BasicConstraints;
 use x509_cert::time::Time;
 
@@ -64,36 +65,31 @@ const UNSUPPORTED: [(&str, &str); 6] = [
 impl<'a> Certificate<'a> {
     /// Parses a certificate. None if it is invalid.
     pub(super) fn parse(der: &'a [u8]) -> Option<Self> {
-        let parsed = CertificateInner::<Raw>::from_der(der).ok()?;
-        let body = parsed.tbs_certificate();
-        if body.signature() != parsed.signature_algorithm() {
-            return None;
-        }
         // Signatures and names are compared as they were received. Encoding them again could change their bytes.
         let [signed, signature_algorithm, signature] = elements(content(der)?)?[..] else { return None };
         let fields = elements(content(signed)?)?;
         // The version is optional, and precedes the serial number.
         let has_version = AnyRef::from_der(fields.first()?).ok()?.tag().is_context_specific();
-        let [_serial, _algorithm, issuer, _validity, subject, key_info, ..] =
+        let version = if has_version { u8::from_der(content(fields[0])?).ok()? } else { 0 };
+        let [_serial, algorithm, issuer, validity, subject, key_info, ref rest @ ..] =
             fields[usize::from(has_version)..]
         else {
             return None;
         };
-        let seconds = |time: Time| i64::try_from(time.to_unix_duration().as_secs()).ok();
-        Some(Self {
-            version: match body.version() {
-                Version::V1 => 1,
-                Version::V2 => 2,
-                Version::V3 => 3,
-            },
+        let [not_before, not_after] = elements(content(validity)?)?[..] else { return None };
+        let is_valid = version <= 2
+            && algorithm == signature_algorithm
+            && [der, signed, issuer, validity, subject, key_info].into_iter().all(is_sequence);
+        is_valid.then_some(Self {
+            version: version.saturating_add(1),
             signed,
             signature_algorithm: content(signature_algorithm)?,
             signature: bits(signature)?,
             issuer: content(issuer)?,
             subject: content(subject)?,
-            is_ca: matches!(body.get_extension(), Ok(Some((_, BasicConstraints { ca: true, .. })))),
-            not_before: seconds(body.validity().not_before)?,
-            not_after: seconds(body.validity().not_after)?,
+            is_ca: rest.last().is_some_and(|extensions| is_ca(extensions) == Some(true)),
+            not_before: seconds(not_before)?,
+            not_after: seconds(not_after)?,
             key: PublicKey::from_info(key_info)?,
             key_info,
         })
@@ -124,6 +120,28 @@ impl<'a> PublicKey<'a> {
         let named = UNSUPPORTED.iter().find(|(known, _)| *known == kind);
         Some(named.map_or("an unknown algorithm or curve", |(_, name)| name))
     }
+}
+
+/// Whether the extensions say that this is a CA's certificate.
+fn is_ca(extensions: &[u8]) -> Option<bool> {
+    let extensions = Extensions::from_der(content(extensions)?).ok()?;
+    let found = extensions.iter().find(|extension| extension.extn_id == BasicConstraints::OID)?;
+    Some(BasicConstraints::from_der(found.extn_value.as_bytes()).ok()?.ca)
+}
+
+/// Seconds since the Unix epoch. Earlier times, which the library refuses, count as 0: Go writes the year 1 if a
+/// certificate's start is not set.
+fn seconds(time: &[u8]) -> Option<i64> {
+    if let Ok(time) = Time::from_der(time) {
+        return i64::try_from(time.to_unix_duration().as_secs()).ok();
+    }
+    let time = AnyRef::from_der(time).ok()?;
+    let years = if time.tag() == Tag::UtcTime { "50".."70" } else { "0000".."1970" };
+    years.contains(&str::from_utf8(time.value()).ok()?).then_some(0)
+}
+
+fn is_sequence(element: &[u8]) -> bool {
+    AnyRef::from_der(element).is_ok_and(|element| element.tag() == Tag::Sequence)
 }
 
 /// An element without its header.
@@ -168,6 +186,16 @@ mod tests {
         assert_eq!(parsed.key_info, key.subject_public_key_info());
         assert_eq!(parsed.key.unsupported_kind(), None);
         assert!(!Certificate::parse(&self_signed(&key, IsCa::NoCa)).unwrap().is_ca);
+    }
+
+    #[test]
+    fn a_certificate_may_be_valid_from_before_1970() {
+        for year in [1, 1949, 1950, 1969] {
+            let mut params = CertificateParams::default();
+            params.not_before = date_time_ymd(year, 12, 31);
+            let certificate = params.self_signed(&KeyPair::generate().unwrap()).unwrap();
+            assert_eq!(Certificate::parse(certificate.der()).unwrap().not_before, 0, "{year}");
+        }
     }
 
     #[test]
