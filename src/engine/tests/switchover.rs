@@ -428,7 +428,7 @@ fn a_primary_is_replaced_by_force_only_if_it_has_had_time_to_answer() {
         let mut world = World::new(settings());
         world.run(11_000);
         let mut settings = world.engine.snapshot();
-        settings.groups[0].down_after = std::time::Duration::from_secs(30);
+        settings.groups[0].down_after = Duration::from_secs(30);
         (world.fake(PRIMARY).up, world.fake(PRIMARY).refuses) = (false, refuses);
         world.restart_with(settings);
         world.run(waited);
