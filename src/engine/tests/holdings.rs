@@ -230,6 +230,7 @@ fn replica_finds_the_primary() -> World {
 #[test]
 fn a_primary_that_a_replica_finds_first_is_not_replaced() {
     let mut world = replica_finds_the_primary();
+    world.peers_answer(&opinion(true, &id('a'), 2));
     world.reset(REPLICA_A);
     world.run(300);
     world.revive(PRIMARY);
