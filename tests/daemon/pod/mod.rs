@@ -159,11 +159,14 @@ fn leave_waits_for_a_replica_that_synchronizes() {
 fn leave_ends_when_a_replica_can_be_stopped() {
     let primary = Node::start(&NodeSpec::default());
     assert_eq!(primary.call(&["SET", "key", "value"]).text(), "OK");
-    let mut replica =
-        Node::start(&NodeSpec { lines: vec!["appendonly yes".to_owned()], ..NodeSpec::default() });
-    // The process that writes the file sleeps for half an hour.
+    let mut replica = Node::start(&NodeSpec {
+        lines: vec![format!("replicaof 127.0.0.1 {}", primary.port())],
+        ..NodeSpec::default()
+    });
+    eventually("the replica has the key", || replica.call(&["EXISTS", "key"]).text() == "1");
+    // The first rewrite, as after a full synchronization. Its process sleeps for half an hour.
     replica.set("rdb-key-save-delay", "1800000000");
-    replica.call(&["REPLICAOF", "127.0.0.1", &primary.port().to_string()]);
+    replica.set("appendonly", "yes");
     eventually("the replica writes its file", || replica.info("aof_rewrite_in_progress") == "1");
     let (log, closed) = (replica.dir().join("leave.txt"), Port::reserve());
     let mut command = tool("leave", closed.number(), replica.port());
