@@ -440,10 +440,12 @@ fn repeated_events_are_counted() {
             assert!(matches!(answer, Answer::Landed(_)), "{answer:?}");
         }
         let namespace = account.namespace().to_owned();
-        let listed = account.admin().run(|client| async move {
+        let mut listed = account.admin().run(|client| async move {
             let api: Api<ApiEvent> = Api::namespaced(client, &namespace);
             api.list(&ListParams::default()).await.unwrap().items
         });
+        // The API server may add one of its own, about the address of the new Service.
+        listed.retain(|one| one.reporting_controller.as_deref() == Some("vedette.dev/vedette"));
         let mut found: Vec<_> = listed
             .iter()
             .map(|one| (one.note.as_deref().unwrap(), one.series.as_ref().map(|series| series.count)))
