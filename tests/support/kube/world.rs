@@ -216,6 +216,15 @@ impl World {
                     other => Err(other),
                 }
             });
+            // After a synchronization a server writes its file anew. If it is killed before, it starts empty.
+            poll(&format!("{pod} has written its file"), || {
+                let text = self.kubelet.connect(&pod).unwrap().call(&["INFO", "persistence"]).text();
+                let pending = ["aof_rewrite_in_progress:", "aof_rewrite_scheduled:", "aof_buffer_length:"];
+                let is_open = |line: &&str| {
+                    pending.iter().any(|name| line.strip_prefix(name).is_some_and(|value| value != "0"))
+                };
+                text.lines().find(is_open).map_or(Ok(()), |line| Err(line.to_owned()))
+            });
         }
     }
 
