@@ -4,13 +4,16 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use k8s_openapi::api::authentication::v1::{TokenRequest, TokenRequestSpec};
+use k8s_openapi::api::authorization::v1::SubjectAccessReview;
 use k8s_openapi::api::core::v1::{Namespace, ServiceAccount};
 use kube::Api;
 use kube::api::{DeleteParams, PostParams};
+use serde_json::json;
 use tempfile::TempDir;
 
 use super::admin::kubeconfig;
 use super::{Admin, Cluster, manifests};
+use crate::support::eventually;
 
 /// The shipped manifests of the ServiceAccount and its permissions.
 const MANIFESTS: [&str; 3] = [
@@ -36,6 +39,7 @@ impl<'a> Account<'a> {
             manifests::into_namespace(&mut object, namespace);
             cluster.admin().apply(object);
         }
+        wait_for_rights(cluster.admin(), namespace);
         let dir = TempDir::with_prefix("vedette-account").unwrap();
         let authority = dir.path().join("ca.crt");
         fs::copy(cluster.authority(), &authority).unwrap();
@@ -99,6 +103,20 @@ impl<'a> Account<'a> {
         fs::write(self.kubeconfig(), kubeconfig(self.address(), &self.authority, user, &self.namespace))
             .unwrap();
     }
+}
+
+/// The API server learns of roles and their bindings by watches of its own, a moment after they are written.
+fn wait_for_rights(admin: &Admin, namespace: &str) {
+    let attributes = json!({"namespace": namespace, "verb": "list", "resource": "pods"});
+    let user = format!("system:serviceaccount:{namespace}:{NAME}");
+    let review = json!({"spec": {"user": user, "resourceAttributes": attributes}});
+    eventually("the ServiceAccount has its rights", || {
+        let review: SubjectAccessReview = serde_json::from_value(review.clone()).unwrap();
+        let answer = admin.run(|client| async move {
+            Api::<SubjectAccessReview>::all(client).create(&PostParams::default(), &review).await
+        });
+        answer.unwrap().status.is_some_and(|status| status.allowed)
+    });
 }
 
 impl Drop for Account<'_> {
