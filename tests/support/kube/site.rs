@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io::{self, Read, Write};
-use std::net::TcpStream;
+use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
@@ -41,6 +41,9 @@ const OPERATOR: &str = "vedette-operator";
 
 /// Interval between two checks of a group's state.
 const STEP: Duration = Duration::from_millis(120);
+
+/// Timeout for a connection to an instance.
+const CONNECT_LIMIT: Duration = Duration::from_secs(5);
 
 /// The hosts: the API server and the operator, the clients, and then the Pods.
 const API: usize = 0;
@@ -393,6 +396,11 @@ fn operator_command(plane: &ControlPlane, path: &Path) -> Command {
 
 /// Connects to an instance as the default user. Uses TLS if the other port is closed.
 fn log_in(address: &str, certs: &Certs, password: &str) -> io::Result<Client> {
+    // The address may be that of a lost node, for which the kernel would wait two minutes.
+    let probe = TcpStream::connect_timeout(&SocketAddr::new(address.parse().unwrap(), PORT), CONNECT_LIMIT);
+    if probe.is_err_and(|error| error.kind() != io::ErrorKind::ConnectionRefused) {
+        return Err(io::ErrorKind::HostUnreachable.into());
+    }
     let client = Client::connect(address, PORT).or_else(|_| Client::connect_tls(address, TLS_PORT, certs))?;
     client.login(&Login::password(password))
 }
