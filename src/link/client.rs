@@ -14,7 +14,7 @@ use tokio::time::timeout;
 use tokio_util::codec::Decoder as _;
 
 use super::LinkConfig;
-use super::dial::dial;
+use super::dial::dial_with;
 use super::io::{READ_SIZE, Stream};
 use super::replies::ReplyDecoder;
 use crate::dns;
@@ -110,8 +110,9 @@ impl Client {
     /// Connects to the first address of the host that accepts a connection.
     async fn dial(&self) -> Result<Stream, Error> {
         let mut last = io::Error::from(io::ErrorKind::NotFound);
+        let limit = LinkConfig::default().connect_limit;
         for address in dns::lookup(&self.host, self.port).await? {
-            match dial(address, LinkConfig { tls: self.tls.clone(), ..LinkConfig::default() }).await {
+            match dial_with(address, None, self.tls.clone(), limit).await {
                 Ok((stream, _)) => return Ok(stream),
                 // The server's certificate isn't signed by the CA, or the server doesn't speak TLS on this port.
                 Err(error)

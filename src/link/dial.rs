@@ -2,8 +2,10 @@
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 use std::time::Duration;
 
+use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::{TcpSocket, TcpStream};
@@ -20,12 +22,22 @@ const KEEPALIVE: (Duration, Duration, u32) = (Duration::from_secs(15), Duration:
 
 /// Connects to `addr`. Returns the stream and its local address.
 pub(super) async fn dial(addr: SocketAddr, config: LinkConfig) -> io::Result<(Stream, IpAddr)> {
-    let end = Instant::now() + config.connect_limit;
     let tls = match (config.tls, config.tls_of) {
         (None, Some(find)) => find(addr.ip())?,
         (tls, _) => tls,
     };
-    let tcp = timeout_at(end, connect_tcp(addr, config.source))
+    dial_with(addr, config.source, tls, config.connect_limit).await
+}
+
+/// As [`dial`], without the parts of a [`LinkConfig`] that tie a task to its thread.
+pub(super) async fn dial_with(
+    addr: SocketAddr,
+    source: Option<IpAddr>,
+    tls: Option<Arc<ClientConfig>>,
+    limit: Duration,
+) -> io::Result<(Stream, IpAddr)> {
+    let end = Instant::now() + limit;
+    let tcp = timeout_at(end, connect_tcp(addr, source))
         .await
         .unwrap_or_else(|_| Err(io::Error::new(io::ErrorKind::TimedOut, "Connection timed out")))?;
     let local = tcp.local_addr()?.ip().to_canonical();
