@@ -15,6 +15,8 @@ use std::process::Command;
 use clap::{Args, Subcommand};
 use thiserror::Error;
 
+use super::modules;
+
 /// Path of this program while it runs.
 const SELF: &str = "/proc/self/exe";
 /// The directive that makes a data node a replica of a closed port on its own loopback address.
@@ -80,7 +82,14 @@ pub fn boot(args: &BootArgs) -> Result<String, Error> {
     match &args.command {
         None => prepare(&args.into, Path::new(SELF)),
         Some(BootCommand::Exec { server }) => {
-            let command = without_role(server)?;
+            let mut command = without_role(server)?;
+            // An entry point script before the server's name loads the modules itself.
+            if let [program, arguments @ ..] = &server[..]
+                && is_server(program)
+                && !arguments.iter().any(|word| prints_and_exits(word))
+            {
+                command.extend(modules::missing(&modules::folder(), arguments));
+            }
             let mut words = command.iter();
             let program = words.next().map_or(OsStr::new(""), OsString::as_os_str);
             let mut error = Command::new(program).args(words.clone()).exec();
