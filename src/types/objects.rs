@@ -14,6 +14,9 @@ pub const POD_KEY: &str = "statefulset.kubernetes.io/pod-name";
 /// The annotation with the `HOST:PORT` by which clients outside of the cluster reach a Pod. It is set on the
 /// Pod, or on a Service that selects only this Pod.
 pub const OUTSIDE: &str = "vedette.dev/outside";
+/// With this annotation, a Service for replicas leads to the primary while no replica is ready.
+#[cfg(feature = "daemon")]
+pub(crate) const FALL_BACK: &str = "vedette.dev/fall-back-to-primary";
 /// The annotation of a Pod that is about to be replaced. If it is the primary, the fleet switches over, as for a
 /// Pod that is being deleted.
 pub const LEAVING: &str = "vedette.dev/leaving";

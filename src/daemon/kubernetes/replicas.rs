@@ -17,7 +17,7 @@ use super::translate::{controller, target};
 use crate::daemon::random;
 use crate::kubernetes::Seen;
 use crate::types::action::Level;
-use crate::types::objects::{POD_KEY, TLS_CA, TargetPort};
+use crate::types::objects::{FALL_BACK, POD_KEY, TLS_CA, TargetPort};
 use crate::types::settings::Fleet;
 
 /// The annotation of a group's Service that names its Service for replicas.
@@ -232,7 +232,12 @@ fn wanted(view: &ClusterView, route: &Route, namespace: &str) -> Vec<EndpointSli
             && labels.iter().all(|(key, value)| theirs.and_then(|theirs| theirs.get(key)) == Some(value))
             && !matches!(phase, Some("Succeeded" | "Failed"))
     };
-    let pods: Vec<&Pod> = view.pods.values().filter(belongs).collect();
+    let mut pods: Vec<&Pod> = view.pods.values().filter(belongs).collect();
+    let asked = own.metadata.annotations.as_ref().and_then(|all| all.get(FALL_BACK));
+    let serves = |pod: &&Pod| is_ready(pod) && pod.metadata.deletion_timestamp.is_none();
+    if asked.is_some_and(|value| value == "yes") && !pods.iter().any(serves) {
+        pods.extend(view.pods.get(&primary));
+    }
     let families = [("IPv4", "ipv4"), ("IPv6", "ipv6")].into_iter().filter_map(|(family, suffix)| {
         let name = format!("{}-vedette-{suffix}", route.replicas);
         let endpoints: Vec<Endpoint> =
@@ -290,6 +295,11 @@ fn number(target: &TargetPort, pods: &[&Pod]) -> Option<i32> {
     ports.find(|port| port.name.as_ref() == Some(name)).map(|port| port.container_port)
 }
 
+fn is_ready(pod: &Pod) -> bool {
+    let mut conditions = pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
+    conditions.any(|one| one.type_ == "Ready" && one.status == "True")
+}
+
 /// The endpoint of a Pod. `None` without an address of this family.
 fn endpoint(pod: &Pod, family: &str, namespace: &str) -> Option<Endpoint> {
     let status = pod.status.as_ref()?;
@@ -298,7 +308,7 @@ fn endpoint(pod: &Pod, family: &str, namespace: &str) -> Option<Endpoint> {
         text.parse::<IpAddr>().is_ok_and(|ip| if family == "IPv4" { ip.is_ipv4() } else { ip.is_ipv6() })
     };
     let address = all.into_iter().find(of_family)?.to_owned();
-    let ready = status.conditions.iter().flatten().any(|one| one.type_ == "Ready" && one.status == "True");
+    let ready = is_ready(pod);
     let terminating = pod.metadata.deletion_timestamp.is_some();
     Some(Endpoint {
         addresses: vec![address],
@@ -378,6 +388,18 @@ mod tests {
         assert_eq!(four.metadata.name.as_deref(), Some("others-vedette-ipv4"));
         assert_eq!(four.ports.as_ref().unwrap()[0].port, Some(6380));
         assert_eq!(four.metadata.owner_references.as_ref().unwrap()[0].uid, "s");
+    }
+
+    #[test]
+    fn on_request_the_primary_stands_in_while_no_replica_is_ready() {
+        let mut view = view(json!({"app": "redis", POD_KEY: "redis-0"}));
+        let asked = BTreeMap::from([(FALL_BACK.to_owned(), "yes".to_owned())]);
+        view.services.get_mut("others").unwrap().metadata.annotations = Some(asked);
+        let has_primary =
+            |view: &ClusterView| addresses(&wanted(view, &route(), "db")[0]).contains(&("10.0.0.1", true));
+        assert!(!has_primary(&view));
+        view.pods.retain(|name, _| name != "redis-1" && name != "redis-4");
+        assert!(has_primary(&view));
     }
 
     #[test]
