@@ -45,7 +45,14 @@ pub(super) async fn check(explanation: &mut Explanation, args: &DoctorArgs) {
             (None, _) | (_, Err(_)) => None,
         };
         match results {
-            Some(results) => add(&mut explanation.checkup, results),
+            Some(results) => {
+                let server = &explanation.facts.primary.server;
+                let by_field = |finding: Finding| match server.remedy_by_field(&finding.check) {
+                    Some(remedy) => Finding { remedy: remedy.to_owned(), command: String::new(), ..finding },
+                    None => finding,
+                };
+                add(&mut explanation.checkup, results.map(|finding| finding.map(by_field)));
+            }
             None => explanation.checkup.not_checked += CHECKS,
         }
     }

@@ -258,6 +258,9 @@ pub struct Server {
     pub guards_writes: Option<bool>,
     /// Its data are saved to the disk.
     pub persistent: Option<bool>,
+    /// The path of its configuration file.
+    #[serde(default)]
+    pub config_file: Option<String>,
 }
 
 /// A replica, or another data node that is not the primary.

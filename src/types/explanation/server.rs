@@ -2,12 +2,30 @@
 
 use super::facts::Server;
 use crate::protocol::info::fields;
+use crate::types::text::cut;
 
 /// The uptime, in seconds, after which a server should have saved its changes. The default `save` rules write a
 /// snapshot within an hour.
 const SAVES_BY_THEN: u64 = 3_700;
 
+/// Longest path that is kept, in bytes.
+const LONGEST_PATH: usize = 256;
+/// Where the Pods of `vedette operator` have their file. The operator undoes CONFIG SET.
+const OPERATORS_FILE: &str = "/config/redis.conf";
+
 impl Server {
+    /// The remedy for a finding of this check, if the server seems to be one of the operator's.
+    pub(crate) fn remedy_by_field(&self, check: &str) -> Option<&'static str> {
+        let remedy = match check {
+            "cut-off-primary" => {
+                "Set spec.failover.minReplicas of the RedisGroup to 1, or else min-replicas-to-write in redis.conf."
+            }
+            "persistence" => "Use a RedisGroup with spec.storage, or else turn appendonly on in redis.conf.",
+            _ => return None,
+        };
+        (self.config_file.as_deref() == Some(OPERATORS_FILE)).then_some(remedy)
+    }
+
     /// Reads the reply to INFO. Unknown lines are ignored.
     #[must_use]
     pub fn parse(info: &[u8]) -> Self {
@@ -31,6 +49,7 @@ impl Server {
                         .and_then(|whole| whole.parse().ok())
                         .map(|kilobytes: u64| kilobytes * 1000);
                 }
+                "config_file" => server.config_file = Some(cut(value, LONGEST_PATH).to_owned()),
                 "role" => is_primary = value == "master",
                 "min_slaves_good_slaves" => guards = true,
                 "aof_enabled" => appends = Some(value != "0"),

@@ -51,11 +51,28 @@ pub(super) fn latency(facts: &Facts) -> Verdict {
     )
 }
 
+/// Advice to change a directive: by this command, unless the operator would undo that.
+fn setting_advice(
+    facts: &Facts,
+    check: &str,
+    title: &'static str,
+    why: String,
+    remedy: &str,
+    command: String,
+) -> Verdict {
+    match facts.primary.server.remedy_by_field(check) {
+        Some(remedy) => advice(title, why, remedy),
+        None => advice_with(title, why, remedy, command),
+    }
+}
+
 pub(super) fn persistence(facts: &Facts) -> Verdict {
     match facts.primary.server.persistent {
         None => Verdict::NotChecked,
         Some(true) => Verdict::Passed,
-        Some(false) => advice_with(
+        Some(false) => setting_advice(
+            facts,
+            "persistence",
             "A restart of the whole group loses all data",
             format!("{} saves nothing to its disk.", facts.primary.address),
             "Turn on the append-only file, on each data node:",
@@ -68,7 +85,9 @@ pub(super) fn cut_off_primary(facts: &Facts) -> Verdict {
     match facts.primary.server.guards_writes {
         None => Verdict::NotChecked,
         Some(true) => Verdict::Passed,
-        Some(false) => advice_with(
+        Some(false) => setting_advice(
+            facts,
+            "cut-off-primary",
             "A primary that is cut off takes writes",
             "min-replicas-to-write is 0. These writes are lost when it comes back.".to_owned(),
             "Set it to 1, on each data node:",

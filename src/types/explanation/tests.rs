@@ -195,6 +195,7 @@ fn the_server_is_read_from_info() {
         clients: Some(7),
         guards_writes: Some(false),
         persistent: Some(false),
+        config_file: None,
     };
     assert_eq!(Server::parse(info.as_bytes()), expected);
     let saved = info.replace("save_time:1000", "save_time:5000");
