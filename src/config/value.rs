@@ -150,7 +150,7 @@ fn strict_number(word: &str) -> Option<i128> {
 }
 
 /// Parses a number of bytes: digits and a unit (`k` is 1000, `kb` is 1024, and so on).
-pub(super) fn memory(word: &str) -> Option<i128> {
+pub(crate) fn memory(word: &str) -> Option<i128> {
     let end =
         word.find(|character: char| !character.is_ascii_digit() && character != '-').unwrap_or(word.len());
     let (digits, unit) = word.split_at(end);

@@ -92,6 +92,14 @@ impl Bound {
         self.addr
     }
 
+    /// Serves other routes than those of a daemon, on a thread of their own.
+    pub(crate) fn serve_routes(self, router: axum::Router) -> Result<(), Error> {
+        let addr = self.addr.to_string();
+        let thread = std::thread::Builder::new().name("admin".to_owned());
+        let started = thread.spawn(move || listener::serve(self.listener, router));
+        started.map(drop).map_err(|source| Error { addr, source })
+    }
+
     /// Serves the port. Must be called on the event loop's [`tokio::task::LocalSet`]. `hosts` are names that the
     /// web page may be reached by besides IP addresses and localhost. `tokens` is the file with the tokens that allow
     /// actions.
@@ -107,11 +115,7 @@ impl Bound {
         let (ask, mut asked) = mpsc::channel(WAITING);
         let (hub, access) = (Hub::new(driver.events()), Access::new(hosts, tokens));
         let state = routes::State::new(ask, driver.metrics().exposition(), hub, access);
-        let addr = self.addr.to_string();
-        std::thread::Builder::new()
-            .name("admin".to_owned())
-            .spawn(move || listener::serve(self.listener, routes::router(state)))
-            .map_err(|source| Error { addr, source })?;
+        self.serve_routes(routes::router(state))?;
         let driver = Rc::downgrade(driver);
         tokio::task::spawn_local(async move {
             while let Some(query) = asked.recv().await {

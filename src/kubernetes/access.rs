@@ -61,6 +61,16 @@ impl Access {
         self.with(|current| current.namespace.clone())
     }
 
+    /// A client for programs that keep it: each of its requests uses the newest credentials.
+    pub(crate) fn client(&self) -> Client {
+        let access = self.clone();
+        let send = move |request| {
+            let client = access.reads();
+            async move { client.send(request).await }
+        };
+        Client::new(tower::service_fn(send), self.namespace())
+    }
+
     /// For lists and watches.
     pub(super) fn reads(&self) -> Client {
         self.with(|current| current.reads.clone())

@@ -9,6 +9,7 @@ use kube::api::{
 use kube::core::{ApiResource, DynamicObject, GroupVersionKind, Request};
 use kube::{Client, Resource};
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::objects::within;
@@ -40,6 +41,12 @@ impl ObjectId {
         }
     }
 
+    /// Converts what was read under this id to its type.
+    pub(crate) fn typed<K: DeserializeOwned>(&self, object: &Value) -> Result<K, Error> {
+        K::deserialize(object)
+            .map_err(|error| Error::from_client(self.call(Verb::Get), ::kube::Error::SerdeError(error)))
+    }
+
     fn resource(&self) -> ApiResource {
         let (group, version) = self.api_version.split_once('/').unwrap_or(("", &self.api_version));
         ApiResource::from_gvk(&GroupVersionKind::gvk(group, version, &self.kind))
@@ -62,8 +69,8 @@ pub struct Documents {
 }
 
 #[derive(Deserialize)]
-struct List {
-    items: Vec<Value>,
+struct List<K> {
+    items: Vec<K>,
 }
 
 type HttpRequest = Result<http::Request<Vec<u8>>, kube::core::request::Error>;
@@ -87,12 +94,18 @@ impl Documents {
     /// Reads all objects of the kind and namespace of `id` that match `selector` (labels), from the API
     /// server's store.
     pub async fn list(&self, id: &ObjectId, selector: &str, limit: Duration) -> Result<Vec<Value>, Error> {
-        let request = id.request().list(&ListParams::default().labels(selector));
-        let list = self.send(id.call(Verb::List), request, limit).await?;
-        let call = id.call(Verb::List);
-        let list: List = serde_json::from_value(list)
-            .map_err(|error| Error::from_client(call, ::kube::Error::SerdeError(error)))?;
-        Ok(list.items)
+        self.list_as(id, &ListParams::default().labels(selector), limit).await
+    }
+
+    /// As [`Documents::list`], with any selectors, and as objects of a type.
+    pub(crate) async fn list_as<K: DeserializeOwned>(
+        &self,
+        id: &ObjectId,
+        params: &ListParams,
+        limit: Duration,
+    ) -> Result<Vec<K>, Error> {
+        let list = self.send(id.call(Verb::List), id.request().list(params), limit).await?;
+        Ok(id.typed::<List<K>>(&list)?.items)
     }
 
     /// Creates an object. `manager` becomes the manager of its fields. [`Failure::Exists`] if the name is

@@ -12,6 +12,7 @@
 mod controller;
 mod plan;
 mod render;
+mod settings;
 pub mod types;
 
 use std::io;
@@ -19,11 +20,13 @@ use std::time::Duration;
 
 use clap::Args;
 use k8s_openapi::api::core::v1::Pod;
+use serde_json::Value;
 use tokio::task::LocalSet;
 
-use self::controller::Candidate;
-use self::plan::Settings;
+use self::controller::{Admin, Candidate};
+use self::settings::Settings;
 use crate::daemon::random;
+use crate::http::Bound;
 use crate::kubernetes::{self, Access, Objects, SetupError, Source};
 use crate::telemetry::{LogConfig, LogFormat, Telemetry};
 
@@ -50,6 +53,27 @@ pub struct OperatorArgs {
     /// Write the log as JSON.
     #[arg(long)]
     pub json: bool,
+    /// Serve /live, /ready and /metrics at this address.
+    #[arg(long, value_name = "ADDR:PORT")]
+    pub admin: Option<String>,
+    /// DNS domain of the Kubernetes cluster, for the names in certificates.
+    #[arg(long, value_name = "DOMAIN", default_value = "cluster.local")]
+    pub cluster_domain: String,
+    /// Any part of a Pod template, as JSON. It is merged into that of each fleet.
+    #[arg(long, value_name = "JSON", value_parser = pod_template)]
+    pub fleet_template: Option<Value>,
+    /// Name no user and no group in Pods, because the Kubernetes cluster assigns them, as OpenShift does.
+    #[arg(long)]
+    pub assigned_ids: bool,
+}
+
+fn pod_template(text: &str) -> Result<Value, String> {
+    let fields: serde_json::Map<String, Value> =
+        serde_json::from_str(text).map_err(|error| error.to_string())?;
+    match fields.keys().find(|name| !["metadata", "spec"].contains(&name.as_str())) {
+        Some(name) => Err(format!("a Pod template has the fields 'metadata' and 'spec', but not '{name}'")),
+        None => Ok(fields.into()),
+    }
 }
 
 /// Why the operator ended.
@@ -84,6 +108,10 @@ pub fn run(args: &OperatorArgs) -> Result<(), Error> {
 }
 
 async fn serve(args: &OperatorArgs, log: Telemetry) -> Result<(), Error> {
+    let admin = Admin::new().map_err(io::Error::other)?;
+    if let Some(address) = &args.admin {
+        Bound::open(address).and_then(|port| port.serve_routes(admin.routes())).map_err(io::Error::other)?;
+    }
     let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
     let access = Access::new(Source::from_environment(variable)?).await?;
     let candidate = Candidate {
@@ -95,16 +123,25 @@ async fn serve(args: &OperatorArgs, log: Telemetry) -> Result<(), Error> {
         Some(image) => image.clone(),
         None => own_image(&access, &candidate).await.map_err(Error::Image)?,
     };
-    let (server_image, namespace) = (args.server_image.clone(), candidate.namespace.clone());
-    let settings = Settings { vedette_image, server_image, namespace };
+    let settings = Settings {
+        vedette_image,
+        server_image: args.server_image.clone(),
+        namespace: candidate.namespace.clone(),
+        lease: args.lease.clone(),
+        cluster_domain: args.cluster_domain.clone(),
+        fleet_template: args.fleet_template.clone(),
+        has_assigned_ids: args.assigned_ids,
+    };
     let namespace = args.namespace.as_deref().unwrap_or_default();
-    let got_signal = controller::run(access, namespace, settings, candidate, log).await?;
+    let got_signal = controller::run(access, namespace, settings, candidate, log, admin).await?;
     if got_signal { Ok(()) } else { Err(Error::LeaseLost) }
 }
 
-/// The image of the first container of the operator's Pod.
+/// The image of the container `operator` in the operator's Pod, or else of the first. A service mesh may put its own
+/// before it.
 async fn own_image(access: &Access, own: &Candidate) -> Result<String, kubernetes::Error> {
     let pod = Objects::<Pod>::new(access.clone(), &own.namespace).get(&own.identity, LIMIT).await?;
     let containers = pod.spec.into_iter().flat_map(|spec| spec.containers);
-    Ok(containers.filter_map(|container| container.image).next().unwrap_or_default())
+    let own = containers.min_by_key(|container| container.name != "operator");
+    Ok(own.and_then(|container| container.image).unwrap_or_default())
 }

@@ -20,7 +20,8 @@ const FOLDERS: &[&[&str]] = &[
     &["process", "notify", "history"],
     &["server"],
     &["daemon"],
-    &["http", "agent", "operator"],
+    &["http", "agent"],
+    &["operator"],
     &["app", "console", "demo", "sim", "fuzz"],
     &["cli"],
 ];

@@ -4,5 +4,5 @@ description: Creates highly available Redis and Valkey from small RedisGroup obj
 type: application
 version: 0.1.0
 appVersion: 0.1.0
-kubeVersion: ">=1.27.0-0"
+kubeVersion: ">=1.29.0-0"
 keywords: [redis, valkey, operator, failover, high-availability]

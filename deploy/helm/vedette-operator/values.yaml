@@ -10,6 +10,16 @@ imagePullSecrets: []
 # The server's image for new RedisGroups without spec.image. Empty: the default of the program.
 serverImage: ""
 
+# The DNS domain of the Kubernetes cluster, for the names in certificates. Empty: cluster.local.
+clusterDomain: ""
+
+# true: Pods name no user and no group, because the Kubernetes cluster assigns them, as OpenShift does.
+assignedIds: false
+
+fleet:
+  # Any part of a Pod template. It is merged into that of the vedettes in each namespace. Their container is named vedette.
+  template: {}
+
 # true: process only the RedisGroups of the release's namespace. The operator then has a Role and no ClusterRole.
 oneNamespace: false
 
@@ -19,8 +29,8 @@ definition: true
 # A PodMonitor and alert rules for the instances of all RedisGroups. Needs the Prometheus operator.
 monitoring: false
 
-# Only the Lease holder reconciles. Additional replicas are on standby.
-replicas: 1
+# Only the Lease holder reconciles. The other takes over when that one's node is lost.
+replicas: 2
 
 resources:
   requests:

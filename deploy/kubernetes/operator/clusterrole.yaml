@@ -1,4 +1,5 @@
-# All permissions of the operator. It can't delete Secrets.
+# All permissions of the operator. It needs "delete" for each kind that it applies, because the admission plugin
+# OwnerReferencesPermissionEnforcement demands this right for a change of an object's owners.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -6,6 +7,10 @@ metadata:
   labels:
     app.kubernetes.io/name: vedette-operator
 rules:
+  # It spreads Pods over the nodes.
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [list, watch]
   - apiGroups: [vedette.dev]
     resources: [redisgroups]
     verbs: [get, list, watch]
@@ -14,24 +19,24 @@ rules:
     verbs: [patch]
   - apiGroups: [""]
     resources: [configmaps, secrets, serviceaccounts, services]
-    verbs: [get, list, watch, create, patch]
+    verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [apps]
     resources: [statefulsets]
     # It deletes a StatefulSet without its Pods and creates it again when the volumes grow.
     verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
-    verbs: [get, list, watch, create, patch]
+    verbs: [get, list, watch, create, patch, delete]
   # For spec.tls.issuer.
   - apiGroups: [cert-manager.io]
     resources: [certificates]
-    verbs: [get, create, patch]
+    verbs: [get, create, patch, delete]
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
-    verbs: [get, list, watch, create, patch]
+    verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [rbac.authorization.k8s.io]
     resources: [roles, rolebindings]
-    verbs: [get, create, patch]
+    verbs: [get, create, patch, delete]
   - apiGroups: [""]
     resources: [pods]
     # It annotates the Pods of a StatefulSet that it takes over.
@@ -53,4 +58,5 @@ rules:
     verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [events.k8s.io]
     resources: [events]
-    verbs: [create, patch]
+    # Events tell it why a Pod wasn't created.
+    verbs: [list, create, patch]

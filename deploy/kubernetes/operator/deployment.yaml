@@ -5,8 +5,8 @@ metadata:
   labels:
     app.kubernetes.io/name: vedette-operator
 spec:
-  # Only the Lease holder reconciles. Additional replicas are on standby.
-  replicas: 1
+  # Only the Lease holder reconciles. The other takes over when that one's node is lost.
+  replicas: 2
   selector:
     matchLabels:
       app.kubernetes.io/name: vedette-operator
@@ -16,6 +16,15 @@ spec:
         app.kubernetes.io/name: vedette-operator
     spec:
       serviceAccountName: vedette-operator
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    app.kubernetes.io/name: vedette-operator
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -27,12 +36,21 @@ spec:
           image: vedette
           imagePullPolicy: IfNotPresent
           # The fleets and the Pods of the instances use the same image.
-          args: [operator]
+          args: [operator, "--admin=[::]:9355"]
           env:
             - name: POD_NAME
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
+          ports:
+            - {name: admin, containerPort: 9355}
+          livenessProbe:
+            httpGet: {path: /live, port: admin}
+            timeoutSeconds: 5
+          readinessProbe:
+            httpGet: {path: /ready, port: admin}
+            periodSeconds: 2
+            timeoutSeconds: 3
           resources:
             requests:
               cpu: 20m

@@ -1,53 +1,53 @@
 //! Events about a group, which `kubectl describe` shows.
 
-use k8s_openapi::api::core::v1::ObjectReference;
-use k8s_openapi::api::events::v1::Event;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, ObjectMeta};
+use kube::Resource as _;
+use kube::runtime::events::{Event, EventType, Recorder, Reporter};
+use tokio::time::timeout;
 
 use super::{LIMIT, Operator};
-use crate::daemon::random;
-use crate::kubernetes::Events;
-use crate::operator::types::{API_GROUP, GroupStatus, KIND, RedisGroup, VERSION};
+use crate::operator::types::{Condition, GroupStatus, RedisGroup};
 use crate::types::action::Level;
 use crate::types::text::cut;
 
 /// Longest note that the API server accepts, in bytes.
 const LONGEST_NOTE: usize = 1024;
+/// The conditions whose changes are reported.
+const REPORTED: [&str; 3] = ["Ready", "Spread", "PasswordClean"];
+/// Reasons that need a person's attention, although they may end by themselves.
+const WARNINGS: [&str; 4] = ["NodeLost", "InstanceUnreachable", "Crowded", "LineFeed"];
 
 impl Operator {
-    /// Creates an Event if the reason of the condition `Ready` has changed.
+    /// Creates an Event for each condition whose reason has changed.
     pub(super) async fn notify(&self, group: &RedisGroup, new: &GroupStatus) {
-        let Some(ready) = new.condition("Ready") else { return };
-        if group.status.condition("Ready").is_some_and(|known| known.reason == ready.reason) {
-            return;
+        for condition in &new.conditions {
+            let is_known =
+                group.status.condition(&condition.kind).is_some_and(|known| known.reason == condition.reason);
+            if REPORTED.contains(&condition.kind.as_str()) && !is_known {
+                let is_stalled = condition.kind == "Ready" && new.condition("Stalled").is_some();
+                self.publish(group, condition, is_stalled || WARNINGS.contains(&condition.reason.as_str()))
+                    .await;
+            }
         }
-        let kind = if new.condition("Stalled").is_some() { "Warning" } else { "Normal" };
+    }
+
+    async fn publish(&self, group: &RedisGroup, condition: &Condition, is_warning: bool) {
         let event = Event {
-            metadata: ObjectMeta {
-                name: Some(format!("{}.{}", group.name(), random::hex40())),
-                namespace: Some(group.namespace().to_owned()),
-                ..ObjectMeta::default()
-            },
-            event_time: Some(MicroTime(jiff::Timestamp::now())),
-            action: Some(ready.reason.clone()),
-            reason: Some(ready.reason.clone()),
-            note: Some(cut(&ready.message, LONGEST_NOTE).to_owned()),
-            type_: Some(kind.to_owned()),
-            regarding: Some(ObjectReference {
-                api_version: Some(format!("{API_GROUP}/{VERSION}")),
-                kind: Some(KIND.to_owned()),
-                name: Some(group.name().to_owned()),
-                namespace: Some(group.namespace().to_owned()),
-                uid: Some(group.uid().to_owned()),
-                ..ObjectReference::default()
-            }),
-            reporting_controller: Some("vedette.dev/operator".to_owned()),
-            reporting_instance: Some(self.identity.clone()),
-            ..Event::default()
+            type_: if is_warning { EventType::Warning } else { EventType::Normal },
+            reason: condition.reason.clone(),
+            note: Some(cut(&condition.message, LONGEST_NOTE).to_owned()),
+            action: condition.reason.clone(),
+            secondary: None,
         };
+        // A recorder that is kept would count this as a repetition of the last Event with the reason, and keep its text.
+        let reporter =
+            Reporter { controller: "vedette.dev/operator".to_owned(), instance: Some(self.identity.clone()) };
+        let recorder = Recorder::new(self.client.clone(), reporter);
         // The status has the same text, so a lost Event is only logged.
-        if let Err(error) = Events::new(self.access.clone(), group.namespace()).create(&event, LIMIT).await {
-            self.log.line(Level::Verbose, None, &error.to_string());
-        }
+        let error = match timeout(LIMIT, recorder.publish(&event, &group.object_ref(&()))).await {
+            Ok(Ok(())) => return,
+            Ok(Err(error)) => error.to_string(),
+            Err(error) => error.to_string(),
+        };
+        self.log.line(Level::Verbose, None, &format!("An Event can't be written: {error}"));
     }
 }

@@ -57,8 +57,9 @@ fn holder(lease: &Lease) -> &str {
     lease.spec.as_ref().and_then(|spec| spec.holder_identity.as_deref()).unwrap_or_default()
 }
 
-/// Waits until the Lease is free, or its holder has not renewed it for its whole duration, and acquires it.
-pub(super) async fn acquire(leases: &Leases, candidate: &Candidate, log: &Telemetry) {
+/// Waits until the Lease is free, or its holder has not renewed it for its whole duration, and acquires it. Calls
+/// `on_answer` after each round in which the API server has answered.
+pub(super) async fn acquire(leases: &Leases, candidate: &Candidate, log: &Telemetry, on_answer: impl Fn()) {
     // The last version that was seen, and since when. The clocks of two nodes are never compared.
     let mut seen: Option<(String, Instant)> = None;
     let mut logged = String::new();
@@ -85,6 +86,9 @@ pub(super) async fn acquire(leases: &Leases, candidate: &Candidate, log: &Teleme
             }
             Err(error) => Err(error),
         };
+        if written.is_ok() {
+            on_answer();
+        }
         match written {
             Ok(Some(_)) => return,
             Ok(None) => {}

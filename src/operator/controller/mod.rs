@@ -1,49 +1,57 @@
 //! Watches the objects and carries out the plans.
 //!
 //! The watches only say which group may have changed. Each plan is made from objects that were read after the
-//! last write, so that no decision rests on an old cache.
+//! last write, so that no decision about a group's data rests on an old cache.
 
+mod admin;
 mod events;
 mod leader;
-mod queue;
+mod read;
 mod reconcile;
-mod settings;
+mod servers;
 mod watches;
 
-use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::{StreamExt as _, stream};
+use kube::Client;
+use kube::runtime::Controller;
+use kube::runtime::controller::{Action, Config};
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::sync::Semaphore;
+use tokio::time::Instant;
 
+pub(super) use self::admin::Admin;
 pub(super) use self::leader::Candidate;
-use self::queue::Queue;
-use super::plan::Settings;
+use self::watches::Watched;
+use super::plan::id;
 use super::render::MANAGER;
-use crate::kubernetes::{Access, Documents, Leases};
+use super::settings::Settings;
+use super::types::{API_GROUP, KIND, RedisGroup, VERSION};
+use crate::kubernetes::{Access, Documents, Error, Leases, ObjectId};
 use crate::telemetry::Telemetry;
 use crate::types::action::Level;
 
 /// Timeout of each request.
 const LIMIT: Duration = Duration::from_secs(10);
 /// Groups that are processed at the same time.
-const CONCURRENT_RECONCILES: usize = 8;
+const CONCURRENT_RECONCILES: u16 = 8;
+/// A group waits this long after each event, so that events of the same moment are processed together.
+const BATCH_DELAY: Duration = Duration::from_millis(20);
 /// How often the credentials are read again.
 const CREDENTIALS_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Namespace and name of a RedisGroup.
-type Key = (String, String);
-
-/// The running operator.
+/// The active operator.
 struct Operator {
     access: Access,
+    client: Client,
     documents: Documents,
     settings: Settings,
     log: Telemetry,
     /// The name that Events report.
     identity: String,
-    queue: Queue,
+    watched: Watched,
+    admin: Admin,
 }
 
 /// Runs the operator until it receives SIGTERM or SIGINT (true), or has lost its Lease (false). An empty
@@ -54,26 +62,41 @@ pub(super) async fn run(
     settings: Settings,
     candidate: Candidate,
     log: Telemetry,
+    admin: Admin,
 ) -> std::io::Result<bool> {
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     let leases = Leases::new(access.clone(), &candidate.namespace);
     tokio::task::spawn_local(refresh_credentials(access.clone(), log.clone()));
+    tokio::task::spawn_local(admin.clone().beat());
     let work = async {
         log.line(Level::Notice, None, "Waiting for the operator's Lease");
-        leader::acquire(&leases, &candidate, &log).await;
+        leader::acquire(&leases, &candidate, &log, || admin.set_ready()).await;
         log.line(Level::Notice, None, "This operator is active");
-        let operator = Rc::new(Operator {
-            documents: Documents::new(access.clone(), MANAGER),
+        let client = access.client();
+        let (watched, due) = watches::begin(&client, namespace, &log);
+        admin.set_active(watched.groups.clone());
+        let config = Config::default().debounce(BATCH_DELAY).concurrency(CONCURRENT_RECONCILES);
+        let controller = Controller::for_stream(stream::pending(), watched.groups.clone()).reconcile_on(due);
+        let documents = Documents::new(access.clone(), MANAGER);
+        let (log, identity) = (log.clone(), candidate.identity.clone());
+        let operator = Arc::new(Operator {
             access,
+            client,
+            documents,
             settings,
             log: log.clone(),
-            identity: candidate.identity.clone(),
-            queue: Queue::default(),
+            identity,
+            watched,
+            admin,
         });
-        watches::begin(&operator, namespace);
+        let after_error = |group: Arc<RedisGroup>, error: &Error, operator: Arc<Operator>| {
+            Action::requeue(operator.after_error(&group, error))
+        };
+        // Its results are those that `after_error` has logged, and groups that were deleted while they waited.
+        let results = controller.with_config(config).run(reconcile, after_error, operator);
         tokio::select! {
             () = leader::keep(&leases, &candidate, &log) => {}
-            () = process(&operator) => {}
+            () = results.for_each(|_| async {}) => {}
         }
     };
     let got_signal = tokio::select! {
@@ -87,19 +110,15 @@ pub(super) async fn run(
     Ok(got_signal)
 }
 
-/// Reconciles the queued groups in an endless loop.
-async fn process(operator: &Rc<Operator>) {
-    let permits = Arc::new(Semaphore::new(CONCURRENT_RECONCILES));
-    loop {
-        let Ok(permit) = permits.clone().acquire_owned().await else { return };
-        let key = operator.queue.next().await;
-        let operator = operator.clone();
-        tokio::task::spawn_local(async move {
-            let again = operator.reconcile(&key).await;
-            operator.queue.finish(&key, again);
-            drop(permit);
-        });
-    }
+async fn reconcile(group: Arc<RedisGroup>, operator: Arc<Operator>) -> Result<Action, Error> {
+    let started_at = Instant::now();
+    let result = operator.reconcile(&group).await;
+    operator.admin.count(result.is_ok(), started_at.elapsed());
+    Ok(result?.map_or_else(Action::await_change, Action::requeue))
+}
+
+fn group_id(group: &RedisGroup) -> ObjectId {
+    id(group, &format!("{API_GROUP}/{VERSION}"), KIND, group.name())
 }
 
 async fn refresh_credentials(access: Access, log: Telemetry) {

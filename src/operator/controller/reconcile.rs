@@ -1,21 +1,15 @@
-//! Reads what exists of a group, and carries out its plan.
+//! Carries out the plan of a group.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use kube::api::PropagationPolicy;
 use serde_json::json;
-use tokio::task::JoinSet;
 
-use super::{Key, LIMIT, Operator};
-use crate::daemon::random;
-use crate::kubernetes::{Error, FIELD_MANAGER, Failure, ObjectId};
-use crate::operator::plan::{
-    NewPasswords, Observed, Plan, Step, adopted, ids, is_certificate, keep_plain_port, live, plan,
-    postpone_requirement, refused,
-};
-use crate::operator::render::{fleet, selector};
-use crate::operator::types::{API_GROUP, GroupStatus, KIND, RedisGroup, VERSION};
+use super::servers::Connections;
+use super::{LIMIT, Operator, group_id};
+use crate::kubernetes::{Error, FIELD_MANAGER, Failure, Leases, ObjectId};
+use crate::operator::plan::{Observed, Plan, Step, TRIED, has_two_budgets, is_certificate, plan, refused};
+use crate::operator::types::{GroupStatus, RedisGroup};
 use crate::types::action::Level;
 use crate::types::objects::LEAVING;
 
@@ -27,139 +21,75 @@ const RETRY: Duration = Duration::from_secs(1);
 
 impl Operator {
     /// Does the next steps for a group. Returns when it is due again, if nothing changes before.
-    pub(super) async fn reconcile(&self, key: &Key) -> Option<Duration> {
-        match self.try_reconcile(key).await {
-            Ok(again) => again,
-            // Another program changed, created or deleted the object in the same moment.
-            Err(error)
-                if matches!(
-                    error.failure,
-                    Failure::Conflict | Failure::Exists | Failure::NotFound | Failure::Throttled
-                ) =>
-            {
-                self.log_for_group(key, Level::Verbose, &error.to_string());
-                Some(error.retry_after.unwrap_or(RETRY))
-            }
-            Err(error) => {
-                self.log_for_group(key, Level::Warning, &error.to_string());
-                Some(error.retry_after.unwrap_or(RETRY))
-            }
+    pub(super) async fn reconcile(&self, watched: &RedisGroup) -> Result<Option<Duration>, Error> {
+        let mut servers = Connections::default();
+        let Some((group, mut seen)) = self.read(watched, &mut servers).await? else { return Ok(None) };
+        let mut next = plan(&group, &seen, &self.settings);
+        if next.status.is_none() {
+            self.send(&group, &next.steps, &mut servers, &mut seen).await;
+            next = plan(&group, &seen, &self.settings);
         }
-    }
-
-    pub(super) fn log_for_group(&self, (namespace, name): &Key, level: Level, text: &str) {
-        self.log.line(level, None, &format!("RedisGroup '{namespace}/{name}': {text}"));
-    }
-
-    async fn try_reconcile(&self, key: &Key) -> Result<Option<Duration>, Error> {
-        let Some((group, seen)) = self.read(key).await? else { return Ok(None) };
-        let Plan { steps, status: mut new, again } = plan(&group, &seen, &self.settings);
+        let Plan { steps, status: Some(status), again } = next else { return Ok(Some(RETRY)) };
         for step in &steps {
-            if let Err(error) = self.carry_out(key, step).await {
-                if matches!(step, Step::Evict(..)) && error.failure == Failure::Throttled {
-                    let why = format!(" as soon as a PodDisruptionBudget allows it ({error})");
-                    let concerned =
-                        new.conditions.iter_mut().filter(|condition| condition.kind != "Available");
-                    concerned.for_each(|condition| condition.message.push_str(&why));
-                    self.report(key, &group, &new).await?;
-                    return Ok(Some(error.retry_after.unwrap_or(RETRY)));
-                }
-                let is_unknown = error.failure == Failure::NotFound && is_certificate(step);
-                // Server-side apply answers an unknown field, or a value of a wrong type, with status 500.
-                let is_malformed = error.message.contains("failed to create typed patch object");
-                if !is_unknown
-                    && !is_malformed
-                    && !matches!(error.failure, Failure::Invalid | Failure::Refused)
-                {
-                    return Err(error);
-                }
-                // For example a wrong field in spec.template, or volumes that can't grow.
-                let new = refused(&group, &seen, new, step, &error.to_string());
-                self.report(key, &group, &new).await?;
-                return Ok(Some(NOT_READY_INTERVAL));
+            if let Err(error) = self.carry_out(&group, step).await {
+                let (status, wait) = after_refusal(&group, &seen, status, step, error)?;
+                self.report(&group, &status).await?;
+                return Ok(Some(wait));
             }
         }
-        self.report(key, &group, &new).await?;
-        Ok(if steps.is_empty() {
-            let is_ready = new.condition("Ready").is_some_and(|ready| ready.status == "True");
-            again.into_iter().chain((!is_ready).then_some(NOT_READY_INTERVAL)).min()
-        } else {
-            Some(Duration::ZERO)
-        })
+        self.report(&group, &status).await?;
+        let is_well = |kind| status.condition(kind).is_some_and(|condition| condition.status == "True");
+        let is_at_rest = is_well("Ready") && (is_well("Available") || group.spec.replicas == 0);
+        let poll =
+            if steps.is_empty() { (!is_at_rest).then_some(NOT_READY_INTERVAL) } else { Some(Duration::ZERO) };
+        Ok(again.into_iter().chain(poll).min())
+    }
+
+    /// Logs why a reconcile has failed. Returns when it is repeated.
+    pub(super) fn after_error(&self, group: &RedisGroup, error: &Error) -> Duration {
+        // Another program changed, created or deleted the object in the same moment.
+        let is_race = matches!(
+            error.failure,
+            Failure::Conflict | Failure::Exists | Failure::NotFound | Failure::Throttled
+        );
+        self.log_for_group(group, if is_race { Level::Verbose } else { Level::Warning }, &error.to_string());
+        error.retry_after.unwrap_or(RETRY)
+    }
+
+    fn log_for_group(&self, group: &RedisGroup, level: Level, text: &str) {
+        self.log.line(level, None, &format!("RedisGroup '{}/{}': {text}", group.namespace(), group.name()));
+    }
+
+    /// Sends the commands among the steps, and adds the replies to `seen`.
+    async fn send(&self, group: &RedisGroup, steps: &[Step], servers: &mut Connections, seen: &mut Observed) {
+        for step in steps {
+            let Step::Send(pod, commands) = step else { continue };
+            let Some(answer) = seen.servers.answers.get_mut(pod) else { continue };
+            let log = |what: &str| {
+                self.log_for_group(group, Level::Notice, &format!("changed {what} of the Pod '{pod}'"));
+            };
+            servers.tell(pod, commands, answer, log).await;
+        }
+        seen.servers.are_told = true;
     }
 
     /// Writes the status if it has changed.
-    async fn report(&self, key: &Key, group: &RedisGroup, new: &GroupStatus) -> Result<(), Error> {
+    async fn report(&self, group: &RedisGroup, new: &GroupStatus) -> Result<(), Error> {
         if *new == group.status {
             return Ok(());
         }
         let status = serde_json::to_value(new).unwrap_or_default();
-        self.documents.patch_status(&group_id(key), &status, LIMIT).await?;
+        self.documents.patch_status(&group_id(group), &status, LIMIT).await?;
         let reason = new.condition("Ready").map_or("", |ready| &ready.reason);
-        self.log_for_group(key, Level::Notice, &format!("wrote the status: {reason}, {} ready", new.ready));
         self.notify(group, new).await;
+        self.log_for_group(group, Level::Notice, &format!("wrote the status: {reason}, {} ready", new.ready));
         Ok(())
     }
 
-    /// Reads everything that the plan depends on. `None` if the group doesn't exist or is being deleted.
-    async fn read(&self, key: &Key) -> Result<Option<(RedisGroup, Observed)>, Error> {
-        let (_, name) = key;
-        let id = group_id(key);
-        let listed = self.documents.list(&id, "", LIMIT).await?;
-        // Parsing should not fail: the API server validates each object against the CRD.
-        let groups = listed.into_iter().filter_map(|group| serde_json::from_value::<RedisGroup>(group).ok());
-        let mut groups: Vec<RedisGroup> =
-            groups.filter(|group| group.metadata.deletion_timestamp.is_none()).collect();
-        groups.sort_by(|one, other| one.uid().cmp(other.uid()));
-        let Some(mut group) = groups.iter().find(|group| group.name() == name).cloned() else {
-            return Ok(None);
-        };
-        let mut reads = JoinSet::new();
-        for id in ids(&group) {
-            let documents = self.documents.clone();
-            reads.spawn(async move { documents.get(&id, LIMIT).await.map(|object| (id, object)) });
-        }
-        let mut objects = BTreeMap::new();
-        while let Some(read) = reads.join_next().await {
-            // A task of this kind neither panics nor is cancelled.
-            let Ok(read) = read else { continue };
-            if let (id, Some(object)) = read? {
-                objects.insert(id, object);
-            }
-        }
-        let now = jiff::Timestamp::now();
-        let new_passwords = NewPasswords {
-            default_user: random::hex40(),
-            fleet: random::hex40(),
-            operator: random::hex40(),
-            seed: random::hex40(),
-        };
-        let mut seen = Observed { groups, objects, now, new_passwords, ..Observed::default() };
-        group.adopted = adopted(&group, &seen);
-        let kind =
-            |kind: &str| ObjectId { api_version: "v1".to_owned(), kind: kind.to_owned(), ..id.clone() };
-        let labels = selector(&group);
-        let labels = labels.as_object().into_iter().flatten();
-        let selector: Vec<String> =
-            labels.map(|(name, value)| format!("{name}={}", value.as_str().unwrap_or_default())).collect();
-        let selector = selector.join(",");
-        seen.pods = self.documents.list(&kind("Pod"), &selector, LIMIT).await?;
-        seen.members = self.documents.list(&kind("Pod"), fleet::MEMBERS, LIMIT).await?;
-        seen.claims = match &group.spec.storage {
-            Some(_) => self.documents.list(&kind("PersistentVolumeClaim"), &selector, LIMIT).await?,
-            None => Vec::new(),
-        };
-        seen.pods.sort_by_key(|pod| pod["metadata"]["name"].to_string());
-        keep_plain_port(&mut group, &seen.pods);
-        postpone_requirement(&mut group, &seen);
-        if let Some(live) = live(&group, &seen) {
-            seen.applied = self.configure(key, &live, &seen.pods).await;
-        }
-        Ok(Some((group, seen)))
-    }
-
-    async fn carry_out(&self, key: &Key, step: &Step) -> Result<(), Error> {
+    async fn carry_out(&self, group: &RedisGroup, step: &Step) -> Result<(), Error> {
         let text = match step {
+            // Commands have plans of their own.
+            Step::Send(..) => return Ok(()),
             Step::Create(object) => {
                 self.documents.create(object, FIELD_MANAGER, LIMIT).await?;
                 format!("created the {}", described(&ObjectId::of(object)))
@@ -172,6 +102,16 @@ impl Operator {
                 self.documents.patch(secret, &json!({"stringData": {"password": password}}), LIMIT).await?;
                 format!("copied the password to the {}", described(secret))
             }
+            Step::SetOwners(lease) => {
+                Leases::new(self.access.clone(), group.namespace()).replace(lease, LIMIT).await?;
+                "added owners to its Lease".to_owned()
+            }
+            Step::NoteSpreading(set, note) => {
+                self.documents
+                    .patch(set, &json!({"metadata": {"annotations": {TRIED: note}}}), LIMIT)
+                    .await?;
+                format!("noted the placement of the Pods on the {}", described(set))
+            }
             Step::Leave(pod) => {
                 let patch = json!({"metadata": {"annotations": {LEAVING: "yes"}}});
                 self.documents.patch(pod, &patch, LIMIT).await?;
@@ -183,10 +123,7 @@ impl Operator {
             }
             Step::Abandon(pod, uid) => {
                 self.documents.evict(pod, uid, Some(0), LIMIT).await?;
-                format!(
-                    "deleted the {} by force, because its node doesn't confirm the deletion",
-                    described(pod)
-                )
+                format!("deleted the {} by force, because its node doesn't answer", described(pod))
             }
             Step::DeleteClaim(claim, uid) => {
                 self.documents.delete(claim, uid, PropagationPolicy::Background, LIMIT).await?;
@@ -202,7 +139,7 @@ impl Operator {
                 format!("deleted the {} without its Pods, to create it again", described(set))
             }
         };
-        self.log_for_group(key, Level::Notice, &text);
+        self.log_for_group(group, Level::Notice, &text);
         Ok(())
     }
 }
@@ -211,11 +148,29 @@ fn described(id: &ObjectId) -> String {
     format!("{} '{}'", id.kind, id.name)
 }
 
-fn group_id((namespace, name): &Key) -> ObjectId {
-    ObjectId {
-        api_version: format!("{API_GROUP}/{VERSION}"),
-        kind: KIND.to_owned(),
-        namespace: namespace.clone(),
-        name: name.clone(),
+/// The status after a step has failed, and the time until the next attempt. The error is one that says nothing about
+/// the group.
+fn after_refusal(
+    group: &RedisGroup,
+    seen: &Observed,
+    mut status: GroupStatus,
+    step: &Step,
+    error: Error,
+) -> Result<(GroupStatus, Duration), Error> {
+    if matches!(step, Step::Evict(..)) && error.failure == Failure::Throttled {
+        let why = format!(" as soon as a PodDisruptionBudget allows it ({error})");
+        let concerned =
+            status.conditions.iter_mut().filter(|one| one.kind == "Ready" || one.kind == "Reconciling");
+        concerned.for_each(|condition| condition.message.push_str(&why));
+        return Ok((status, error.retry_after.unwrap_or(RETRY)));
     }
+    let is_unknown = error.failure == Failure::NotFound && is_certificate(step);
+    // The API server answers an unknown field, a value of a wrong type, and two budgets with status 500.
+    let is_malformed =
+        error.message.contains("failed to create typed patch object") || has_two_budgets(&error.message);
+    if !is_unknown && !is_malformed && !matches!(error.failure, Failure::Invalid | Failure::Refused) {
+        return Err(error);
+    }
+    // For example a wrong field in spec.template, or volumes that can't grow.
+    Ok((refused(group, seen, status, step, &error.to_string()), NOT_READY_INTERVAL))
 }

@@ -1,123 +1,233 @@
-//! Finds out which groups may have changed. Only the metadata of their objects is watched.
+//! Finds out which groups may have changed. Of their objects only the metadata is watched.
 
-use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::rc::Rc;
+use std::fmt::Debug;
+use std::future::ready;
+use std::sync::Arc;
 
+use futures_util::stream::{self, BoxStream, Stream, StreamExt as _};
 use k8s_openapi::api::apps::v1::StatefulSet;
-use k8s_openapi::api::core::v1::{ConfigMap, Pod, Secret, Service};
+use k8s_openapi::api::core::v1::{ConfigMap, Node, NodeSpec, NodeStatus, Pod, Secret, Service};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use kube::core::PartialObjectMeta;
+use kube::core::{NamespaceResourceScope, PartialObjectMeta};
+use kube::runtime::reflector::store::Writer;
+use kube::runtime::reflector::{ObjectRef, Store};
+use kube::runtime::watcher::{Config, Event};
+use kube::runtime::{WatchStreamExt as _, watcher};
+use kube::{Api, Client, Resource};
+use serde::de::DeserializeOwned;
 
-use super::{Key, Operator};
-use crate::kubernetes::{Error, Kind, Objects, Seen, Trim};
-use crate::operator::render::{GROUP_LABEL, MANAGED_BY};
+use crate::operator::plan::{is_ready_node, keeper};
+use crate::operator::render::{GROUP_LABEL, MANAGED_BY, fleet};
 use crate::operator::types::RedisGroup;
+use crate::telemetry::Telemetry;
 use crate::types::action::Level;
 
 /// Leaves out Secrets that no group uses, and of which a Kubernetes cluster can have thousands.
 const SECRET_TYPES: &str = "type!=helm.sh/release.v1,type!=kubernetes.io/service-account-token";
+/// An annotation with a copy of the whole object.
+const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
-/// What the watches keep of a group. The operator's own changes of the status don't change it.
-#[derive(Clone, PartialEq, Eq)]
-struct Summary {
-    generation: i64,
-    may_change: bool,
-    /// The Secrets that the spec names.
-    secrets: Vec<String>,
+type Groups = Vec<Arc<RedisGroup>>;
+type Due = BoxStream<'static, Groups>;
+
+/// The groups and the nodes, as the watches have shown them.
+#[derive(Clone)]
+pub(super) struct Watched {
+    pub(super) groups: Store<RedisGroup>,
+    nodes: Store<Node>,
 }
 
-/// The known groups, and the operator whose queue they are added to.
-struct Watches {
-    operator: Rc<Operator>,
-    namespace: String,
-    groups: RefCell<BTreeMap<Key, Summary>>,
-}
-
-/// Opens all watches.
-pub(super) fn begin(operator: &Rc<Operator>, namespace: &str) {
-    let (operator, namespace) = (operator.clone(), namespace.to_owned());
-    let watches = Rc::new(Watches { operator, namespace, groups: RefCell::default() });
-    tokio::task::spawn_local(watches.clone().follow_groups());
-    let managed = format!("{}={}", MANAGED_BY.0, MANAGED_BY.1);
-    macro_rules! follow {
-        ($($kind:ty),*) => {
-            $(tokio::task::spawn_local(watches.clone().follow::<PartialObjectMeta<$kind>>(managed.clone(), ""));)*
+impl Watched {
+    /// The groups of a namespace that aren't being deleted, sorted by uid.
+    pub(super) fn groups_in(&self, namespace: &str) -> Groups {
+        let stays = |group: &RedisGroup| {
+            group.namespace() == namespace && group.metadata.deletion_timestamp.is_none()
         };
+        let mut groups = self.groups.state_filter(stays);
+        groups.sort_by(|one, other| one.uid().cmp(other.uid()));
+        groups
     }
-    follow!(Pod, StatefulSet, Service, ConfigMap, PodDisruptionBudget, NetworkPolicy);
-    // The user's Secrets have no label of the operator.
-    tokio::task::spawn_local(watches.follow::<PartialObjectMeta<Secret>>(String::new(), SECRET_TYPES));
+
+    pub(super) fn nodes(&self) -> Vec<Arc<Node>> {
+        self.nodes.state()
+    }
+
+    /// The group with this name, if it exists, and the one that writes the fleet of its namespace.
+    fn with_keeper(&self, namespace: &str, name: &str) -> Groups {
+        let all = self.groups_in(namespace);
+        let keeper = keeper(&all).map(|keeper| keeper.name().to_owned());
+        all.into_iter()
+            .filter(|group| group.name() == name || Some(group.name()) == keeper.as_deref())
+            .collect()
+    }
+
+    /// The groups whose plans depend on an object. `is_shared`: all groups read such an object of the fleet.
+    fn concerned_by(&self, object: &ObjectMeta, is_shared: bool) -> Groups {
+        let namespace = object.namespace.as_deref().unwrap_or_default();
+        let label = |label: &str| object.labels.as_ref()?.get(label).map(String::as_str);
+        // The Pods of the fleet have only the labels of its manifests.
+        let is_managed =
+            label(MANAGED_BY.0) == Some(MANAGED_BY.1) || label("app.kubernetes.io/name") == Some(fleet::NAME);
+        if is_managed && label(GROUP_LABEL).is_none() && !is_shared {
+            return self.with_keeper(namespace, "");
+        }
+        let reads = |group: &Arc<RedisGroup>| {
+            is_managed && label(GROUP_LABEL).is_none_or(|name| name == group.name())
+                || object.name.as_ref().is_some_and(|name| group.named_secrets().contains(name))
+        };
+        self.groups_in(namespace).into_iter().filter(reads).collect()
+    }
 }
 
-impl Watches {
-    async fn follow_groups(self: Rc<Self>) {
-        let mut watch = Objects::<RedisGroup>::new(self.operator.access.clone(), &self.namespace).watch("");
-        let key = |group: &RedisGroup| (group.namespace().to_owned(), group.name().to_owned());
-        let note = |group: &RedisGroup| {
-            let summary = Summary {
-                generation: group.metadata.generation.unwrap_or_default(),
-                may_change: group.may_change(),
-                secrets: group.named_secrets(),
+/// What all watches need.
+struct Watches<'w> {
+    client: &'w Client,
+    /// Empty for all namespaces.
+    namespace: &'w str,
+    log: &'w Telemetry,
+    watched: Watched,
+}
+
+/// Opens all watches. They run while the stream of the groups that are due is read.
+pub(super) fn begin(
+    client: &Client,
+    namespace: &str,
+    log: &Telemetry,
+) -> (Watched, impl Stream<Item = ObjectRef<RedisGroup>> + Send + use<>) {
+    let (groups, nodes) = (Writer::default(), Writer::default());
+    let watched = Watched { groups: groups.as_reader(), nodes: nodes.as_reader() };
+    let watches = Watches { client, namespace, log, watched: watched.clone() };
+    let managed = || Config::default().labels(&format!("{}={}", MANAGED_BY.0, MANAGED_BY.1));
+    let mut all = vec![
+        watches.groups(groups),
+        watches.objects::<Pod>(managed(), true),
+        watches.objects::<Pod>(Config::default().labels(fleet::MEMBERS), true),
+        watches.objects::<StatefulSet>(managed(), false),
+        watches.objects::<Service>(managed(), false),
+        watches.objects::<ConfigMap>(managed(), false),
+        watches.objects::<PodDisruptionBudget>(managed(), false),
+        watches.objects::<NetworkPolicy>(managed(), false),
+        // The user's Secrets have no label of the operator.
+        watches.objects::<Secret>(Config::default().fields(SECRET_TYPES), true),
+    ];
+    // A Role gives no right to read nodes.
+    all.extend(namespace.is_empty().then(|| watches.nodes(nodes)));
+    let due = stream::select_all(all).flat_map(stream::iter);
+    (watched, due.map(|group| ObjectRef::new(group.name()).within(group.namespace())))
+}
+
+impl Watches<'_> {
+    fn api<K: Resource<DynamicType = (), Scope = NamespaceResourceScope>>(&self) -> Api<K> {
+        match self.namespace {
+            "" => Api::all(self.client.clone()),
+            namespace => Api::namespaced(self.client.clone(), namespace),
+        }
+    }
+
+    /// The events of a watch that is opened again after each error. An error is logged once.
+    fn events<K>(&self, api: Api<K>, config: Config) -> BoxStream<'static, Event<K>>
+    where
+        K: Resource<DynamicType = ()> + Clone + DeserializeOwned + Debug + Send + 'static,
+    {
+        let (log, mut logged) = (self.log.clone(), String::new());
+        let events = watcher(api, config).default_backoff().filter_map(move |event| {
+            match &event {
+                Ok(Event::Init) => {}
+                Ok(_) => logged.clear(),
+                Err(error) => {
+                    let text = format!("The watch of {} is interrupted: {error}", K::plural(&()));
+                    if std::mem::replace(&mut logged, text.clone()) != text {
+                        log.line(Level::Warning, None, &text);
+                    }
+                }
+            }
+            ready(event.ok())
+        });
+        events.boxed()
+    }
+
+    fn groups(&self, mut store: Writer<RedisGroup>) -> Due {
+        let watched = self.watched.clone();
+        let due = self.events(self.api::<RedisGroup>(), Config::default()).map(move |event| {
+            let event = event.modify(|group| trim(&mut group.metadata));
+            let before = match &event {
+                Event::Apply(group) => watched.groups.get(&ObjectRef::from_obj(group)),
+                Event::Delete(_) | Event::Init | Event::InitApply(_) | Event::InitDone => None,
             };
-            if self.groups.borrow_mut().insert(key(group), summary.clone()) != Some(summary) {
-                self.operator.queue.add(key(group));
-            }
-        };
-        loop {
-            match watch.next().await {
-                Seen::All(groups) => {
-                    self.groups.borrow_mut().clear();
-                    groups.iter().for_each(note);
+            store.apply_watcher_event(&event);
+            match &event {
+                // The operator's own changes of the status need no plan.
+                Event::Apply(group) if before.is_some_and(|before| summary(&before) == summary(group)) => {
+                    Vec::new()
                 }
-                Seen::Changed(group) => note(&group),
-                Seen::Removed(group) => drop(self.groups.borrow_mut().remove(&key(&group))),
-                Seen::Open => {}
-                Seen::Lost(error) => self.log_lost(&error),
-            }
-        }
-    }
-
-    /// Watches the objects of one kind that match both selectors.
-    async fn follow<K: Kind + Trim>(self: Rc<Self>, labels: String, fields: &'static str) {
-        let objects = Objects::<K>::new(self.operator.access.clone(), &self.namespace);
-        let mut watch = objects.with_fields(fields).watch(&labels);
-        loop {
-            match watch.next().await {
-                // An object may have been deleted while the watch was interrupted.
-                Seen::All(_) => self.add_groups(|_, _| true),
-                Seen::Changed(object) | Seen::Removed(object) => {
-                    self.add_groups(|key, summary| concerns(object.meta(), key, summary));
+                Event::Apply(group) | Event::Delete(group) => {
+                    watched.with_keeper(group.namespace(), group.name())
                 }
-                Seen::Open => {}
-                Seen::Lost(error) => self.log_lost(&error),
+                Event::InitDone => watched.groups.state(),
+                Event::Init | Event::InitApply(_) => Vec::new(),
             }
-        }
+        });
+        due.boxed()
     }
 
-    fn add_groups(&self, is_concerned: impl Fn(&Key, &Summary) -> bool) {
-        for (key, summary) in self.groups.borrow().iter() {
-            if is_concerned(key, summary) {
-                self.operator.queue.add(key.clone());
-            }
-        }
+    fn objects<K>(&self, config: Config, is_shared: bool) -> Due
+    where
+        K: Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + Debug + Send + 'static,
+    {
+        let watched = self.watched.clone();
+        let due = self.events(self.api::<PartialObjectMeta<K>>(), config).map(move |event| match event {
+            Event::Apply(object) | Event::Delete(object) => watched.concerned_by(&object.metadata, is_shared),
+            // An object may have been deleted while the watch was interrupted.
+            Event::InitDone => watched.groups.state(),
+            Event::Init | Event::InitApply(_) => Vec::new(),
+        });
+        due.boxed()
     }
 
-    fn log_lost(&self, error: &Error) {
-        self.operator.log.line(Level::Warning, None, &format!("A watch is interrupted: {error}"));
+    /// A node that is lost changes its Pods. So a node concerns only groups that wait for a free one.
+    fn nodes(&self, mut store: Writer<Node>) -> Due {
+        let watched = self.watched.clone();
+        let due = self.events(Api::<Node>::all(self.client.clone()), Config::default()).map(move |event| {
+            let event = event.modify(trim_node);
+            let is_news = match &event {
+                Event::Apply(node) => {
+                    let before = watched.nodes.get(&ObjectRef::from_obj(node));
+                    before.is_none_or(|before| {
+                        before.spec != node.spec || is_ready_node(&before) != is_ready_node(node)
+                    })
+                }
+                Event::Delete(_) | Event::InitDone => true,
+                Event::Init | Event::InitApply(_) => false,
+            };
+            store.apply_watcher_event(&event);
+            let is_first = matches!(event, Event::InitDone);
+            watched
+                .groups
+                .state_filter(|group| is_first || is_news && group.status.condition("Spread").is_some())
+        });
+        due.boxed()
     }
 }
 
-/// Whether the plan of a group depends on an object.
-fn concerns(object: &ObjectMeta, (namespace, name): &Key, summary: &Summary) -> bool {
-    if object.namespace.as_ref() != Some(namespace) {
-        return false;
-    }
-    let label = |label: &str| object.labels.as_ref()?.get(label);
-    let is_managed = label(MANAGED_BY.0).is_some_and(|manager| manager == MANAGED_BY.1);
-    // The objects of the fleet belong to all groups of the namespace.
-    let is_own = is_managed && label(GROUP_LABEL).is_none_or(|group| group == name);
-    is_own || object.name.as_ref().is_some_and(|name| summary.secrets.contains(name))
+/// What a change by the user changes.
+fn summary(group: &RedisGroup) -> (&str, Option<i64>, Option<&BTreeMap<String, String>>) {
+    (group.uid(), group.metadata.generation, group.metadata.annotations.as_ref())
+}
+
+fn trim(metadata: &mut ObjectMeta) {
+    metadata.managed_fields = None;
+    metadata.annotations.iter_mut().for_each(|all| drop(all.remove(LAST_APPLIED)));
+}
+
+/// Keeps what decides whether a Pod can run there.
+fn trim_node(node: &mut Node) {
+    (node.metadata.managed_fields, node.metadata.annotations) = (None, None);
+    let NodeSpec { taints, unschedulable, .. } = node.spec.take().unwrap_or_default();
+    node.spec = Some(NodeSpec { taints, unschedulable, ..NodeSpec::default() });
+    let mut conditions = node.status.take().and_then(|status| status.conditions).unwrap_or_default();
+    conditions.retain(|condition| condition.type_ == "Ready");
+    node.status = Some(NodeStatus { conditions: Some(conditions), ..NodeStatus::default() });
 }

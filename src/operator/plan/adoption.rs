@@ -4,12 +4,13 @@
 //! unchanged. Then the vedettes record the primary, and the StatefulSet is replaced by the operator's. Its Pods
 //! stay, and get one rolling update. If the annotation is removed, the operator stops changing the instances.
 
-use serde_json::Value;
+use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::core::v1::Container;
 
-use super::{Observed, Problem, Step, id, is_owned};
-use crate::kubernetes::ObjectId;
-use crate::operator::render::{ADOPTED, lease_name};
-use crate::operator::types::{Adopted, RedisGroup};
+use super::model::{Observed, Problem, Step, id};
+use super::{data, live, objects, volumes};
+use crate::operator::render::ADOPTED;
+use crate::operator::types::{Adopted, PLAIN_PORT, RedisGroup};
 
 /// What the takeover needs next.
 #[derive(Clone, Debug, PartialEq)]
@@ -22,26 +23,36 @@ pub(super) enum Takeover {
     Replace(Step),
 }
 
-/// The Lease in which the vedettes record the primary.
-pub(super) fn lease(group: &RedisGroup) -> ObjectId {
-    id(group, "coordination.k8s.io/v1", "Lease", &lease_name(group))
+/// The StatefulSet of `spec.source`, until the operator has replaced it.
+pub(super) fn theirs<'s>(group: &RedisGroup, seen: &'s Observed) -> Option<&'s StatefulSet> {
+    seen.set.as_ref().filter(|set| group.spec.source.is_some() && !objects::has_owner(&set.metadata, group))
 }
 
 /// What the group keeps of its former StatefulSet. The ConfigMap records it, because that StatefulSet is deleted.
 pub(in crate::operator) fn adopted(group: &RedisGroup, seen: &Observed) -> Option<Adopted> {
     group.spec.source.as_ref()?;
-    let set = seen.objects.get(&id(group, "apps/v1", "StatefulSet", group.set_name()));
-    let record = seen.objects.get(&id(group, "v1", "ConfigMap", group.name()));
-    let recorded = || {
-        let text = record?["metadata"]["annotations"].get(ADOPTED)?.as_str()?;
-        serde_json::from_str(text).ok()
+    let existing =
+        || seen.objects.get(&id(group, "apps/v1", "StatefulSet", group.set_name())).map(Adopted::from_set);
+    let recorded = || serde_json::from_str(seen.recorded(group, ADOPTED)?).ok();
+    theirs(group, seen).and_then(|_| existing()).or_else(recorded).or_else(existing)
+}
+
+/// The image of the server in the StatefulSet of `spec.source`. Another product or version may not read its data.
+pub(super) fn source_image<'s>(group: &RedisGroup, seen: &'s Observed) -> Option<&'s str> {
+    let containers = &theirs(group, seen)?.spec.as_ref()?.template.spec.as_ref()?.containers;
+    let is_known = |name: &str| ["redis", "valkey"].contains(&name);
+    // Sentinels, exporters and proxies run beside it. The first of the best matches counts.
+    let signs = |container: &&Container| {
+        let has_port =
+            container.ports.iter().flatten().any(|port| port.container_port == i32::from(PLAIN_PORT));
+        let mut parts = container.image.iter().flat_map(|image| image.split(['/', ':', '@']));
+        (has_port, is_known(&container.name), parts.any(is_known))
     };
-    let theirs = set.filter(|set| !is_owned(group, set)).map(Adopted::from_set);
-    theirs.or_else(recorded).or_else(|| set.map(Adopted::from_set))
+    containers.iter().rev().max_by_key(signs)?.image.as_deref()
 }
 
 /// Decides what the takeover needs next.
-pub(super) fn takeover(group: &RedisGroup, set: Option<&Value>, seen: &Observed) -> Takeover {
+pub(super) fn takeover(group: &RedisGroup, seen: &Observed) -> Takeover {
     let Some(source) = &group.spec.source else { return Takeover::Done };
     let (name, set_name) = (group.name(), &source.stateful_set.name);
     let problem = |reason, message| Takeover::Wait(Problem { reason, message, is_stalled: false });
@@ -49,7 +60,7 @@ pub(super) fn takeover(group: &RedisGroup, set: Option<&Value>, seen: &Observed)
     let Some(adopted) = &group.adopted else {
         return invalid(format!("The StatefulSet '{set_name}' of spec.source doesn't exist"));
     };
-    let theirs = set.filter(|set| !is_owned(group, set));
+    let theirs = theirs(group, seen);
     if theirs.is_some() {
         if adopted.selector.is_empty() {
             return invalid(format!(
@@ -68,12 +79,16 @@ pub(super) fn takeover(group: &RedisGroup, set: Option<&Value>, seen: &Observed)
                 "spec.tls can only be added after the instances of spec.source are taken over".to_owned(),
             );
         }
-        if let Some((pod, why)) = seen.applied.unreachable.first_key_value() {
-            return problem(
-                "InstanceUnreachable",
-                format!("The operator can't log in to Pod '{pod}': {why}"),
-            );
+        if let Some(problem) = live::unreachable(group, seen) {
+            return Takeover::Wait(problem);
         }
+    }
+    if !group.may_change() && seen.set.is_none() {
+        let message = format!(
+            "The StatefulSet '{set_name}' doesn't exist. To start its instances from their volumes, run 'kubectl annotate \
+             redisgroup {name} vedette.dev/cutover=yes'"
+        );
+        return Takeover::Wait(Problem::stalled("WaitingForCutover", message));
     }
     if !group.may_change() {
         return problem(
@@ -86,8 +101,7 @@ pub(super) fn takeover(group: &RedisGroup, set: Option<&Value>, seen: &Observed)
         );
     }
     let Some(theirs) = theirs else { return Takeover::Done };
-    let recorded = seen.objects.get(&lease(group));
-    if recorded.is_none_or(|lease| lease["metadata"]["annotations"].get("vedette.dev/primary").is_none()) {
+    if !data::has_recorded_primary(seen) || data::primary(seen).is_none() {
         return problem(
             "WaitingForPrimary",
             format!(
@@ -96,6 +110,7 @@ pub(super) fn takeover(group: &RedisGroup, set: Option<&Value>, seen: &Observed)
             ),
         );
     }
-    let uid = theirs["metadata"]["uid"].as_str().unwrap_or_default().to_owned();
-    Takeover::Replace(Step::Replace(id(group, "apps/v1", "StatefulSet", set_name), uid))
+    // From now on a Pod that ends is replaced by one that loads the append-only file.
+    data::conversion(group, seen)
+        .map_or_else(|| Takeover::Replace(volumes::replacement(group, theirs)), Takeover::Wait)
 }

@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use serde_json::Value;
+use k8s_openapi::api::core::v1::Pod;
 
-use super::{Observed, Problem, id, passwords, pods};
+use super::model::{Observed, Problem};
+use super::{passwords, pods};
 use crate::link::tls;
-use crate::operator::render::{self, AUTH_CLIENTS, CONFIG_FILE, IDENTITY, TRUSTED, fleet};
+use crate::operator::render::{self, AUTH_CLIENTS, IDENTITY, TRUSTED, fleet};
 use crate::operator::types::RedisGroup;
 use crate::types::objects::TLS_CLIENT_FILE;
 
@@ -51,12 +52,12 @@ impl Certificates {
 }
 
 /// Whether an instance has certificates, and so the port with TLS.
-pub(in crate::operator) fn has_certificates(pod: &Value) -> bool {
-    pod["spec"]["volumes"].as_array().into_iter().flatten().any(|volume| volume["name"] == "tls")
+pub(super) fn has_certificates(pod: &Pod) -> bool {
+    pod.spec.iter().flat_map(|spec| spec.volumes.iter().flatten()).any(|volume| volume.name == "tls")
 }
 
 /// Without certificates, an instance can't be reached by TLS. So the port without TLS stays open until all have them.
-pub(in crate::operator) fn keep_plain_port(group: &mut RedisGroup, pods: &[Value]) {
+pub(super) fn keep_plain_port(group: &mut RedisGroup, pods: &[Pod]) {
     if let Some(tls) = &mut group.spec.tls {
         tls.plain |= !pods.iter().all(has_certificates);
     }
@@ -64,11 +65,11 @@ pub(in crate::operator) fn keep_plain_port(group: &mut RedisGroup, pods: &[Value
 
 /// Running instances require client certificates only when the vedettes present one. After that, they go on
 /// requiring them.
-pub(in crate::operator) fn postpone_requirement(group: &mut RedisGroup, seen: &Observed) {
-    let get = |kind| seen.objects.get(&id(group, "v1", kind, group.name())).unwrap_or(&Value::Null);
-    let config = get("ConfigMap")["data"][CONFIG_FILE].as_str().unwrap_or_default();
-    let is_required = config.lines().any(|line| line.split_once(' ') == Some((AUTH_CLIENTS, "yes")));
-    let is_prepared = get("Service")["metadata"]["annotations"][TLS_CLIENT_FILE].is_string()
+pub(super) fn postpone_requirement(group: &mut RedisGroup, seen: &Observed) {
+    let is_required =
+        seen.record(group).and_then(|record| render::recorded(record, AUTH_CLIENTS)) == Some("yes");
+    let annotations = seen.service.as_ref().and_then(|service| service.metadata.annotations.as_ref());
+    let is_prepared = annotations.is_some_and(|all| all.contains_key(TLS_CLIENT_FILE))
         && member_without_certificate(group, seen).is_none();
     if let Some(tls) = &mut group.spec.tls {
         tls.is_requirement_postponed = !(is_required || is_prepared || seen.pods.is_empty());
@@ -81,9 +82,11 @@ pub(super) fn member_without_certificate(group: &RedisGroup, seen: &Observed) ->
         return None;
     }
     let dir = fleet::client_dir(group);
-    let has_mount = |member: &Value| {
-        let mounts = member["spec"]["containers"][0]["volumeMounts"].as_array();
-        mounts.is_some_and(|mounts| mounts.iter().any(|mount| mount["mountPath"] == dir))
+    let has_mount = |member: &Pod| {
+        let containers = member.spec.iter().flat_map(|spec| &spec.containers);
+        containers
+            .flat_map(|container| container.volume_mounts.iter().flatten())
+            .any(|mount| mount.mount_path == dir)
     };
     let member = pods::name(seen.members.iter().find(|member| !has_mount(member))?);
     let message = format!(
@@ -97,7 +100,7 @@ pub(super) fn member_without_certificate(group: &RedisGroup, seen: &Observed) ->
 /// The certificates in the group's Secret. `None` without TLS.
 pub(super) fn certificates(group: &RedisGroup, seen: &Observed) -> Result<Option<Certificates>, Problem> {
     let Some(name) = group.tls_secret() else { return Ok(None) };
-    let secret = seen.objects.get(&id(group, "v1", "Secret", &name));
+    let secret = seen.secret(group, &name);
     let text = |key| secret.and_then(|secret| render::text(secret, key));
     if secret.is_none() && group.spec.tls.as_ref().is_some_and(|tls| tls.issuer.is_some()) {
         let message = format!(
@@ -117,15 +120,17 @@ pub(super) fn certificates(group: &RedisGroup, seen: &Observed) -> Result<Option
     let [certificate, key, authority] = KEYS.map(|key| text(key).unwrap_or_default());
     let mut identities = vec![format!("{certificate}\n{key}")];
     let former = passwords::users_secret(group, seen).and_then(|users| render::text(users, IDENTITY));
-    identities.extend(former.filter(|former| !seen.applied.has_new_certificates && *former != identities[0]));
+    identities
+        .extend(former.filter(|former| !seen.servers.have_new_certificates() && *former != identities[0]));
     Ok(Some(Certificates { certificate, authority: trusted(group, seen, &authority), identities }))
 }
 
 /// The CA certificates that the fleet and the operator trust.
 fn trusted(group: &RedisGroup, seen: &Observed, wanted: &str) -> String {
-    let record = seen.objects.get(&id(group, "v1", "ConfigMap", group.name()));
-    let known = record.and_then(|record| record["metadata"]["annotations"].get(TRUSTED)?.as_str());
-    match known.filter(|known| !seen.applied.has_new_certificates && known.len() < LONGEST_AUTHORITY) {
+    match seen
+        .recorded(group, TRUSTED)
+        .filter(|known| !seen.servers.have_new_certificates() && known.len() < LONGEST_AUTHORITY)
+    {
         Some(known) if known.contains(wanted) => known.to_owned(),
         Some(known) => format!("{wanted}\n{known}"),
         None => wanted.to_owned(),
@@ -135,8 +140,7 @@ fn trusted(group: &RedisGroup, seen: &Observed, wanted: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::operator::plan::due_in;
-    use crate::operator::plan::instances::Next;
+    use crate::operator::plan::group::due_in;
     use crate::operator::render::Passwords;
 
     #[test]
@@ -147,8 +151,8 @@ mod tests {
         let certificates = Certificates { certificate, authority: String::new(), identities: Vec::new() };
         let at = |time: &str| {
             let mut seen = Observed { now: time.parse().unwrap(), ..Observed::default() };
-            seen.applied.has_new_certificates = true;
-            let due = due_in(&seen, Next::Rest, &Passwords::default(), Some(&certificates));
+            seen.servers.are_asked = true;
+            let due = due_in(&seen, &Passwords::default(), Some(&certificates));
             (due, certificates.expired(seen.now).map(|problem| problem.reason))
         };
         assert_eq!(at("2030-01-01T23:00:00Z"), (Some(Duration::from_secs(3600)), None));

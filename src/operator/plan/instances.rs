@@ -31,8 +31,16 @@ pub(crate) struct Instances {
     pub(crate) wanted: i32,
     /// The number of instances that the StatefulSet has been given.
     pub(crate) replicas: i32,
-    /// Whether the instances have volumes. Otherwise the data is lost when all instances end.
-    pub(crate) has_volumes: bool,
+    /// The number of replicas that the primary needs for writes.
+    pub(crate) min_replicas: i32,
+    /// Whether the primary's data outlast its Pod. Otherwise they are lost when all instances end.
+    pub(crate) can_restart: bool,
+    /// Whether the primary refuses writes, and its replicas have the last one.
+    pub(crate) is_drained: bool,
+    /// Whether the running servers still write the files that the next ones load.
+    pub(crate) is_converting: bool,
+    /// The number of instances whose volumes hold the newest data, if there are such volumes.
+    pub(crate) count_to_start: Option<i32>,
     /// Whether the StatefulSet controller has seen the newest Pod template. Before that, `is_updated` has no
     /// meaning.
     pub(crate) is_observed: bool,
@@ -55,6 +63,8 @@ pub(crate) enum Next {
     Scale(i32),
     /// Evict the Pod with this ordinal. The StatefulSet controller creates it from the newest template.
     Evict(i32),
+    /// Move the role away from the primary with this ordinal, which is removed next.
+    HandOver(i32),
 }
 
 /// What is waited for.
@@ -70,21 +80,34 @@ pub(crate) enum Waiting {
     Primary,
     /// The user, who starts the switchover away from the primary with this ordinal.
     Switchover(i32),
+    /// The replicas, which receive the last writes before all instances stop.
+    Writes,
+    /// The servers, which write their append-only files.
+    Files,
+    /// The user, who must let the servers save their data before all instances can stop.
+    Persistence,
 }
 
 impl Instances {
     /// Decides the next step. Repeating a step that was already taken does no harm.
     pub(crate) fn next(&self) -> Next {
+        if self.wanted == 0 {
+            return self.stop();
+        }
         let target = self.target();
-        if self.wanted == 0 || self.replicas < target {
-            // Scaling up is always safe. With volumes, all instances may stop at once.
-            return if self.replicas == target { self.stopped() } else { Next::Scale(target) };
+        // Until there is a primary, a further volume may have old data, and a missing one the newest.
+        let least = self.count_to_start.filter(|_| !self.has_primary()).unwrap_or(target);
+        if self.replicas < least {
+            return Next::Scale(least);
         }
         if !self.is_observed {
             return Next::Wait(Waiting::Controller);
         }
         if let Some(pod) = self.outdated().find(|pod| self.is_away_already(pod)) {
             return Next::Evict(pod.ordinal);
+        }
+        if self.is_converting {
+            return Next::Wait(Waiting::Files);
         }
         let last = self.replicas - 1;
         let shrinks = self.replicas > target;
@@ -105,10 +128,14 @@ impl Instances {
             let can_go = !pod.is_updated && pod.ordinal != primary && unlinked.next().is_none() && !shrinks;
             return if can_go { Next::Evict(pod.ordinal) } else { Next::Wait(Waiting::Link(pod.ordinal)) };
         }
-        if shrinks {
+        let replica = self.outdated().filter(|pod| pod.ordinal != primary).max_by_key(|pod| pod.ordinal);
+        if shrinks && primary != last {
             return Next::Scale(last);
         }
-        let replica = self.outdated().filter(|pod| pod.ordinal != primary).max_by_key(|pod| pod.ordinal);
+        // Outdated replicas come first: the fleet promotes none that was asked to leave.
+        if shrinks && replica.is_none() {
+            return Next::HandOver(last);
+        }
         match replica.or_else(|| self.outdated().next()) {
             Some(pod) if pod.ordinal == primary && self.is_manual => Next::Wait(Waiting::Switchover(primary)),
             Some(pod) => Next::Evict(pod.ordinal),
@@ -116,19 +143,34 @@ impl Instances {
         }
     }
 
-    /// The number of instances to work towards. A single instance without a volume gets a replica during an
-    /// update, because its data would be lost otherwise.
+    /// The number of instances to work towards. An update adds one if none can be spared: the only instance would
+    /// lose its data, or the primary would have too few replicas for writes.
     fn target(&self) -> i32 {
-        let moves =
-            self.wanted == 1 && !self.has_volumes && self.is_observed && self.outdated().next().is_some();
-        if moves { 2 } else { self.wanted }
+        let has_none_to_spare = match self.wanted {
+            1 => !self.can_restart,
+            wanted => wanted - 1 <= self.min_replicas,
+        };
+        let updates = self.is_observed && self.outdated().any(|pod| pod.ordinal < self.wanted);
+        self.wanted + i32::from(has_none_to_spare && updates)
     }
 
-    fn stopped(&self) -> Next {
-        match self.pods.first() {
-            Some(pod) => Next::Wait(Waiting::Instance(pod.ordinal)),
-            None => Next::Rest,
+    /// All instances stop at once, when their volumes have the last write.
+    fn stop(&self) -> Next {
+        if self.replicas == 0 {
+            return self.pods.first().map_or(Next::Rest, |pod| Next::Wait(Waiting::Instance(pod.ordinal)));
         }
+        let waits = [
+            (!self.can_restart, Waiting::Persistence),
+            (self.is_converting, Waiting::Files),
+            (!self.is_drained, Waiting::Writes),
+        ];
+        let has_server = self.pods.iter().any(|pod| pod.may_run && !pod.is_leaving);
+        let first = waits.into_iter().find(|(holds, _)| *holds && has_server);
+        first.map_or(Next::Scale(0), |(_, waiting)| Next::Wait(waiting))
+    }
+
+    fn has_primary(&self) -> bool {
+        self.primary.is_some_and(|primary| primary < self.replicas && self.is_ready(primary))
     }
 
     fn outdated(&self) -> impl Iterator<Item = &Pod> {

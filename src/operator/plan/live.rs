@@ -1,127 +1,262 @@
-//! What the operator sends to running instances, and what they reply.
+//! Changes settings and passwords of running instances, so that they needn't restart.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Value;
+use k8s_openapi::api::core::v1::Pod;
 
-use super::{Certificates, Observed, certificates, passwords, pods};
-use crate::operator::render;
-use crate::operator::types::RedisGroup;
+use super::certificates::{self, Certificates};
+use super::model::{Observed, Problem, Step};
+use super::servers::{Command, Failure, Report};
+use super::{data, formats, passwords, pods};
+use crate::operator::render::{
+    self, APPENDONLY, AUTH_CLIENTS, MAX_LAG, MAXMEMORY, MIN_REPLICAS, OPERATOR_USER, directives,
+};
+use crate::operator::types::{PLAIN_PORT, RedisGroup, TLS_PORT};
 
-/// The configuration that the operator sends to running instances.
-#[derive(Clone, Default)]
-pub(in crate::operator) struct Live {
-    /// The passwords of the user `vedette-operator`.
-    pub(in crate::operator) passwords: [String; 2],
-    /// All users, and their rules.
-    pub(in crate::operator) users: BTreeMap<String, String>,
-    /// Directives and their values.
-    pub(in crate::operator) settings: BTreeMap<String, String>,
-    /// Whether `maxmemory` follows the memory limit, because `spec.config` doesn't set it.
-    pub(in crate::operator) derives_maxmemory: bool,
+/// When this directive changes, a server reads its certificate, its key and its CA again.
+const CERT_FILE: &str = "tls-cert-file";
+/// Two spellings of the same path, because Redis 6.2 ignores a value that hasn't changed.
+const CERT_PATHS: [&str; 2] = ["/tls/tls.crt", "/tls/./tls.crt"];
+/// The user and the password by which a replica logs in to its primary.
+const LOGIN: [&str; 2] = ["masteruser", "masterauth"];
+
+/// How the operator reaches one server, and what it asks.
+#[derive(Clone)]
+pub(in crate::operator) struct Inquiry {
+    /// The name of the Pod.
+    pub(in crate::operator) pod: String,
+    pub(in crate::operator) address: String,
+    pub(in crate::operator) port: u16,
+    /// `None`: the default user.
+    pub(in crate::operator) user: Option<String>,
+    /// They are tried in this order.
+    pub(in crate::operator) passwords: Vec<String>,
     /// The certificates, with those of former CAs. `None` without TLS.
     pub(in crate::operator) certificates: Option<Certificates>,
-    /// Whether the operator may change the instances that it created.
-    pub(in crate::operator) may_change: bool,
-    /// For instances that another program created.
-    pub(in crate::operator) foreign: Foreign,
+    /// The directives whose values are needed.
+    pub(in crate::operator) directives: BTreeSet<String>,
 }
 
-impl Live {
-    /// The directives for one instance. After the memory limit was raised, an old Pod keeps its `maxmemory`:
-    /// otherwise its data could grow until the kernel kills the server.
-    pub(in crate::operator) fn settings_for(&self, pod: &Value) -> BTreeMap<String, String> {
-        let mut settings = self.settings.clone();
-        if !pods::is_ready(pod) {
-            // With an outdated value, the server may refuse the vedettes, and so never get a role.
-            settings.retain(|name, _| name == render::AUTH_CLIENTS);
-        }
-        if self.derives_maxmemory
-            && let Some(value) = settings.get_mut(render::MAXMEMORY)
-            && let Some(allowed) = pods::memory_limit(pod).map(render::maxmemory)
-            && value.parse().is_ok_and(|wanted: u64| wanted > allowed)
-        {
-            *value = allowed.to_string();
-        }
-        settings
-    }
+/// The password of the fleet, if the operator may talk to the servers. It may not before their users are stored.
+fn fleet_password(group: &RedisGroup, seen: &Observed) -> Option<String> {
+    let users =
+        passwords::users_secret(group, seen).filter(|users| render::text(users, render::OPERATOR).is_some());
+    let users = users.filter(|_| !group.spec.paused)?;
+    passwords::fleet_password(group, seen).or_else(|| render::text(users, "vedette"))
 }
 
-/// What instances need before the group can take them over. They stay otherwise unchanged until their Pods are
-/// replaced.
-#[derive(Clone, Debug, Default)]
-pub(in crate::operator) struct Foreign {
-    /// The passwords that their default user may have.
-    pub(in crate::operator) passwords: Vec<String>,
-    /// The users that they lack, each as a line of an ACL file.
-    pub(in crate::operator) users: Vec<String>,
-    /// Whether the default user of the group needs a password.
-    pub(in crate::operator) needs_password: bool,
-}
-
-/// What the running instances replied.
-#[derive(Clone, Debug, Default)]
-pub(in crate::operator) struct Applied {
-    /// Settings that only a restart changes.
-    pub(in crate::operator) needs_restart: BTreeMap<String, String>,
-    /// Invalid settings, and the server's reason.
-    pub(in crate::operator) refused: BTreeMap<String, String>,
-    /// Whether all instances present the newest certificate.
-    pub(in crate::operator) has_new_certificates: bool,
-    /// Pods whose server is a primary, or a replica whose link to the primary is up.
-    pub(in crate::operator) in_sync: BTreeSet<String>,
-    /// Pods that could not be asked, and why.
-    pub(in crate::operator) unreachable: BTreeMap<String, String>,
-}
-
-/// The configuration to send to the running instances before the plan is made. `None` if there are none yet.
-pub(in crate::operator) fn live(group: &RedisGroup, seen: &Observed) -> Option<Live> {
-    let users = passwords::users_secret(group, seen)
-        .filter(|users| render::text(users, render::OPERATOR).is_some())?;
-    if group.spec.paused {
-        return None;
-    }
-    let fleet = passwords::fleet_password(group, seen).or_else(|| render::text(users, "vedette"))?;
-    let passwords = passwords::passwords(group, seen, &fleet);
-    let mut settings = render::settings(&group.spec);
-    settings.insert("masterauth".to_owned(), fleet);
-    let lines = render::text(users, "users.acl").unwrap_or_default();
-    let foreign = Foreign {
-        passwords: [Some(passwords.default_user.current.clone()), passwords::source_password(group, seen)]
-            .into_iter()
-            .flatten()
-            .collect(),
-        users: lines.lines().skip(1).map(str::to_owned).collect(),
-        needs_password: group.spec.auth.enabled,
-    };
+/// The servers to ask, the primary first. `None` if the group isn't far enough.
+///
+/// Instances that aren't ready are among them: with old certificates or users they may never become ready.
+pub(in crate::operator) fn inquiries(group: &RedisGroup, seen: &Observed) -> Option<Vec<Inquiry>> {
+    let passwords = passwords::passwords(group, seen, &fleet_password(group, seen)?);
     // The plan reports missing or incomplete certificates.
     let certificates = certificates::certificates(group, seen).ok()?;
-    Some(Live {
-        users: passwords::live_users(group, seen, &passwords),
-        passwords: [passwords.operator, passwords.recovery],
-        settings,
-        derives_maxmemory: !group.spec.config.contains_key(render::MAXMEMORY),
-        certificates,
-        may_change: group.may_change(),
-        foreign,
-    })
+    let mut directives: BTreeSet<String> = settings(group).into_keys().collect();
+    directives.extend([CERT_FILE, MAXMEMORY, "save"].into_iter().chain(LOGIN).map(str::to_owned));
+    let inquiry = |pod: &Pod| {
+        let certificates = certificates.clone().filter(|_| certificates::has_certificates(pod));
+        let own = Inquiry {
+            pod: pods::name(pod).to_owned(),
+            address: pod.status.as_ref()?.pod_ip.clone()?,
+            port: if certificates.is_some() { TLS_PORT } else { PLAIN_PORT },
+            user: Some(OPERATOR_USER.to_owned()),
+            passwords: vec![passwords.operator.clone(), passwords.recovery.clone()],
+            certificates,
+            directives: directives.clone(),
+        };
+        if !pods::is_foreign(pod) {
+            return (group.may_change() && (pods::is_ready(pod) || pods::may_run(pod))).then_some(own);
+        }
+        let known = [passwords.default_user.current.clone()]
+            .into_iter()
+            .chain(passwords::source_password(group, seen));
+        // Such a server may have no CONFIG.
+        let foreign = Inquiry { user: None, passwords: known.collect(), directives: BTreeSet::new(), ..own };
+        pods::is_ready(pod).then_some(foreign)
+    };
+    let mut all: Vec<Inquiry> =
+        seen.pods.iter().filter(|pod| !pods::is_leaving(pod)).filter_map(inquiry).collect();
+    all.sort_by_key(|inquiry| Some(inquiry.pod.as_str()) != seen.primary());
+    Some(all)
 }
 
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn an_instance_that_is_not_ready_learns_only_whether_clients_need_a_certificate() {
-        let settings = [(render::AUTH_CLIENTS, "no"), ("maxmemory-policy", "allkeys-lru")];
-        let live = Live {
-            settings: settings.map(|(name, value)| (name.into(), value.into())).into(),
-            ..Live::default()
+/// The commands for all servers that have reported.
+pub(super) fn commands(group: &RedisGroup, seen: &Observed) -> Vec<Step> {
+    let Some(fleet) = fleet_password(group, seen) else { return Vec::new() };
+    let users = passwords::live_users(group, seen, &passwords::passwords(group, seen, &fleet));
+    let for_pod = |pod: &Pod| {
+        let report = seen.servers.report(pods::name(pod))?;
+        let commands = if pods::is_foreign(pod) {
+            for_foreign(group, seen, report)
+        } else {
+            let mut settings = settings_for(group, seen, pod, report);
+            let user =
+                if formats::is_unreadable(group, seen, report) { "vedette-stopped" } else { "vedette" };
+            settings.extend(LOGIN.map(str::to_owned).into_iter().zip([user.to_owned(), fleet.clone()]));
+            for_own(&users, settings, report)
         };
-        let pod = |ready: &str| json!({"status": {"conditions": [{"type": "Ready", "status": ready}]}});
-        assert_eq!(live.settings_for(&pod("True")), live.settings);
-        assert_eq!(Vec::from_iter(live.settings_for(&pod("False")).keys()), [render::AUTH_CLIENTS]);
+        (!commands.is_empty()).then(|| Step::Send(pods::name(pod).to_owned(), commands))
+    };
+    seen.pods.iter().filter_map(for_pod).collect()
+}
+
+fn for_own(
+    users: &BTreeMap<String, String>,
+    settings: BTreeMap<String, String>,
+    report: &Report,
+) -> Vec<Command> {
+    let mut commands = Vec::new();
+    if report.has_old_certificate {
+        let path = CERT_PATHS[usize::from(report.setting(CERT_FILE) == Some(CERT_PATHS[0]))];
+        commands.push(Command::Set(CERT_FILE.to_owned(), path.to_owned()));
     }
+    // A server lists rules in a form of its own, so they can't be compared.
+    let mut in_order = Vec::from_iter(users);
+    // The operator's second password follows that of the default user, and must never lag behind it.
+    in_order.sort_by_key(|(name, _)| *name != OPERATOR_USER);
+    commands.extend(in_order.into_iter().map(|(name, rules)| Command::SetUser(name.clone(), rules.clone())));
+    let known = report.users.iter().filter_map(|line| line.split(' ').nth(1));
+    let surplus = known.filter(|name| !users.contains_key(*name) && !name.starts_with("vedette"));
+    commands.extend(surplus.map(|name| Command::DeleteUser(name.to_owned())));
+    let differs = settings.into_iter().filter(|(name, value)| report.setting(name) != Some(value));
+    commands.extend(differs.map(|(name, value)| Command::Set(name, value)));
+    commands
+}
+
+/// An instance that another program created gets the users of the vedettes, the operator and new replicas. After the
+/// cutover it also writes the file that its successor loads.
+fn for_foreign(group: &RedisGroup, seen: &Observed, report: &Report) -> Vec<Command> {
+    if lacks_password(group, report) {
+        return Vec::new();
+    }
+    let file = passwords::users_secret(group, seen).and_then(|users| render::text(users, "users.acl"));
+    let user = |line: &str| {
+        let (name, rules) = line.strip_prefix("user ")?.split_once(' ')?;
+        Some(Command::SetUser(name.to_owned(), format!("reset {rules}")))
+    };
+    let mut commands: Vec<Command> = file.unwrap_or_default().lines().skip(1).filter_map(user).collect();
+    if group.may_change() && data::wants_append_only(group) && !report.has_complete_file {
+        commands.push(Command::Set(APPENDONLY.to_owned(), "yes".to_owned()));
+    }
+    commands
+}
+
+fn lacks_password(group: &RedisGroup, report: &Report) -> bool {
+    let is_open = |user: &String| user.starts_with("user default ") && user.contains(" nopass ");
+    group.spec.auth.enabled && report.users.iter().any(is_open)
+}
+
+/// The directives that CONFIG knows, with their arguments.
+fn settings(group: &RedisGroup) -> BTreeMap<String, String> {
+    let all = render::settings(&group.spec).into_iter();
+    let known = all.filter(|(name, _)| !directives::AT_START.contains(&name.as_str()));
+    known.map(|(name, value)| (name, directives::argument(&value))).collect()
+}
+
+/// The directives for one instance.
+fn settings_for(group: &RedisGroup, seen: &Observed, pod: &Pod, report: &Report) -> BTreeMap<String, String> {
+    let mut settings = settings(group);
+    data::adjust(group, seen, pod, &mut settings);
+    if !pods::is_ready(pod) {
+        // With an outdated value of the first, the server may refuse the vedettes, and so never get a role. The others
+        // protect its data.
+        settings.retain(|name, _| [AUTH_CLIENTS, APPENDONLY, MIN_REPLICAS, MAX_LAG].contains(&name.as_str()));
+    }
+    if would_lock_out(group, report) {
+        settings.remove(AUTH_CLIENTS);
+    }
+    settings
+}
+
+/// A server that required a certificate would refuse the operator, which then couldn't undo that.
+fn would_lock_out(group: &RedisGroup, report: &Report) -> bool {
+    report.refuses_certificate && settings(group).get(AUTH_CLIENTS).is_some_and(|value| value != "no")
+}
+
+/// The errors of the group's own servers: the subject, the text, and whether a restart would set the directive.
+///
+/// An unknown directive must stay out of redis.conf: no instance would start any more.
+fn errors(seen: &Observed) -> impl Iterator<Item = (&str, &str, bool)> {
+    let own = seen.pods.iter().filter(|pod| !pods::is_foreign(pod));
+    let all = own.filter_map(|pod| seen.servers.answers.get(pods::name(pod))).flat_map(|answer| {
+        answer.errors.iter().map(|(subject, text)| {
+            let is_known = answer.report.as_ref().is_some_and(|report| report.setting(subject).is_some());
+            // Redis 6.2 says 'Unsupported' for each directive that can't be changed.
+            let is_fixed = text.contains("immutable") || text.contains("Unsupported");
+            (subject.as_str(), text.as_str(), is_known && is_fixed)
+        })
+    });
+    // Redis 6.2 refuses every setting while it loads its data.
+    all.filter(|(_, text, _)| !text.contains("during loading"))
+}
+
+/// The settings that only a restart changes.
+pub(super) fn needs_restart(group: &RedisGroup, seen: &Observed) -> BTreeMap<String, String> {
+    let mut wanted = settings(group);
+    wanted.retain(|name, _| errors(seen).any(|(subject, _, needs_restart)| needs_restart && subject == name));
+    wanted
+}
+
+/// Whether a server refuses the rules of a user.
+pub(super) fn has_invalid_user(seen: &Observed) -> bool {
+    errors(seen).any(|(subject, ..)| subject.starts_with("user "))
+}
+
+/// Reports the first invalid setting or user.
+pub(super) fn refused(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
+    let describe = |who: &str, name: &str, why: &str| {
+        let value = group.spec.config.get(name).map(|value| format!(" {}", directives::argument(value)));
+        let value = value.unwrap_or_default();
+        let message = format!(
+            "The {who} refuses '{name}{value}': {why}. Correct spec.config, spec.users or the Secret"
+        );
+        Problem::stalled("SettingRefused", message)
+    };
+    let mistake = |(name, value): (&String, &String)| {
+        Some(describe("operator", name, &directives::mistake(name, value)?))
+    };
+    let by_server =
+        || errors(seen).find(|(.., needs_restart)| !needs_restart).map(|(name, why, _)| (name, why));
+    let locks_out = || {
+        let why = "the group's certificate must be valid and have the usage 'client auth'";
+        seen.servers.reports().any(|(_, report)| would_lock_out(group, report)).then_some((AUTH_CLIENTS, why))
+    };
+    let replied = || locks_out().or_else(by_server).map(|(name, why)| describe("server", name, why));
+    group.spec.config.iter().find_map(mistake).or_else(replied)
+}
+
+/// Reports the first server that the operator can't reach or use.
+pub(super) fn unreachable(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
+    seen.pods.iter().find_map(|pod| {
+        let (name, answer) = (pods::name(pod), seen.servers.answers.get(pods::name(pod))?);
+        let message = match &answer.failure {
+            // A server that is starting doesn't answer yet.
+            Some(Failure::Silent(_)) if !pods::is_ready(pod) => return None,
+            Some(Failure::Silent(why)) => {
+                let cause = if seen.servers.reports().next().is_some() {
+                    "Other instances answer, so that node may be down or cut off"
+                } else {
+                    "That node may be down, or a NetworkPolicy doesn't admit the operator"
+                };
+                format!("Pod '{name}' on the node '{}' doesn't answer: {why}. {cause}", pods::node(pod))
+            }
+            Some(Failure::Refused(why)) if !pods::is_foreign(pod) => format!(
+                "The operator can't log in to Pod '{name}': {why}. If the Secret '{}-users' was deleted while the \
+                 password changed, delete the Pods one by one",
+                group.name()
+            ),
+            Some(Failure::Refused(why)) => format!("The operator can't log in to Pod '{name}': {why}"),
+            None if !pods::is_foreign(pod) => return None,
+            None if answer.report.as_ref().is_some_and(|report| lacks_password(group, report)) => format!(
+                "Pod '{name}' needs no password, but the group has one. Set spec.auth.enabled to false, or set a \
+                 password first"
+            ),
+            None => {
+                let (subject, why) = answer.errors.iter().find(|(subject, _)| *subject != APPENDONLY)?;
+                format!("Pod '{name}' refuses the {subject}: {why}")
+            }
+        };
+        Some(Problem::passing("InstanceUnreachable", message))
+    })
 }

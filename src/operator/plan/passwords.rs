@@ -6,9 +6,14 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde_json::Value;
 
-use super::{Observed, Problem, Step, id, pods};
+use super::model::{Observed, Problem, Step, id};
+use super::{objects, pods};
+use crate::kubernetes::ObjectId;
 use crate::operator::render::{self, Password, Passwords, fleet};
 use crate::operator::types::{RedisGroup, User};
+
+/// The key of the password in the Secrets for applications, and by default in those of the user.
+const KEY: &str = "password";
 
 /// Where the password of one user is stored.
 struct Login<'a> {
@@ -18,21 +23,29 @@ struct Login<'a> {
     binding: Option<&'a Value>,
     /// The name of the user's own Secret, and that Secret if it exists. Its password has priority.
     named: Option<(&'a str, Option<&'a Value>)>,
+    /// The key of the password in that Secret.
+    key: &'a str,
 }
 
 impl<'a> Login<'a> {
-    fn new(group: &RedisGroup, seen: &'a Observed, suffix: &str, named: Option<&'a str>) -> Self {
-        let get = |name: &str| seen.objects.get(&id(group, "v1", "Secret", name));
+    fn new(group: &RedisGroup, seen: &'a Observed, suffix: &str, named: [&'a Option<String>; 2]) -> Self {
+        let get = |name: &str| seen.secret(group, name);
+        let [named, key] = named.map(Option::as_deref);
         let binding_name = format!("{}{suffix}", group.name());
-        Self { binding: get(&binding_name), binding_name, named: named.map(|name| (name, get(name))) }
+        Self {
+            binding: get(&binding_name),
+            binding_name,
+            named: named.map(|name| (name, get(name))),
+            key: key.unwrap_or(KEY),
+        }
     }
 
     fn of_default_user(group: &'a RedisGroup, seen: &'a Observed) -> Self {
-        Self::new(group, seen, "-auth", group.spec.auth.secret_name.as_deref())
+        Self::new(group, seen, "-auth", [&group.spec.auth.secret_name, &group.spec.auth.secret_key])
     }
 
     fn of_user(group: &RedisGroup, seen: &'a Observed, user: &'a User) -> Self {
-        Self::new(group, seen, &render::user_secret(&user.name), user.secret_name.as_deref())
+        Self::new(group, seen, &render::user_secret(&user.name), [&user.secret_name, &user.secret_key])
     }
 
     fn all(group: &'a RedisGroup, seen: &'a Observed) -> impl Iterator<Item = Self> {
@@ -41,27 +54,36 @@ impl<'a> Login<'a> {
     }
 
     fn named_password(&self) -> Option<String> {
-        render::password(self.named?.1?)
+        render::text(self.named?.1?, self.key)
+    }
+
+    /// Whether the user's own Secret has the name of the one for applications. It then stays as it is.
+    fn is_replaced(&self) -> bool {
+        self.named.is_some_and(|(name, secret)| {
+            name == self.binding_name && !secret.is_some_and(objects::is_managed)
+        })
     }
 
     fn password(&self) -> Option<String> {
-        self.named_password().or_else(|| render::password(self.binding?))
+        self.named_password().or_else(|| render::text(self.binding.filter(|_| !self.is_replaced())?, KEY))
     }
 
     /// Reports a Secret without a password. The operator generates one only when it creates a Secret.
     fn problem(&self) -> Option<Problem> {
-        let (name, advice) = match self.named {
-            Some((name, _)) if self.named_password().is_none() => (name, "Create the Secret with a password"),
+        let (name, key, advice) = match self.named {
+            Some((name, _)) if self.named_password().is_none() => {
+                (name, self.key, "Create the Secret with a password")
+            }
             None if self.binding.is_some() && self.password().is_none() => {
-                (&*self.binding_name, "Set a password, or delete the Secret to get a random one")
+                (&*self.binding_name, KEY, "Set a password, or delete the Secret to get a random one")
             }
             Some(_) | None => return None,
         };
         let message = format!(
-            "The key 'password' of the Secret '{name}' is missing, empty or not UTF-8. An earlier password, if \
+            "The key '{key}' of the Secret '{name}' is missing, empty or not UTF-8. An earlier password, if \
              there is one, stays valid. {advice}"
         );
-        Some(Problem { reason: "PasswordMissing", message, is_stalled: true })
+        Some(Problem::stalled("PasswordMissing", message))
     }
 }
 
@@ -108,7 +130,7 @@ pub(super) fn next_expiry(passwords: &Passwords, now: Timestamp) -> Option<Durat
 
 /// The password by which the fleet logs in to the instances. The fleet reads it as a file, and uses the first line.
 pub(super) fn fleet_password(group: &RedisGroup, seen: &Observed) -> Option<String> {
-    let file = render::text(seen.objects.get(&id(group, "v1", "Secret", fleet::SECRET))?, fleet::PASSWORD)?;
+    let file = render::text(seen.secret(group, fleet::SECRET)?, fleet::PASSWORD)?;
     file.trim_start_matches('\u{feff}')
         .lines()
         .map(str::trim_ascii_end)
@@ -152,11 +174,28 @@ pub(super) fn missing(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
     Login::all(group, seen).find_map(|login| login.problem())
 }
 
+/// The Secrets for applications that the operator doesn't write, because the user's own have their names.
+pub(super) fn replaced(group: &RedisGroup, seen: &Observed) -> Vec<ObjectId> {
+    let replaced = Login::all(group, seen).filter(Login::is_replaced);
+    replaced.map(|login| id(group, "v1", "Secret", &login.binding_name)).collect()
+}
+
+/// Warns of the first password that ends with a line feed, as `echo` and most editors add one.
+pub(super) fn line_feed(group: &RedisGroup, seen: &Observed) -> Option<String> {
+    let login = Login::all(group, seen)
+        .find(|login| login.password().is_some_and(|password| password.ends_with('\n')))?;
+    let name = login.named.map_or(&*login.binding_name, |(name, _)| name);
+    Some(format!(
+        "The password in the Secret '{name}' ends with a line feed. It counts as a part of the password, so a client that \
+         drops it can't log in. Remove it unless it is intended"
+    ))
+}
+
 /// The writes that copy changed passwords from the user's Secrets to those for applications.
 pub(super) fn copies(group: &RedisGroup, seen: &Observed) -> Vec<Step> {
     let copy = |login: Login<'_>| {
-        let (password, binding) = (login.named_password()?, login.binding?);
-        let is_outdated = render::password(binding).as_ref() != Some(&password);
+        let (password, binding) = (login.named_password()?, login.binding.filter(|_| !login.is_replaced())?);
+        let is_outdated = render::text(binding, KEY).as_ref() != Some(&password);
         is_outdated.then(|| Step::SetPassword(id(group, "v1", "Secret", &login.binding_name), password))
     };
     Login::all(group, seen).filter_map(copy).collect()
@@ -164,13 +203,13 @@ pub(super) fn copies(group: &RedisGroup, seen: &Observed) -> Vec<Step> {
 
 /// The Secret `NAME-users`.
 pub(super) fn users_secret<'a>(group: &RedisGroup, seen: &'a Observed) -> Option<&'a Value> {
-    seen.objects.get(&id(group, "v1", "Secret", &format!("{}-users", group.name())))
+    seen.secret(group, &format!("{}-users", group.name()))
 }
 
 /// The password of the instances that are taken over.
 pub(super) fn source_password(group: &RedisGroup, seen: &Observed) -> Option<String> {
     let place = group.spec.source.as_ref()?.stateful_set.password.as_ref()?;
-    render::text(seen.objects.get(&id(group, "v1", "Secret", &place.secret_name))?, &place.key)
+    render::text(seen.secret(group, &place.secret_name)?, &place.key)
 }
 
 /// Parses `HASH SECONDS`.
@@ -190,6 +229,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::operator::plan::tests::typed;
 
     #[test]
     fn the_password_of_the_source_is_added_only_while_its_pods_exist() {
@@ -201,7 +241,7 @@ mod tests {
             (id(&group, "v1", "Secret", name), json!({"data": {"password": ByteString(name.into())}}))
         };
         let previous = |labels: Value| {
-            let pods = vec![json!({"metadata": {"labels": labels}})];
+            let pods = vec![typed(&json!({"metadata": {"labels": labels}}))];
             let seen = Observed { objects: ["old", "new"].map(secret).into(), pods, ..Observed::default() };
             let password = passwords(&group, &seen, "fleet").default_user;
             assert_eq!(password.current, "new");

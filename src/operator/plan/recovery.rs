@@ -1,81 +1,149 @@
-//! Replaces Pods that Kubernetes alone never replaces: those of a lost node, and those whose volume is lost.
+//! Repairs what Kubernetes alone repairs late or never: Pods on a lost node, a lost volume, and a primary that works but
+//! has no endpoint.
 //!
 //! An instance is replaced only while another one is a ready primary, from which the new Pod gets the data.
 
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
-use serde_json::Value;
+use k8s_openapi::api::core::v1::Pod;
 
-use super::{Observed, Step, id, pods};
-use crate::kubernetes::ObjectId;
+use super::model::{Observed, Step};
+use super::{pods, spread, volumes};
 use crate::operator::types::RedisGroup;
 
 /// How long a working kubelet may need to remove a Pod after its grace period has ended.
 const KUBELET_DELAY: SignedDuration = SignedDuration::from_secs(30);
+/// How long a Pod without a volume stays on a node after Kubernetes has found that node silent.
+const NODE_DELAY: SignedDuration = SignedDuration::from_secs(20);
+/// How long a working primary may be without an endpoint. A sidecar needs a moment after its start.
+const ENDPOINT_DELAY: SignedDuration = SignedDuration::from_secs(5);
 
-/// The next steps for the instances, and for the members of the fleet if the operator created it.
-pub(super) fn steps(
-    group: &RedisGroup,
-    seen: &Observed,
-    primary: Option<&str>,
-    has_own_fleet: bool,
-) -> Vec<Step> {
-    let has_primary = seen.pods.iter().any(|pod| Some(pods::name(pod)) == primary && pods::is_ready(pod));
-    let replicas = || seen.pods.iter().filter(|pod| has_primary && !pods::is_ready(pod));
-    let members = seen.members.iter().filter(|_| has_own_fleet);
-    let abandoned = replicas().chain(members).filter(|pod| is_abandoned(pod, seen.now)).map(|pod| {
-        let (pod, uid) = identify(group, "Pod", pod);
-        Step::Abandon(pod, uid)
-    });
+/// The next steps for the instances.
+pub(super) fn of_instances(group: &RedisGroup, seen: &Observed) -> Vec<Step> {
+    let Some(primary) = seen.primary_pod() else { return Vec::new() };
+    if !pods::is_ready(primary) {
+        return hand_over(group, seen, primary).into_iter().collect();
+    }
+    // Two servers must never use one volume, so a Pod with one gets its whole grace period.
+    let can_leave_early =
+        |pod: &Pod| group.spec.storage.is_none() && seen.servers.report(pods::name(pod)).is_none();
+    let replicas = || seen.pods.iter().filter(|pod| !pods::is_ready(pod));
+    let lost =
+        replicas().filter(|pod| is_abandoned(pod, seen.now) || can_leave_early(pod) && is_lost(pod, seen));
+    let abandoned = lost.map(|pod| abandon(group, pod));
     abandoned.chain(replicas().filter_map(|pod| replace_volume(group, seen, pod))).collect()
 }
 
-/// The time until the next Pod that is being deleted counts as abandoned.
+/// The next steps for the members of a fleet that the operator created.
+pub(super) fn of_members(group: &RedisGroup, seen: &Observed) -> Vec<Step> {
+    // If most nodes seem lost, the fault is probably that of the API server's network.
+    let has_majority = seen.members.iter().filter(|pod| pods::is_ready(pod)).count() > seen.members.len() / 2;
+    let lost =
+        seen.members.iter().filter(|pod| is_abandoned(pod, seen.now) || has_majority && is_lost(pod, seen));
+    lost.map(|pod| abandon(group, pod)).collect()
+}
+
+fn abandon(group: &RedisGroup, pod: &Pod) -> Step {
+    let (pod, uid) = pods::identify(group, pod);
+    Step::Abandon(pod, uid)
+}
+
+/// The Service leads to no Pod that isn't ready, and the vedettes replace no primary that answers.
+fn hand_over(group: &RedisGroup, seen: &Observed, primary: &Pod) -> Option<Step> {
+    let can_take_over = |pod: &Pod| {
+        let is_linked = seen.servers.report(pods::name(pod)).is_some_and(|report| report.is_linked);
+        is_linked && pods::is_ready(pod) && !pods::is_asked_to_leave(pod)
+    };
+    let is_due = end_of_wait_for_endpoint(primary).is_some_and(|end| end < seen.now);
+    (is_due && seen.pods.iter().any(can_take_over)).then(|| Step::Leave(pods::identify(group, primary).0))
+}
+
+fn end_of_wait_for_endpoint(primary: &Pod) -> Option<Timestamp> {
+    let works =
+        pods::has_ready_server(primary) && !pods::is_leaving(primary) && !pods::is_asked_to_leave(primary);
+    pods::unready_since(primary).filter(|_| works)?.checked_add(ENDPOINT_DELAY).ok()
+}
+
+/// The time until the next of these waits ends.
 pub(super) fn due_in(seen: &Observed) -> Option<Duration> {
-    let deadlines = seen.pods.iter().chain(&seen.members).filter_map(deadline);
-    deadlines.filter_map(|deadline| deadline.duration_since(seen.now).try_into().ok()).min()
+    let all = seen
+        .pods
+        .iter()
+        .chain(&seen.members)
+        .flat_map(|pod| [deadline(pod), end_of_wait_for_node(pod, seen)]);
+    let ends = all.chain([seen.primary_pod().and_then(end_of_wait_for_endpoint)]).flatten();
+    ends.filter_map(|end| end.duration_since(seen.now).try_into().ok()).min()
+}
+
+/// Since when a Pod isn't ready because its node is silent.
+pub(super) fn lost_since(pod: &Pod, seen: &Observed) -> Option<Timestamp> {
+    // Kubernetes then changes only the condition `Ready`. A kubelet changes both, unless the Pod has further gates.
+    let by_conditions = || {
+        let has_gates = pod.spec.as_ref().is_some_and(|spec| spec.readiness_gates.is_some());
+        !has_gates && pods::condition(pod, "ContainersReady").is_some_and(|all| all.status == "True")
+    };
+    pods::unready_since(pod)
+        .filter(|_| seen.node_of(pod).map_or_else(by_conditions, |node| !spread::is_ready(node)))
+}
+
+fn end_of_wait_for_node(pod: &Pod, seen: &Observed) -> Option<Timestamp> {
+    // The Pod may have been unready for another reason long before.
+    let since =
+        lost_since(pod, seen)?.max(seen.node_of(pod).and_then(spread::changed_at).unwrap_or(Timestamp::MIN));
+    since.checked_add(NODE_DELAY).ok().filter(|_| !awaits_finalizer(pod))
+}
+
+fn is_lost(pod: &Pod, seen: &Observed) -> bool {
+    end_of_wait_for_node(pod, seen).is_some_and(|end| end < seen.now)
 }
 
 /// Whether a deleted Pod still exists although its kubelet should have killed and removed it. Kubernetes deletes the
 /// Pods of a node that doesn't answer, but then waits for that node without a limit.
-pub(super) fn is_abandoned(pod: &Value, now: Timestamp) -> bool {
+pub(super) fn is_abandoned(pod: &Pod, now: Timestamp) -> bool {
     deadline(pod).is_some_and(|deadline| deadline < now)
 }
 
 /// `deletionTimestamp` is the end of the grace period.
-fn deadline(pod: &Value) -> Option<Timestamp> {
-    let end: Timestamp = pod["metadata"]["deletionTimestamp"].as_str()?.parse().ok()?;
-    // The API server first sets the grace period to 0, and then removes the Pod. If the request ends in between, it must
-    // be repeated. Repeating it doesn't help against a finalizer.
-    let is_forced = pod["metadata"]["deletionGracePeriodSeconds"] == 0;
-    let awaits_finalizer = is_forced && pod["metadata"]["finalizers"].get(0).is_some();
-    end.checked_add(KUBELET_DELAY).ok().filter(|_| !awaits_finalizer)
+fn deadline(pod: &Pod) -> Option<Timestamp> {
+    pod.metadata
+        .deletion_timestamp
+        .as_ref()?
+        .0
+        .checked_add(KUBELET_DELAY)
+        .ok()
+        .filter(|_| !awaits_finalizer(pod))
+}
+
+/// The API server first sets the grace period to 0, and then removes the Pod. If the request ends in between, it must
+/// be repeated. Repeating it doesn't help against a finalizer.
+fn awaits_finalizer(pod: &Pod) -> bool {
+    pod.metadata.deletion_grace_period_seconds == Some(0)
+        && pod.metadata.finalizers.iter().flatten().next().is_some()
 }
 
 /// A claim in the phase `Lost` has no volume any more, so its deletion deletes no data. It stays until its Pod is
 /// evicted. The StatefulSet controller then creates both again.
-fn replace_volume(group: &RedisGroup, seen: &Observed, pod: &Value) -> Option<Step> {
-    let claim = pods::claim(pod, &seen.claims).filter(|claim| claim["status"]["phase"] == "Lost")?;
-    if claim["metadata"].get("deletionTimestamp").is_none() {
-        let (claim, uid) = identify(group, "PersistentVolumeClaim", claim);
-        return Some(Step::DeleteClaim(claim, uid));
+fn replace_volume(group: &RedisGroup, seen: &Observed, pod: &Pod) -> Option<Step> {
+    let claim = pods::claim(pod, &seen.claims).filter(|claim| volumes::phase(claim) == "Lost")?;
+    if claim.metadata.deletion_timestamp.is_none() {
+        return Some(Step::DeleteClaim(volumes::claim_id(group, claim), claim.metadata.uid.clone()?));
     }
-    let (id, uid) = identify(group, "Pod", pod);
+    let (id, uid) = pods::identify(group, pod);
     (!pods::is_leaving(pod)).then_some(Step::Evict(id, uid))
-}
-
-/// The id and the uid of an item of a list, which lacks its kind.
-fn identify(group: &RedisGroup, kind: &str, object: &Value) -> (ObjectId, String) {
-    let text = |field: &str| object["metadata"][field].as_str().unwrap_or_default();
-    (id(group, "v1", kind, text("name")), text("uid").to_owned())
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
+    use crate::kubernetes::ObjectId;
+    use crate::operator::plan::model::id;
+    use crate::operator::plan::servers::{Answer, Report};
+    use crate::operator::plan::tests::typed;
+    use crate::operator::types::Storage;
+    use crate::types::objects::POD_KEY;
 
     fn pod(name: &str, is_ready: bool) -> Value {
         json!({
@@ -93,11 +161,13 @@ mod tests {
     }
 
     fn at(second: i64, pods: Vec<Value>) -> Observed {
-        Observed { pods, now: Timestamp::from_second(second).unwrap(), ..Observed::default() }
+        let service = Some(typed(&json!({"spec": {"selector": {POD_KEY: "a"}}})));
+        let pods = pods.iter().map(typed).collect();
+        Observed { pods, service, now: Timestamp::from_second(second).unwrap(), ..Observed::default() }
     }
 
     fn plan(seen: &Observed) -> Vec<Step> {
-        steps(&RedisGroup::default(), seen, Some("a"), true)
+        of_instances(&RedisGroup::default(), seen)
     }
 
     fn named(kind: &str, name: &str) -> ObjectId {
@@ -111,9 +181,9 @@ mod tests {
         assert_eq!((plan(&early), due_in(&early)), (vec![], Some(Duration::from_secs(1))));
         let mut late = at(91, pods);
         assert_eq!((plan(&late), due_in(&late)), (vec![Step::Abandon(named("Pod", "b"), "u".into())], None));
-        late.pods[1]["metadata"]["deletionGracePeriodSeconds"] = 0.into();
+        late.pods[1].metadata.deletion_grace_period_seconds = Some(0);
         assert_eq!(plan(&late).len(), 1, "an interrupted deletion must be repeated");
-        late.pods[1]["metadata"]["finalizers"] = json!(["example.com/keep"]);
+        late.pods[1].metadata.finalizers = Some(vec!["example.com/keep".to_owned()]);
         assert_eq!(plan(&late), [], "the step must not be repeated without end");
     }
 
@@ -123,17 +193,63 @@ mod tests {
         assert_eq!(plan(&at(91, vec![pod("a", false), deleted("b")])), []);
     }
 
+    /// Kubernetes has marked it as not ready at the epoch, because its node is silent.
+    fn on_lost_node(name: &str) -> Value {
+        let mut pod = pod(name, false);
+        pod["status"] = json!({
+            "conditions": [
+                {"type": "Ready", "status": "False", "lastTransitionTime": "1970-01-01T00:00:00Z"},
+                {"type": "ContainersReady", "status": "True"},
+            ],
+            "containerStatuses": [{"name": "redis", "ready": true}],
+        });
+        pod
+    }
+
     #[test]
-    fn members_of_a_fleet_of_the_user_are_never_abandoned() {
-        let seen = Observed { members: vec![deleted("vedette-0")], ..at(91, vec![]) };
-        assert_eq!(plan(&seen), [Step::Abandon(named("Pod", "vedette-0"), "u".into())]);
-        assert_eq!(steps(&RedisGroup::default(), &seen, None, false), []);
+    fn a_silent_replica_without_a_volume_soon_leaves_a_lost_node() {
+        let pods = vec![pod("a", true), on_lost_node("b")];
+        let early = at(19, pods.clone());
+        assert_eq!((plan(&early), due_in(&early)), (vec![], Some(Duration::from_secs(1))));
+        let mut late = at(21, pods);
+        assert_eq!(plan(&late), [Step::Abandon(named("Pod", "b"), "u".into())]);
+        let mut with_volumes = RedisGroup::default();
+        with_volumes.spec.storage = Some(Storage::default());
+        assert_eq!(of_instances(&with_volumes, &late), []);
+        late.servers
+            .answers
+            .insert("b".into(), Answer { report: Some(Report::default()), ..Answer::default() });
+        assert_eq!(plan(&late), [], "only the API server has lost the node");
+    }
+
+    #[test]
+    fn members_leave_a_lost_node_only_while_most_are_ready() {
+        let with = |members: [Value; 3]| {
+            let seen = Observed { members: members.iter().map(typed).collect(), ..at(21, vec![]) };
+            of_members(&RedisGroup::default(), &seen)
+        };
+        let abandoned = Step::Abandon(named("Pod", "c"), "u".into());
+        assert_eq!(with([pod("a", true), pod("b", true), on_lost_node("c")]), [abandoned]);
+        assert_eq!(with([pod("a", true), on_lost_node("b"), on_lost_node("c")]), []);
+    }
+
+    #[test]
+    fn a_working_primary_without_an_endpoint_hands_its_role_to_a_ready_replica() {
+        let with = |second, is_linked| {
+            let mut seen = at(second, vec![on_lost_node("a"), pod("b", true)]);
+            let report = Some(Report { is_linked, ..Report::default() });
+            seen.servers.answers.insert("b".into(), Answer { report, ..Answer::default() });
+            plan(&seen)
+        };
+        assert_eq!(with(6, true), [Step::Leave(named("Pod", "a"))]);
+        assert_eq!((with(4, true), with(6, false)), (vec![], vec![]));
     }
 
     #[test]
     fn only_a_lost_claim_of_a_failed_replica_is_deleted() {
         let with = |is_ready: [bool; 2], phase: &str| {
-            let claim = |name| json!({"metadata": {"name": name, "uid": "u"}, "status": {"phase": phase}});
+            let claim =
+                |name| typed(&json!({"metadata": {"name": name, "uid": "u"}, "status": {"phase": phase}}));
             let pods = vec![pod("a", is_ready[0]), pod("b", is_ready[1])];
             plan(&Observed { claims: ["data-a", "data-b"].map(claim).into(), ..at(0, pods) })
         };

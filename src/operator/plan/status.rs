@@ -1,74 +1,75 @@
 //! The status of a group, with a reason whenever it isn't ready.
 
-use serde_json::Value;
+use k8s_openapi::api::core::v1::Pod;
 
 use super::instances::{Instances, Next, Waiting};
-use super::{Observed, Problem, passwords, pods};
+use super::model::{Observed, Problem, id};
+use super::{causes, data, passwords, pods, spread};
 use crate::operator::render::GROUP_LABEL;
 use crate::operator::types::{Binding, Condition, GroupStatus, Instance, RedisGroup};
 use crate::types::objects::LEAVING;
+
+/// The label of a node that names its zone.
+const ZONE: &str = "topology.kubernetes.io/zone";
 
 /// The status that follows from what exists. `problem` has priority over the reason that follows from `next`.
 pub(super) fn status(
     group: &RedisGroup,
     instances: &Instances,
     seen: &Observed,
-    primary: Option<&str>,
     next: Next,
     problem: Option<Problem>,
 ) -> GroupStatus {
-    let ready = seen.pods.iter().filter(|pod| pods::is_ready(pod)).count();
-    let primary_pod = seen.pods.iter().find(|pod| Some(pods::name(pod)) == primary);
-    let instance = |pod: &Value| {
-        let name = pods::name(pod).to_owned();
-        let role = match (primary == Some(name.as_str()), pods::is_ready(pod)) {
-            (true, _) => "Primary",
-            (false, true) => "Replica",
-            (false, false) => "None",
-        };
-        Instance {
-            name,
-            role: role.to_owned(),
-            node: pod["spec"]["nodeName"].as_str().unwrap_or_default().to_owned(),
-        }
-    };
-    let problem = problem.or_else(|| reason(group, instances, seen, next));
+    let ready = seen.pods.iter().filter(|pod| works(pod, seen)).count();
+    let binding = id(group, "v1", "Secret", &format!("{}-auth", group.name()));
+    let has_binding = !passwords::replaced(group, seen).contains(&binding);
     GroupStatus {
         observed_generation: group.metadata.generation.unwrap_or_default(),
-        primary: primary.map(str::to_owned),
+        primary: seen.primary().map(str::to_owned),
         ready: format!("{ready}/{}", group.spec.replicas),
         replicas: i32::try_from(seen.pods.len()).unwrap_or(i32::MAX),
         selector: format!("{GROUP_LABEL}={}", group.name()),
-        binding: Some(Binding { name: format!("{}-auth", group.name()) }),
-        instances: seen.pods.iter().map(instance).collect(),
-        conditions: conditions(
-            group,
-            primary_pod.is_some_and(pods::is_ready),
-            problem,
-            &passwords::written(seen.now),
-        ),
+        binding: has_binding.then_some(Binding { name: binding.name }),
+        instances: seen.pods.iter().map(|pod| instance(pod, seen)).collect(),
+        conditions: conditions(group, seen, problem.or_else(|| reason(group, instances, seen, next))),
     }
 }
 
-/// The same status with a problem that was found later.
-pub(super) fn with_problem(
-    group: &RedisGroup,
-    seen: &Observed,
-    status: GroupStatus,
-    problem: Problem,
-) -> GroupStatus {
-    let is_available = status.condition("Available").is_some_and(|available| available.status == "True");
-    let conditions = conditions(group, is_available, Some(problem), &passwords::written(seen.now));
-    GroupStatus { conditions, ..status }
+/// Kubernetes calls the Pods of a lost node ready for most of a minute. If no server answers, the fault may be in the
+/// operator's network.
+fn works(pod: &Pod, seen: &Observed) -> bool {
+    pods::is_ready(pod)
+        && !(seen.servers.is_silent(pods::name(pod)) && seen.servers.reports().next().is_some())
+}
+
+fn instance(pod: &Pod, seen: &Observed) -> Instance {
+    let name = pods::name(pod);
+    let role = match (seen.primary() == Some(name), works(pod, seen)) {
+        (true, _) => "Primary",
+        (false, true) => "Replica",
+        (false, false) => "None",
+    };
+    let address = pod.status.as_ref().and_then(|status| status.pod_ip.as_ref());
+    let lag = data::primary(seen).zip(address).and_then(|(primary, address)| primary.lags.get(address));
+    Instance {
+        name: name.to_owned(),
+        role: role.to_owned(),
+        node: pods::node(pod).to_owned(),
+        zone: seen.node_of(pod).and_then(|node| node.metadata.labels.as_ref()?.get(ZONE).cloned()),
+        version: seen.servers.report(name).map(|report| report.product.clone()),
+        // A replica acknowledges once a second, so 1 would come and go.
+        lag: lag.and_then(|lag| i64::try_from(if *lag < 2 { 0 } else { *lag }).ok()),
+    }
 }
 
 /// Why the group isn't ready. `None` if it is.
 fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next) -> Option<Problem> {
-    if next != Next::Rest
-        && let Some(problem) =
-            seen.pods.iter().filter(|pod| !pods::is_ready(pod)).find_map(|pod| pods::problem(pod, seen))
-    {
-        return Some(problem);
+    if next != Next::Rest {
+        let of_pod =
+            || seen.pods.iter().filter(|pod| !pods::is_ready(pod)).find_map(|pod| causes::of_pod(pod, seen));
+        if let Some(problem) = of_pod().or_else(|| causes::refused_pod(seen)) {
+            return Some(problem);
+        }
     }
     let updates = instances.pods.iter().any(|pod| !pod.is_updated);
     let waiting = if updates { "UpdatingReplicas" } else { "WaitingForInstance" };
@@ -76,6 +77,23 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
     let (reason, message) = match next {
         Next::Rest => return None,
         Next::Scale(count) => ("Scaling", format!("The number of instances changes to {count}")),
+        Next::HandOver(ordinal) => {
+            let message = format!(
+                "The primary '{}' hands over its role and is removed. If this takes long, see 'kubectl logs vedette-0'",
+                pod(ordinal)
+            );
+            ("Scaling", message)
+        }
+        Next::Wait(Waiting::Writes) => (
+            "Scaling",
+            "Writes are stopped. All instances stop when the replicas have the last one".to_owned(),
+        ),
+        Next::Wait(Waiting::Files) => return data::conversion(group, seen),
+        Next::Wait(Waiting::Persistence) => {
+            let message = "The instances keep running, because the next ones would find no file with the data. Remove \
+                           'appendonly' from spec.config, or set spec.replicas back until the takeover is complete";
+            return Some(Problem::stalled("NotPersistent", message.to_owned()));
+        }
         Next::Evict(ordinal) if instances.primary == Some(ordinal) => {
             let message = format!(
                 "The primary '{}' hands over its role and is replaced. If this takes long, see 'kubectl logs vedette-0'",
@@ -136,33 +154,50 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
             ("Applying", message)
         }
     };
-    Some(Problem { reason, message, is_stalled: false })
+    Some(Problem::passing(reason, message))
 }
 
-fn conditions(group: &RedisGroup, is_available: bool, problem: Option<Problem>, now: &str) -> Vec<Condition> {
-    let condition = |kind: &str, holds: bool, reason: &str, message: &str| {
-        let status = if holds { "True" } else { "False" };
+pub(super) fn conditions(group: &RedisGroup, seen: &Observed, problem: Option<Problem>) -> Vec<Condition> {
+    let now = passwords::written(seen.now);
+    let condition = |kind: &str, status: &str, reason: &str, message: &str| {
         let known = group.status.conditions.iter().find(|known| known.kind == kind && known.status == status);
         Condition {
             kind: kind.to_owned(),
             status: status.to_owned(),
             reason: reason.to_owned(),
             message: message.to_owned(),
-            last_transition_time: known.map_or(now, |known| known.last_transition_time.as_str()).to_owned(),
+            last_transition_time: known.map_or(&now, |known| &known.last_transition_time).clone(),
             observed_generation: group.metadata.generation.unwrap_or_default(),
         }
     };
-    let mut all = vec![if is_available {
-        condition("Available", true, "PrimaryReady", "The Service leads to a primary that is ready")
-    } else {
-        condition("Available", false, "NoPrimary", "No primary is ready")
+    let mut all = vec![match seen.primary_pod().filter(|pod| pods::is_ready(pod)) {
+        None => condition("Available", "False", "NoPrimary", "No primary is ready"),
+        Some(pod) if seen.servers.is_silent(pods::name(pod)) => {
+            condition("Available", "Unknown", "PrimarySilent", "The primary doesn't answer the operator")
+        }
+        Some(_) if data::refuses_writes(seen) => condition(
+            "Available",
+            "False",
+            "WritesRefused",
+            "The primary has too few replicas in sync, or is stopping",
+        ),
+        Some(_) => {
+            condition("Available", "True", "PrimaryReady", "The Service leads to a primary that is ready")
+        }
     }];
     match problem {
-        None => all.push(condition("Ready", true, "Ready", "The instances are as the spec describes them")),
+        None => all.push(condition("Ready", "True", "Ready", "The instances are as the spec describes them")),
         Some(Problem { reason, message, is_stalled }) => {
-            all.push(condition("Ready", false, reason, &message));
-            all.push(condition(if is_stalled { "Stalled" } else { "Reconciling" }, true, reason, &message));
+            all.push(condition("Ready", "False", reason, &message));
+            all.push(condition(if is_stalled { "Stalled" } else { "Reconciling" }, "True", reason, &message));
         }
     }
+    all.extend(
+        spread::warning(group, seen).map(|(reason, message)| condition("Spread", "False", reason, &message)),
+    );
+    all.extend(
+        passwords::line_feed(group, seen)
+            .map(|message| condition("PasswordClean", "False", "LineFeed", &message)),
+    );
     all
 }

@@ -1,42 +1,78 @@
-//! Enlarges the volumes of a group.
+//! The volumes of a group, and how they are enlarged.
 
-use serde_json::Value;
+use std::collections::BTreeSet;
 
-use super::Step;
+use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+
+use super::model::{Step, id};
+use super::pods;
 use crate::kubernetes::ObjectId;
 use crate::operator::types::{Quantity, RedisGroup};
 
-/// The size that the StatefulSet requests for each volume.
-const SIZE: &str = "/spec/volumeClaimTemplates/0/spec/resources/requests/storage";
+pub(super) fn name(claim: &PersistentVolumeClaim) -> &str {
+    claim.metadata.name.as_deref().unwrap_or_default()
+}
 
-/// The size of the volumes in a StatefulSet.
-pub(super) fn size(set: &Value) -> Option<&Value> {
-    set.pointer(SIZE)
+pub(super) fn claim_id(group: &RedisGroup, claim: &PersistentVolumeClaim) -> ObjectId {
+    id(group, "v1", "PersistentVolumeClaim", name(claim))
+}
+
+pub(super) fn phase(claim: &PersistentVolumeClaim) -> &str {
+    claim.status.as_ref().and_then(|status| status.phase.as_deref()).unwrap_or_default()
+}
+
+/// Whether a claim's volume can hold data, now and later.
+pub(super) fn is_kept(claim: &PersistentVolumeClaim) -> bool {
+    phase(claim) != "Lost" && claim.metadata.deletion_timestamp.is_none()
+}
+
+/// The ordinals of the Pods that have such a claim.
+pub(super) fn ordinals(group: &RedisGroup, claims: &[PersistentVolumeClaim]) -> BTreeSet<i32> {
+    let ordinal = |claim| {
+        pods::ordinal(group, name(claim).get(name(claim).rfind(&format!("{}-", group.set_name()))?..)?)
+    };
+    claims.iter().filter(|claim| is_kept(claim)).filter_map(ordinal).collect()
+}
+
+fn requested(claim: &PersistentVolumeClaim) -> Option<Quantity> {
+    Some(Quantity(claim.spec.as_ref()?.resources.as_ref()?.requests.as_ref()?.get("storage")?.0.clone()))
+}
+
+/// The size that a StatefulSet requests for each volume.
+pub(super) fn size(set: &StatefulSet) -> Option<Quantity> {
+    requested(set.spec.as_ref()?.volume_claim_templates.as_ref()?.first()?)
 }
 
 /// The next steps that enlarge the volumes.
 ///
 /// First every claim gets the new size. The claim template is immutable, so the StatefulSet is then deleted without
 /// its Pods, and the next plan creates it again.
-pub(super) fn growth(group: &RedisGroup, set: Option<&Value>, claims: &[Value]) -> Vec<Step> {
+pub(super) fn growth(
+    group: &RedisGroup,
+    set: Option<&StatefulSet>,
+    claims: &[PersistentVolumeClaim],
+) -> Vec<Step> {
     let (Some(storage), Some(set)) = (&group.spec.storage, set) else { return Vec::new() };
-    let units = |size: Option<&Value>| Quantity(size?.as_str()?.to_owned()).units();
+    let units = |size: Option<Quantity>| size?.units();
     let (Some(wanted), Some(known)) = (storage.size.units(), units(size(set))) else { return Vec::new() };
     // Claims from an earlier StatefulSet may be too small. The API server enlarges only bound claims.
-    let small = claims.iter().filter(|claim| claim["status"]["phase"] == "Bound").filter(|claim| {
-        units(claim.pointer("/spec/resources/requests/storage")).is_some_and(|known| known < wanted)
-    });
-    let steps: Vec<Step> = small.map(|claim| Step::Grow(id(claim), storage.size.clone())).collect();
+    let bound = claims.iter().filter(|claim| phase(claim) == "Bound");
+    let small = bound.filter(|claim| units(requested(claim)).is_some_and(|known| known < wanted));
+    let steps: Vec<Step> =
+        small.map(|claim| Step::Grow(claim_id(group, claim), storage.size.clone())).collect();
     if !steps.is_empty() || wanted <= known {
         return steps;
     }
-    let uid = set["metadata"]["uid"].as_str().unwrap_or_default();
-    vec![Step::Replace(ObjectId::of(set), uid.to_owned())]
+    vec![replacement(group, set)]
 }
 
-/// The items of a list lack their kind.
-fn id(claim: &Value) -> ObjectId {
-    ObjectId { api_version: "v1".to_owned(), kind: "PersistentVolumeClaim".to_owned(), ..ObjectId::of(claim) }
+/// The step that deletes the StatefulSet without its Pods.
+pub(super) fn replacement(group: &RedisGroup, set: &StatefulSet) -> Step {
+    Step::Replace(
+        id(group, "apps/v1", "StatefulSet", group.set_name()),
+        set.metadata.uid.clone().unwrap_or_default(),
+    )
 }
 
 #[cfg(test)]
@@ -44,6 +80,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::operator::plan::tests::typed;
     use crate::operator::types::Storage;
 
     #[test]
@@ -52,8 +89,9 @@ mod tests {
         let mut group = RedisGroup::default();
         group.spec.storage = Some(Storage { size: size.clone(), ..Storage::default() });
         let claim = |size: &str, phase: &str| json!({"spec": {"resources": {"requests": {"storage": size}}}, "status": {"phase": phase}});
-        let set = json!({"spec": {"volumeClaimTemplates": [claim("2Gi", "Pending")]}});
-        let claims = [claim("1Gi", "Bound"), claim("1Gi", "Pending"), claim("2Gi", "Bound")];
-        assert_eq!(growth(&group, Some(&set), &claims), [Step::Grow(id(&claims[0]), size)]);
+        let set = typed(&json!({"spec": {"volumeClaimTemplates": [claim("2Gi", "Pending")]}}));
+        let claims = [claim("1Gi", "Bound"), claim("1Gi", "Pending"), claim("2Gi", "Bound")]
+            .map(|claim| typed(&claim));
+        assert_eq!(growth(&group, Some(&set), &claims), [Step::Grow(claim_id(&group, &claims[0]), size)]);
     }
 }

@@ -1,10 +1,12 @@
 //! The fleet of a namespace: the objects of `deploy/kubernetes/base`, as `fleet.json` has them.
 
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
+use k8s_openapi::api::core::v1::Toleration;
 use serde_json::{Value, json};
 
-use super::{IDENTITY, MANAGED_BY, Wanted, digest, merge, owner, secret_data};
+use super::{IDENTITY, MANAGED_BY, Wanted, digest, leave_ids_open, merge, owner, secret_data};
+use crate::operator::settings::Settings;
 use crate::operator::types::RedisGroup;
 
 /// The name of the fleet's StatefulSet and Service.
@@ -17,6 +19,9 @@ pub(in crate::operator) const SECRET: &str = "vedette-auth";
 /// The password's key in this Secret.
 pub(in crate::operator) const PASSWORD: &str = "data-nodes";
 
+/// The CPU limit of a member if a group has one. A member that is throttled answers late, so it is far above the need.
+const CPU_LIMIT: &str = "500m";
+
 /// The objects in `fleet.json`. A test checks that the file is valid JSON.
 static OBJECTS: LazyLock<Vec<Value>> =
     LazyLock::new(|| serde_json::from_str(include_str!("fleet.json")).unwrap_or_default());
@@ -25,8 +30,8 @@ static OBJECTS: LazyLock<Vec<Value>> =
 /// deletes the fleet with the last one. `password` is only written if there is none yet.
 pub(in crate::operator) fn objects(
     namespace: &str,
-    groups: &[RedisGroup],
-    image: &str,
+    groups: &[Arc<RedisGroup>],
+    settings: &Settings,
     password: &str,
 ) -> Vec<Wanted> {
     let owners: Vec<Value> = groups.iter().map(|group| owner(group, false)).collect();
@@ -46,11 +51,16 @@ pub(in crate::operator) fn objects(
             Some("StatefulSet") => {
                 // A change of the file restarts the members one after the other.
                 let annotations = json!({"annotations": {"vedette.dev/config": digest(&config)}});
-                let container = json!({"containers": [{"name": "vedette", "image": image}]});
+                let container = json!({"containers": [{"name": "vedette", "image": settings.vedette_image}]});
                 let template = json!({"template": {"metadata": annotations, "spec": container}});
                 merge::merge(&mut object, &json!({"spec": template}));
                 for group in groups.iter().filter(|group| group.spec.requires_client_certificates()) {
                     merge::merge(&mut object["spec"]["template"]["spec"], &certificate_volume(group));
+                }
+                follow(&mut object["spec"]["template"]["spec"], groups);
+                leave_ids_open(&mut object["spec"]["template"]["spec"], settings);
+                if let Some(own) = &settings.fleet_template {
+                    merge::merge(&mut object["spec"]["template"], own);
                 }
             }
             _ => {}
@@ -64,6 +74,46 @@ pub(in crate::operator) fn objects(
         });
     }
     wanted
+}
+
+/// Gives the Pod of a member what the groups need in order to run in this namespace.
+fn follow(pod: &mut Value, groups: &[Arc<RedisGroup>]) {
+    let own = |group: &RedisGroup, field: &str| {
+        group.spec.template.as_ref().map_or(Value::Null, |template| template["spec"][field].clone())
+    };
+    let items = |list: Value| list.as_array().cloned().unwrap_or_default();
+    let mut secrets: Vec<Value> =
+        groups.iter().flat_map(|group| items(json!(group.spec.image_pull_secrets))).collect();
+    secrets.extend(groups.iter().flat_map(|group| items(own(group, "imagePullSecrets"))));
+    let tolerations = groups.iter().flat_map(|group| items(own(group, "tolerations")));
+    // The API server would refuse the fleet for a mistake in one group.
+    let tolerations: Vec<Value> = tolerations.filter_map(valid_toleration).collect();
+    for (field, mut all) in [("imagePullSecrets", secrets), ("tolerations", tolerations)] {
+        all.sort_by_cached_key(Value::to_string);
+        all.dedup();
+        if !all.is_empty() {
+            pod[field] = all.into();
+        }
+    }
+    if groups.iter().any(|group| group.spec.resources.limits.contains_key("cpu")) {
+        let container = json!({"name": "vedette", "resources": {"limits": {"cpu": CPU_LIMIT}}});
+        merge::merge(pod, &json!({"containers": [container]}));
+    }
+}
+
+/// A toleration without unknown fields. `None` if it is invalid.
+fn valid_toleration(written: Value) -> Option<Value> {
+    let own: Toleration = serde_json::from_value(written).ok()?;
+    let [key, operator, value, effect] =
+        [&own.key, &own.operator, &own.value, &own.effect].map(|text| text.as_deref().unwrap_or_default());
+    let compares = match operator {
+        "Exists" => value.is_empty(),
+        "" | "Equal" => !key.is_empty(),
+        _ => false,
+    };
+    let has_effect = effect == "NoExecute"
+        || own.toleration_seconds.is_none() && ["", "NoSchedule", "PreferNoSchedule"].contains(&effect);
+    (compares && has_effect).then(|| json!(own))
 }
 
 /// The folder in which the members find the certificate that they present to the instances of a group.

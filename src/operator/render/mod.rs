@@ -3,6 +3,7 @@
 //! Rendering reads no clock and no random numbers: the same inputs always give the same objects. An object
 //! contains only the fields that the operator sets, so that fields of others survive each apply.
 
+pub(super) mod directives;
 pub(super) mod fleet;
 mod lease;
 mod merge;
@@ -19,12 +20,15 @@ use sha2::{Digest as _, Sha256};
 
 pub(super) use self::lease::{first_lease, lease_name};
 pub(super) use self::network::milliseconds;
-pub(super) use self::pods::{ADOPTED, TRUSTED};
+pub(super) use self::pods::{ADOPTED, INSTANCES, TRUSTED, WRITER};
 pub(super) use self::secrets::{
-    IDENTITY, OPERATOR, OPERATOR_USER, Password, Passwords, password, password_hash, record_keys, text,
-    user_rules, user_secret,
+    IDENTITY, OPERATOR, OPERATOR_USER, Password, Passwords, password_hash, record_keys, text, user_rules,
+    user_secret,
 };
-pub(super) use self::server::{AUTH_CLIENTS, FILE as CONFIG_FILE, MAXMEMORY, maxmemory, settings};
+pub(super) use self::server::{
+    APPENDONLY, AUTH_CLIENTS, MAX_LAG, MAXMEMORY, MIN_REPLICAS, maxmemory, recorded, settings,
+};
+use super::settings::Settings;
 use super::types::{API_GROUP, KIND, RedisGroup, VERSION};
 use crate::protocol::hex::hex;
 
@@ -38,23 +42,25 @@ pub(super) const MANAGER: &str = "vedette-operator";
 pub(super) const APPLIED: &str = "vedette.dev/applied";
 
 /// What rendering needs besides the RedisGroup.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Inputs<'a> {
-    /// The image that contains vedette.
-    pub(super) vedette_image: &'a str,
-    /// The server's image for groups that name none.
-    pub(super) server_image: &'a str,
-    /// The namespace of the operator, which connects to the instances.
-    pub(super) operator_namespace: &'a str,
+    /// What the operator is configured with.
+    pub(super) settings: Settings,
+    /// The server's image in the StatefulSet of `spec.source`, until that is replaced.
+    pub(super) source_image: Option<&'a str>,
     /// All passwords.
-    pub(super) passwords: &'a Passwords,
+    pub(super) passwords: Passwords,
+    /// The claims that keep the passwords and the ConfigMap in existence, as owner references.
+    pub(super) claims: Vec<Value>,
+    /// Directives that keep this value in the file for now, or stay out of it.
+    pub(super) held: BTreeMap<&'static str, Option<String>>,
     /// Settings that the running instances can only change by a restart.
-    pub(super) needs_restart: &'a BTreeMap<String, String>,
+    pub(super) needs_restart: BTreeMap<String, String>,
     /// The ConfigMap as it exists. It records the Pod template, which is kept as long as the user changes nothing
     /// that concerns it.
     pub(super) record: Option<&'a Value>,
     /// The size of the volumes that the StatefulSet has, if it exists. It can't be changed by an apply.
-    pub(super) volume_size: Option<&'a Value>,
+    pub(super) volume_size: Option<Value>,
     /// The CA certificates of the instances. `None` without TLS.
     pub(super) authority: Option<&'a str>,
     /// The last certificate that all instances had loaded, and its private key. `None` without TLS.
@@ -83,18 +89,24 @@ impl Wanted {
 }
 
 /// The certificate that cert-manager issues, if the group names an issuer.
-pub(super) fn certificate(group: &RedisGroup) -> Option<Wanted> {
+pub(super) fn certificate(group: &RedisGroup, settings: &Settings) -> Option<Wanted> {
     let issuer = group.spec.tls.as_ref()?.issuer.as_ref()?;
     let (name, namespace) = (group.name(), group.namespace());
-    let services = ["", "-replicas"].iter().flat_map(|suffix| {
-        ["".to_owned(), format!(".{namespace}"), format!(".{namespace}.svc")]
-            .map(|end| format!("{name}{suffix}{end}"))
-    });
-    let pods = format!("*.{name}-pods.{namespace}.svc");
+    let domain = &settings.cluster_domain;
+    let ends = [
+        String::new(),
+        format!(".{namespace}"),
+        format!(".{namespace}.svc"),
+        format!(".{namespace}.svc.{domain}"),
+    ];
+    let services = ["", "-replicas"]
+        .iter()
+        .flat_map(|suffix| ends.iter().map(move |end| format!("{name}{suffix}{end}")));
+    let pods = ends[2..].iter().map(|end| format!("*.{name}-pods{end}"));
     let spec = json!({
         "secretName": group.tls_secret(),
         "issuerRef": {"group": "cert-manager.io", "kind": issuer.kind, "name": issuer.name},
-        "dnsNames": services.chain([pods]).collect::<Vec<_>>(),
+        "dnsNames": services.chain(pods).collect::<Vec<_>>(),
         // A replica presents it to the primary.
         "usages": ["server auth", "client auth"],
     });
@@ -105,25 +117,25 @@ pub(super) fn certificate(group: &RedisGroup) -> Option<Wanted> {
 pub(super) fn objects(group: &RedisGroup, inputs: &Inputs<'_>) -> Vec<Wanted> {
     let (template, record) = pods::template(group, inputs);
     let config = json!({
-        "metadata": {"annotations": record},
-        "data": {server::FILE: server::config(&group.spec)},
+        "metadata": {"annotations": record, "ownerReferences": lasting_owners(group, inputs)},
+        "data": {server::FILE: server::config(&group.spec, &inputs.held)},
     });
     // The Secrets with the passwords come before the one with their hashes.
     let users = group.spec.users.iter().zip(&inputs.passwords.users);
     let mut objects: Vec<Wanted> =
-        users.map(|(user, password)| secrets::user(group, &user.name, &password.current)).collect();
+        users.map(|(user, password)| secrets::user(group, inputs, &user.name, &password.current)).collect();
     objects.extend([
-        secrets::binding(group, &inputs.passwords.default_user.current),
+        secrets::binding(group, inputs),
         secrets::users(group, inputs),
         Wanted::applied(object(group, "v1", "ConfigMap", "", config)),
         network::primary_service(group, inputs.authority),
         network::replica_service(group),
         network::pod_service(group),
         network::disruption_budget(group),
-        network::policy(group, inputs.operator_namespace),
+        network::policy(group, &inputs.settings.namespace),
         pods::stateful_set(group, inputs, &template),
     ]);
-    objects.extend(certificate(group));
+    objects.extend(certificate(group, &inputs.settings));
     objects
 }
 
@@ -157,8 +169,23 @@ pub(super) fn selector(group: &RedisGroup) -> Value {
     }
 }
 
+/// The owners of an object that a later group of this name needs in order to use the volumes.
+fn lasting_owners(group: &RedisGroup, inputs: &Inputs<'_>) -> Vec<Value> {
+    [owner(group, true)].into_iter().chain(inputs.claims.iter().cloned()).collect()
+}
+
+/// Removes the ids of the user and the group from the spec of a Pod, if the Kubernetes cluster assigns them.
+fn leave_ids_open(spec: &mut Value, settings: &Settings) {
+    if settings.has_assigned_ids {
+        merge::merge(
+            spec,
+            &json!({"securityContext": {"runAsUser": null, "runAsGroup": null, "fsGroup": null}}),
+        );
+    }
+}
+
 /// The garbage collector deletes an object when all its owners are deleted.
-fn owner(group: &RedisGroup, controller: bool) -> Value {
+pub(super) fn owner(group: &RedisGroup, controller: bool) -> Value {
     let mut owner = json!({
         "apiVersion": format!("{API_GROUP}/{VERSION}"),
         "kind": KIND,

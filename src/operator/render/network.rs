@@ -4,13 +4,14 @@ use serde_json::{Value, json};
 
 use super::{IDENTITY, Wanted, fleet, merge, object, selector};
 use crate::operator::types::{PLAIN_PORT, RedisGroup, ServiceType, TLS_PORT};
-use crate::types::objects::{TLS_CA, TLS_CLIENT_FILE};
+use crate::types::objects::{FALL_BACK, TLS_CA, TLS_CLIENT_FILE};
 
 /// The Service that leads to the primary. The fleet adds the primary's Pod to its selector, and server-side apply
 /// treats a selector as one value. So the operator sets the selector only at creation.
 pub(super) fn primary_service(group: &RedisGroup, authority: Option<&str>) -> Wanted {
     let failover = &group.spec.failover;
     let mut service = service(group, "", json!({"type": group.spec.service.kind}));
+    merge::merge(&mut service, &json!({"metadata": {"annotations": group.spec.service.annotations}}));
     merge::merge(
         &mut service,
         &json!({"metadata": {
@@ -50,7 +51,11 @@ pub(super) fn primary_service(group: &RedisGroup, authority: Option<&str>) -> Wa
 
 /// The Service that leads to the replicas. The fleet writes its endpoints.
 pub(super) fn replica_service(group: &RedisGroup) -> Wanted {
-    Wanted::applied(service(group, "-replicas", json!({"type": group.spec.service.kind})))
+    let own = group.spec.service.replicas.clone().unwrap_or_default();
+    let mut service = service(group, "-replicas", json!({"type": own.kind}));
+    merge::merge(&mut service, &json!({"metadata": {"annotations": own.annotations}}));
+    service["metadata"]["annotations"][FALL_BACK] = "yes".into();
+    Wanted::applied(service)
 }
 
 /// The DNS names of the Pods.
@@ -65,13 +70,16 @@ fn service(group: &RedisGroup, suffix: &str, spec: Value) -> Value {
     if group.spec.tls.is_some() {
         ports.push(json!({"name": "redis-tls", "port": TLS_PORT, "targetPort": TLS_PORT}));
     }
+    // Those of a load balancer name its address or its DNS name, which only one Service can have.
+    let is_shared = group.spec.service.kind == ServiceType::ClusterIp;
+    let annotations = if is_shared { json!(group.spec.service.annotations) } else { json!({}) };
     let mut service = object(
         group,
         "v1",
         "Service",
         suffix,
         json!({
-            "metadata": {"annotations": group.spec.service.annotations},
+            "metadata": {"annotations": annotations},
             "spec": {
                 "ipFamilyPolicy": "PreferDualStack",
                 "ports": ports,
@@ -97,8 +105,9 @@ pub(super) fn disruption_budget(group: &RedisGroup) -> Wanted {
 pub(super) fn policy(group: &RedisGroup, operator_namespace: &str) -> Wanted {
     let ports = group.spec.ports().into_iter();
     let ports: Vec<Value> = ports.map(|(_, port)| json!({"port": port, "protocol": "TCP"})).collect();
+    let replicas = group.spec.service.replicas.as_ref().map(|own| own.kind).unwrap_or_default();
     let mut rule = json!({"ports": ports});
-    if group.spec.service.kind == ServiceType::ClusterIp {
+    if [group.spec.service.kind, replicas] == [ServiceType::ClusterIp; 2] {
         let operator = json!({
             "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": operator_namespace}},
             "podSelector": {"matchLabels": {"app.kubernetes.io/name": "vedette-operator"}},

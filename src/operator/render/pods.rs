@@ -2,7 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::{Inputs, Wanted, digest, merge, object, selector};
+use super::{Inputs, Wanted, digest, directives, leave_ids_open, merge, object, selector, server};
+use crate::operator::settings::Settings;
 use crate::operator::types::{Delete, GroupSpec, RedisGroup, Spread};
 
 /// The annotation of the ConfigMap with the Pod template as it was rendered.
@@ -24,6 +25,10 @@ const LEAVE_SECONDS: u32 = GRACE_SECONDS - 20;
 pub(in crate::operator) const ADOPTED: &str = "vedette.dev/adopted";
 /// The annotation of the ConfigMap with the CA certificates that are trusted.
 pub(in crate::operator) const TRUSTED: &str = "vedette.dev/trusted";
+/// The annotation of the ConfigMap with the number of instances that the group last ran with.
+pub(in crate::operator) const INSTANCES: &str = "vedette.dev/instances";
+/// The annotation of the ConfigMap with the namespace and the name of the Lease of the operator that wrote it.
+pub(in crate::operator) const WRITER: &str = "vedette.dev/operator";
 /// User and group of the official images.
 const USER: u32 = 999;
 /// Where the probes and the preStop hook reach the server. With TLS they would fail after a change of the CA, until the
@@ -43,7 +48,7 @@ pub(super) fn stateful_set(group: &RedisGroup, inputs: &Inputs<'_>, template: &V
         "template": template,
     });
     if let Some(storage) = &group.spec.storage {
-        let size = inputs.volume_size.cloned().unwrap_or_else(|| json!(storage.size));
+        let size = inputs.volume_size.clone().unwrap_or_else(|| json!(storage.size));
         let mut claim = json!({
             "accessModes": ["ReadWriteOnce"],
             "resources": {"requests": {"storage": size}},
@@ -94,8 +99,19 @@ pub(super) fn template(group: &RedisGroup, inputs: &Inputs<'_>) -> (Value, Value
     // Only a restart gives a directive its default again.
     let removed = annotation(SETTINGS).unwrap_or_default().split_whitespace();
     let removed: Vec<&str> = removed.filter(|name| !settings.iter().any(|kept| kept == name)).collect();
+    // No running server tells whether it has these directives, so they are compared with the file.
+    let mut needs_restart = inputs.needs_restart.clone();
+    let mut has_changed = false;
+    for name in directives::AT_START {
+        let value = group.spec.config.get(name);
+        let lines = value.map(|value| directives::lines(name, value)).unwrap_or_default();
+        has_changed |= inputs.record.is_some_and(|record| server::values(record, name).ne(&lines));
+        needs_restart.extend(value.map(|value| (name.to_owned(), value.clone())));
+    }
     let restart_for = if !inputs.needs_restart.is_empty() {
-        digest(&json!(inputs.needs_restart))
+        digest(&json!(needs_restart))
+    } else if has_changed {
+        digest(&json!([known, needs_restart]))
     } else if !removed.is_empty() {
         digest(&json!([known, removed]))
     } else {
@@ -104,22 +120,31 @@ pub(super) fn template(group: &RedisGroup, inputs: &Inputs<'_>) -> (Value, Value
     let mut concerning = vec![concerning_pods(&group.spec), json!(restart_for)];
     concerning.extend(group.adopted.iter().map(|adopted| json!(adopted)));
     let wanted = digest(&json!(concerning));
-    let server_image = annotation(SERVER_IMAGE).unwrap_or(inputs.server_image);
+    let server_image =
+        inputs.source_image.or(annotation(SERVER_IMAGE)).unwrap_or(&inputs.settings.server_image);
     let kept = annotation(TEMPLATE).and_then(|text| serde_json::from_str::<Value>(text).ok());
     let template = match (kept, annotation(TEMPLATE_FOR)) {
-        (Some(kept), Some(known)) if known == wanted => kept,
+        (Some(kept), Some(known)) if known == wanted && annotation(SERVER_IMAGE) == Some(server_image) => {
+            kept
+        }
         _ => {
             let image = group.spec.image.as_deref().unwrap_or(server_image);
-            render(group, inputs.vedette_image, image, &restart_for)
+            render(group, &inputs.settings, image, &restart_for)
         }
     };
     let mut annotations = json!({
         (TEMPLATE): template.to_string(),
         (TEMPLATE_FOR): wanted,
+        (WRITER): format!("{}/{}", inputs.settings.namespace, inputs.settings.lease),
         (SERVER_IMAGE): server_image,
         (SETTINGS): settings.join(" "),
         (RESTART_FOR): restart_for,
     });
+    let running = (inputs.replicas > 0).then(|| inputs.replicas.to_string());
+    if let Some(count) = running.as_deref().or(annotation(INSTANCES)).filter(|_| group.spec.storage.is_some())
+    {
+        annotations[INSTANCES] = count.into();
+    }
     if let Some(adopted) = &group.adopted {
         annotations[ADOPTED] = json!(adopted).to_string().into();
     }
@@ -140,7 +165,7 @@ fn agent<'a>(words: &[&'a str]) -> Vec<&'a str> {
     [&["/vedette/vedette"], words, &node, &["--vedettes", "vedette:26379"]].concat()
 }
 
-fn render(group: &RedisGroup, vedette_image: &str, image: &str, restart_for: &str) -> Value {
+fn render(group: &RedisGroup, settings: &Settings, image: &str, restart_for: &str) -> Value {
     let name = group.name();
     let limited = json!({
         "allowPrivilegeEscalation": false,
@@ -182,7 +207,7 @@ fn render(group: &RedisGroup, vedette_image: &str, image: &str, restart_for: &st
             },
             "initContainers": [{
                 "name": "boot",
-                "image": vedette_image,
+                "image": settings.vedette_image,
                 "imagePullPolicy": "IfNotPresent",
                 "args": ["boot", "--into", "/vedette"],
                 "resources": {"requests": {"cpu": "10m", "memory": "16Mi"}, "limits": {"memory": "64Mi"}},
@@ -196,6 +221,8 @@ fn render(group: &RedisGroup, vedette_image: &str, image: &str, restart_for: &st
                 // At each start the server is a replica without a primary, until the fleet assigns its role.
                 "command": ["/vedette/vedette", "boot", "exec", "redis-server", "/config/redis.conf", "--unixsocket", SOCKET],
                 "ports": ports,
+                // The status of the group then knows why the server has exited.
+                "terminationMessagePolicy": "FallbackToLogsOnError",
                 "lifecycle": {"preStop": {"exec": {"command": leave}}},
                 // Until the first success, the kubelet asks each second. It must never give up, because a replica may
                 // receive its data for hours.
@@ -224,7 +251,12 @@ fn render(group: &RedisGroup, vedette_image: &str, image: &str, restart_for: &st
             "volumes": volumes,
         },
     });
+    leave_ids_open(&mut template["spec"], settings);
     let mut more = json!({"spec": {}});
+    // A ResourceQuota for CPU limits needs one in each container. Of an init container only the excess counts.
+    if let Some(limit) = group.spec.resources.limits.get("cpu") {
+        more["spec"]["initContainers"] = json!([{"name": "boot", "resources": {"limits": {"cpu": limit}}}]);
+    }
     if let Some(secret) = group.tls_secret() {
         let secret = json!({"secretName": secret, "defaultMode": 288});
         let mount = json!({"name": "tls", "mountPath": "/tls", "readOnly": true});

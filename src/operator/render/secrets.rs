@@ -4,7 +4,7 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use super::{Inputs, Wanted, object, secret_data};
+use super::{Inputs, Wanted, lasting_owners, object, secret_data};
 use crate::operator::types::RedisGroup;
 use crate::protocol::hex::hex;
 
@@ -88,7 +88,7 @@ pub(in crate::operator) fn password_hash(password: &str) -> String {
 /// The rights of the user `vedette`: those that the fleet needs, and those of a replica.
 const FLEET_RIGHTS: &str = "resetchannels &* -@all +multi +slaveof +ping +exec +subscribe +config|rewrite +role \
     +publish +info +client|setname +client|kill +client|list +script|kill +client|pause +client|unpause \
-    +failover +psync +replconf";
+    +failover +sync +psync +replconf";
 
 /// A text in the data of a Secret. `None` if the key is missing or no text.
 pub(in crate::operator) fn text(secret: &Value, key: &str) -> Option<String> {
@@ -96,19 +96,14 @@ pub(in crate::operator) fn text(secret: &Value, key: &str) -> Option<String> {
     String::from_utf8(data).ok().filter(|text| !text.is_empty())
 }
 
-/// The password in the Secret of a group.
-pub(in crate::operator) fn password(secret: &Value) -> Option<String> {
-    text(secret, "password")
-}
-
 /// The Secret `NAME-auth` with what applications need to connect.
-pub(super) fn binding(group: &RedisGroup, password: &str) -> Wanted {
-    connection(group, "-auth", "default", password)
+pub(super) fn binding(group: &RedisGroup, inputs: &Inputs<'_>) -> Wanted {
+    connection(group, inputs, "-auth", "default", &inputs.passwords.default_user.current)
 }
 
 /// The Secret of an additional user.
-pub(super) fn user(group: &RedisGroup, name: &str, password: &str) -> Wanted {
-    connection(group, &user_secret(name), name, password)
+pub(super) fn user(group: &RedisGroup, inputs: &Inputs<'_>, name: &str, password: &str) -> Wanted {
+    connection(group, inputs, &user_secret(name), name, password)
 }
 
 /// What follows the group's name in the name of a user's Secret.
@@ -124,7 +119,7 @@ pub(in crate::operator) fn user_rules(rules: &str, password: &Password) -> Strin
 
 /// A Secret in the format of the Service Binding specification. The password is written only when the Secret is
 /// created, so the user can change it.
-fn connection(group: &RedisGroup, suffix: &str, user: &str, password: &str) -> Wanted {
+fn connection(group: &RedisGroup, inputs: &Inputs<'_>, suffix: &str, user: &str, password: &str) -> Wanted {
     // The name is completed by the DNS search list of each Pod, so the cluster's domain needn't be known.
     let host = format!("{}.{}.svc", group.name(), group.namespace());
     let scheme = if group.spec.is_encrypted() { "rediss" } else { "redis" };
@@ -134,12 +129,14 @@ fn connection(group: &RedisGroup, suffix: &str, user: &str, password: &str) -> W
         object(group, "v1", "Secret", suffix, json!({"type": "servicebinding.io/redis", "data": data}))
     };
     let rest = [("type", "redis"), ("host", &*host), ("port", &*port), ("username", user), ("uri", &*uri)];
-    Wanted::created(secret(secret_data([("password", password)])), secret(secret_data(rest)))
+    let mut applied = secret(secret_data(rest));
+    applied["metadata"]["ownerReferences"] = lasting_owners(group, inputs).into();
+    Wanted::created(secret(secret_data([("password", password)])), applied)
 }
 
 /// The Secret `NAME-users`, which the server and its probes read.
 pub(super) fn users(group: &RedisGroup, inputs: &Inputs<'_>) -> Wanted {
-    let passwords = inputs.passwords;
+    let passwords = &inputs.passwords;
     let additional = || group.spec.users.iter().zip(&passwords.users);
     let fixed = [
         ("default", format!("on {} ~* &* +@all", passwords.default_rules())),
@@ -158,7 +155,8 @@ pub(super) fn users(group: &RedisGroup, inputs: &Inputs<'_>) -> Wanted {
     let records = additional().flat_map(|(user, password)| password.record(&user.name));
     let files = files.map(|(key, text)| (key.to_owned(), text));
     let data = secret_data(files.into_iter().chain(passwords.default_user.record("default")).chain(records));
-    Wanted::applied(object(group, "v1", "Secret", "-users", json!({"data": data})))
+    let body = json!({"metadata": {"ownerReferences": lasting_owners(group, inputs)}, "data": data});
+    Wanted::applied(object(group, "v1", "Secret", "-users", body))
 }
 
 /// A text as one word of redis.conf.

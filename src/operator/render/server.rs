@@ -3,10 +3,13 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use serde_json::Value;
+
+use super::{directives, milliseconds};
 use crate::operator::types::{ClientCertificates, GroupSpec, PLAIN_PORT};
 
 /// The file's name, a key of the ConfigMap.
-pub(in crate::operator) const FILE: &str = "redis.conf";
+pub(super) const FILE: &str = "redis.conf";
 /// The directives for TLS.
 const TLS: &str = "tls-port 6380\n\
     tls-cert-file /tls/tls.crt\n\
@@ -19,6 +22,17 @@ const MAXMEMORY_PERCENT: u64 = 75;
 pub(in crate::operator) const AUTH_CLIENTS: &str = "tls-auth-clients";
 /// The directive that limits the data's memory.
 pub(in crate::operator) const MAXMEMORY: &str = "maxmemory";
+/// The directive that says which file a server loads at its start.
+pub(in crate::operator) const APPENDONLY: &str = "appendonly";
+/// The directive with the number of replicas that a primary needs for writes.
+pub(in crate::operator) const MIN_REPLICAS: &str = "min-replicas-to-write";
+/// The directive with the seconds for which a silent replica still counts.
+pub(in crate::operator) const MAX_LAG: &str = "min-replicas-max-lag";
+/// The server's default for it.
+const DEFAULT_LAG: u64 = 10;
+/// A primary counts whole seconds, and only once a second. So it refuses writes up to two seconds later than
+/// [`MAX_LAG`] says. One more is the margin before the promotion.
+const LAG_MARGIN: u64 = 3;
 
 /// `maxmemory` for a container with this memory limit. Both are in bytes.
 pub(in crate::operator) const fn maxmemory(limit: u64) -> u64 {
@@ -28,7 +42,12 @@ pub(in crate::operator) const fn maxmemory(limit: u64) -> u64 {
 /// The directives that depend on the spec. Running instances get them by CONFIG SET.
 pub(in crate::operator) fn settings(spec: &GroupSpec) -> BTreeMap<String, String> {
     let mut settings = BTreeMap::new();
-    settings.insert("min-replicas-to-write".to_owned(), spec.failover.min_replicas.to_string());
+    settings.insert(APPENDONLY.to_owned(), if spec.storage.is_some() { "yes" } else { "no" }.to_owned());
+    settings.insert(MIN_REPLICAS.to_owned(), spec.failover.min_replicas.to_string());
+    let before_promotion = (milliseconds(&spec.failover.down_after) / 1000).saturating_sub(LAG_MARGIN);
+    let lag =
+        if spec.failover.min_replicas > 0 { before_promotion.clamp(1, DEFAULT_LAG) } else { DEFAULT_LAG };
+    settings.insert(MAX_LAG.to_owned(), lag.to_string());
     if let Some(limit) = spec.resources.limits.get("memory").and_then(|limit| limit.units()) {
         settings.insert(MAXMEMORY.to_owned(), maxmemory(limit).to_string());
     }
@@ -46,14 +65,14 @@ pub(in crate::operator) fn settings(spec: &GroupSpec) -> BTreeMap<String, String
             settings.insert("port".to_owned(), PLAIN_PORT.to_string());
         }
     }
-    // A line feed would begin another directive.
-    let line = |text: &str| text.replace(['\n', '\r'], " ");
-    settings.extend(spec.config.iter().map(|(name, value)| (line(name).to_ascii_lowercase(), line(value))));
+    // The plan reports the others.
+    let valid = spec.config.iter().filter(|(name, value)| directives::mistake(name, value).is_none());
+    settings.extend(valid.map(|(name, value)| (name.clone(), value.clone())));
     settings
 }
 
 /// The content of redis.conf.
-pub(super) fn config(spec: &GroupSpec) -> String {
+pub(super) fn config(spec: &GroupSpec, held: &BTreeMap<&str, Option<String>>) -> String {
     let mut text = String::from(
         "# Written by vedette operator. To change a directive, set it in spec.config of the RedisGroup.\n\
          dir /data\n\
@@ -70,13 +89,30 @@ pub(super) fn config(spec: &GroupSpec) -> String {
     if spec.is_encrypted() {
         text.push_str("port 0\n");
     }
-    text.push_str(if spec.storage.is_some() { "appendonly yes\n" } else { "appendonly no\nsave \"\"\n" });
-    for (name, value) in settings(spec) {
-        // An empty value must be quoted. Writing to a String can't fail.
-        let value = if value.is_empty() { "\"\"" } else { &*value };
-        let _ = writeln!(text, "{name} {value}");
+    let mut settings = settings(spec);
+    if spec.storage.is_none() {
+        settings.entry("save".to_owned()).or_default();
+    }
+    settings.retain(|name, _| !held.contains_key(name.as_str()));
+    settings.extend(held.iter().filter_map(|(name, value)| Some(((*name).to_owned(), value.clone()?))));
+    for (name, value) in &settings {
+        for line in directives::lines(name, value) {
+            // Writing to a String can't fail.
+            let _ = writeln!(text, "{name} {line}");
+        }
     }
     text
+}
+
+/// The values of a directive in the file that a ConfigMap has, one for each line.
+pub(super) fn values<'r>(record: &'r Value, name: &str) -> impl Iterator<Item = &'r str> {
+    let lines = record["data"][FILE].as_str().unwrap_or_default().lines();
+    lines.filter_map(move |line| Some(line.strip_prefix(name)?.strip_prefix(' ')?.trim()))
+}
+
+/// The value of a directive that a server gets from this ConfigMap at its start.
+pub(in crate::operator) fn recorded<'r>(record: &'r Value, name: &str) -> Option<&'r str> {
+    values(record, name).last()
 }
 
 #[cfg(test)]
@@ -87,14 +123,25 @@ mod tests {
     #[test]
     fn values_cannot_add_lines() {
         let mut spec = GroupSpec::default();
-        assert!(config(&spec).ends_with("appendonly no\nsave \"\"\nmin-replicas-to-write 0\n"));
+        let end = "appendonly no\nmin-replicas-max-lag 10\nmin-replicas-to-write 0\nsave \"\"\n";
+        assert!(config(&spec, &BTreeMap::new()).ends_with(end));
         spec.storage = Some(Storage::default());
         spec.resources.limits.insert("memory".to_owned(), Quantity("1Gi".to_owned()));
         spec.config.insert("maxmemory-policy".to_owned(), "allkeys-lru\nrequirepass x".to_owned());
+        spec.config.insert("hz 10\nrequirepass".to_owned(), "x".to_owned());
         spec.config.insert("notify-keyspace-events".to_owned(), String::new());
-        let text = config(&spec);
-        let end = "appendonly yes\nmaxmemory 805306350\nmaxmemory-policy allkeys-lru requirepass x\n\
-                   min-replicas-to-write 0\nnotify-keyspace-events \"\"\n";
+        let text = config(&spec, &BTreeMap::new());
+        let end = "1\nappendonly yes\nmaxmemory 805306350\nmaxmemory-policy \"allkeys-lru requirepass x\"\n\
+                   min-replicas-max-lag 10\nmin-replicas-to-write 0\nnotify-keyspace-events \"\"\n";
         assert!(text.ends_with(end), "{text}");
+    }
+
+    #[test]
+    fn a_primary_that_is_cut_off_refuses_writes_before_it_counts_as_down() {
+        for (down_after, lag) in [("5s", "2"), ("1s", "1"), ("1m", "10")] {
+            let mut spec = GroupSpec::default();
+            (spec.failover.min_replicas, spec.failover.down_after) = (1, down_after.to_owned());
+            assert_eq!(settings(&spec)[MAX_LAG], lag);
+        }
     }
 }

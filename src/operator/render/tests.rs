@@ -13,18 +13,9 @@ fn group(spec: Value) -> RedisGroup {
 }
 
 fn set(group: &RedisGroup, image: &str, known: Option<&Value>) -> (Value, Value) {
-    let inputs = Inputs {
-        vedette_image: image,
-        server_image: image,
-        operator_namespace: "",
-        passwords: &Passwords::default(),
-        needs_restart: &BTreeMap::new(),
-        record: known,
-        volume_size: None,
-        authority: None,
-        identity: None,
-        replicas: 3,
-    };
+    let settings =
+        Settings { vedette_image: image.into(), server_image: image.into(), ..Settings::default() };
+    let inputs = Inputs { settings, record: known, replicas: 3, ..Inputs::default() };
     let all = objects(group, &inputs);
     let find = |kind: &str| all.iter().find(|one| one.object["kind"] == kind).unwrap().object.clone();
     (find("StatefulSet"), find("ConfigMap"))
@@ -51,21 +42,8 @@ fn a_new_version_of_the_operator_changes_no_pod_template() {
 #[test]
 fn no_apply_contains_the_selector_of_a_service_that_the_fleet_changes() {
     let cache = group(json!({}));
-    let inputs = Inputs {
-        vedette_image: "",
-        server_image: "",
-        operator_namespace: "",
-        passwords: &Passwords {
-            default_user: Password { current: "p w".to_owned(), previous: None },
-            ..Passwords::default()
-        },
-        needs_restart: &BTreeMap::new(),
-        record: None,
-        volume_size: None,
-        authority: None,
-        identity: None,
-        replicas: 3,
-    };
+    let mut inputs = Inputs::default();
+    inputs.passwords.default_user.current = "p w".to_owned();
     let all = objects(&cache, &inputs);
     let find = |name: &str, kind: &str| {
         all.iter().find(|one| one.object["metadata"]["name"] == name && one.object["kind"] == kind).unwrap()
@@ -94,4 +72,59 @@ fn the_users_template_is_merged_into_the_pod() {
     assert_eq!(pod["containers"][0]["env"][0]["name"], "A");
     assert_eq!(pod["containers"][0]["image"], "image");
     assert_eq!(pod["containers"][1]["name"], "log");
+}
+
+#[test]
+fn a_change_of_the_modules_restarts_the_instances_once() {
+    let with = |modules: Value| group(json!({"config": {"loadmodule": modules}}));
+    let (first, record) = set(&with(json!("/a.so")), "image", None);
+    assert_eq!(set(&with(json!("/a.so")), "image", Some(&record)).0, first);
+    let both = with(json!(["/a.so", "/b.so"]));
+    let (second, record) = set(&both, "image", Some(&record));
+    assert_ne!(second["spec"]["template"], first["spec"]["template"]);
+    assert_eq!(set(&both, "image", Some(&record)).0, second);
+}
+
+#[test]
+fn only_one_service_is_a_load_balancer() {
+    let cache = group(json!({"service": {"type": "LoadBalancer", "annotations": {"hostname": "a.example"}}}));
+    let all = objects(&cache, &Inputs::default());
+    let outside = |one: &&Wanted| {
+        one.object["spec"]["type"] == "LoadBalancer"
+            || one.object["metadata"]["annotations"]["hostname"].is_string()
+    };
+    let names: Vec<&Value> = all.iter().filter(outside).map(|one| &one.object["metadata"]["name"]).collect();
+    assert_eq!(names, ["cache"]);
+}
+
+#[test]
+fn the_fleet_runs_where_its_groups_do() {
+    let tolerations = json!([{"key": "team", "operator": "Exists"}]);
+    let spec = json!({
+        "imagePullSecrets": [{"name": "registry"}], "resources": {"limits": {"cpu": 2}},
+        "template": {"spec": {"tolerations": tolerations}},
+    });
+    let groups = [
+        group(spec.clone()),
+        group(spec),
+        group(json!({"template": {"spec": {"tolerations": [{"operator": "exists"}]}}})),
+    ]
+    .map(std::sync::Arc::new);
+    let fleet_template = Some(json!({"spec": {"priorityClassName": "high"}}));
+    let settings = Settings { fleet_template, has_assigned_ids: true, ..Settings::default() };
+    let members = fleet::objects("shop", &groups, &settings, "").pop().unwrap().object;
+    let pod = &members["spec"]["template"]["spec"];
+    assert_eq!(
+        (&pod["tolerations"], &pod["imagePullSecrets"]),
+        (&tolerations, &json!([{"name": "registry"}]))
+    );
+    assert_eq!(pod["priorityClassName"], "high");
+    let instances = objects(&groups[0], &Inputs { settings, ..Inputs::default() }).pop().unwrap().object;
+    for pod in [pod, &instances["spec"]["template"]["spec"]] {
+        let context = pod["securityContext"].as_object().unwrap();
+        assert!(!context.contains_key("runAsUser") && !context.contains_key("fsGroup"), "{context:?}");
+        let mut containers =
+            ["initContainers", "containers"].iter().filter_map(|list| pod[list].as_array()).flatten();
+        assert!(containers.all(|container| container["resources"]["limits"]["cpu"].is_string()), "{pod}");
+    }
 }

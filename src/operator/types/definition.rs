@@ -4,56 +4,35 @@ use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde_json::{Map, Value, json};
 
+use super::config::OWN_DIRECTIVES;
 use super::{API_GROUP, GroupSpec, GroupStatus, KIND, VERSION};
 
 /// The shipped definition.
 const FILE: &str =
     concat!(env!("CARGO_MANIFEST_DIR"), "/deploy/helm/vedette-operator/definition/redisgroups.yaml");
-/// Directives that the operator sets itself.
-const OWN_DIRECTIVES: [&str; 31] = [
-    "port",
-    "tls-port",
-    "tls-replication",
-    "tls-auth-clients",
-    "tls-cert-file",
-    "tls-key-file",
-    "tls-ca-cert-file",
-    "tls-ca-cert-dir",
-    "bind",
-    "unixsocket",
-    "dir",
-    "dbfilename",
-    "appendfilename",
-    "appenddirname",
-    "replicaof",
-    "slaveof",
-    "requirepass",
-    "masterauth",
-    "masteruser",
-    "primaryauth",
-    "primaryuser",
-    "aclfile",
-    "user",
-    "cluster-enabled",
-    "cluster-config-file",
-    "replica-announce-ip",
-    "replica-announce-port",
-    "include",
-    "daemonize",
-    "pidfile",
-    "rename-command",
-];
 
-/// The CEL rule that refuses [`OWN_DIRECTIVES`].
-pub(super) fn refuse_directives() -> String {
-    format!("self.all(key, !(key in ['{}']))", OWN_DIRECTIVES.join("','"))
-}
-
-/// The message of [`refuse_directives`].
-pub(super) fn directives_message() -> String {
+/// The schema of `config`. Its values can have any type, and the rules of the API server can't see such fields. So the
+/// directives that it refuses are declared.
+pub(super) fn config(_: &mut SchemaGenerator) -> Schema {
+    let declared = json!({"x-kubernetes-int-or-string": true, "description": NOT_ALLOWED});
+    let properties: Map<String, Value> =
+        OWN_DIRECTIVES.iter().map(|name| ((*name).to_owned(), declared.clone())).collect();
+    let absent = OWN_DIRECTIVES.map(|name| format!("!has(self.{})", name.replace('-', "__dash__")));
     let names = OWN_DIRECTIVES.join(", ");
-    format!("config cannot contain these directives, because the operator sets them: {names}")
+    json_schema!({
+        "type": "object",
+        "maxProperties": 128,
+        "properties": properties,
+        "x-kubernetes-preserve-unknown-fields": true,
+        "x-kubernetes-validations": [{
+            "rule": absent.join(" && "),
+            "message": format!("config cannot contain these directives, because the operator sets them: {names}"),
+        }],
+    })
 }
+
+/// The description of a field that is declared only to be refused.
+pub(super) const NOT_ALLOWED: &str = "Not allowed: the operator sets this directive.";
 
 /// An object with any fields.
 pub(super) fn any_object(_: &mut SchemaGenerator) -> Schema {
@@ -138,6 +117,9 @@ fn merge(fields: &mut Map<String, Value>, inner: Option<Value>) {
 
 pub(super) fn definition() -> Value {
     let column = |name: &str, kind: &str, path: &str| json!({"name": name, "type": kind, "jsonPath": path});
+    let mut spec = schema::<GroupSpec>();
+    // Server-side apply makes it null when it removes the last directive.
+    spec["properties"]["config"]["nullable"] = true.into();
     let mut status = schema::<GroupStatus>();
     without_defaults(&mut status);
     // Flux takes an object without a status for ready. With this default it waits for the operator.
@@ -187,7 +169,7 @@ pub(super) fn definition() -> Value {
                         "apiVersion": {"type": "string"},
                         "kind": {"type": "string"},
                         "metadata": {"type": "object"},
-                        "spec": schema::<GroupSpec>(),
+                        "spec": spec,
                         "status": status,
                     },
                     "x-kubernetes-validations": [

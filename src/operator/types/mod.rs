@@ -2,6 +2,7 @@
 //! is generated from these types: their documentation is what `kubectl explain` prints.
 
 mod adopted;
+pub(super) mod config;
 #[cfg(test)]
 mod definition;
 mod quantity;
@@ -23,8 +24,8 @@ pub use self::adopted::Adopted;
 pub use self::quantity::Quantity;
 pub use self::spec::{
     Auth, CertificateIssuer, ClientCertificates, Delete, Failover, GroupSpec, PLAIN_PORT, Placement,
-    PrimaryUpdate, Resources, SecretKey, SecretReference, Service, ServiceType, Source, SourceSet, Spread,
-    Storage, TLS_PORT, Tls, Update, User,
+    PrimaryUpdate, ReplicaService, Resources, SecretKey, SecretReference, Service, ServiceType, Source,
+    SourceSet, Spread, Storage, TLS_PORT, Tls, Update, User,
 };
 pub use self::status::{Binding, Condition, GroupStatus, Instance};
 
@@ -54,6 +55,9 @@ pub struct RedisGroup {
 /// The annotation of a RedisGroup by which the user lets it take over the instances of `spec.source`.
 const CUTOVER: &str = "vedette.dev/cutover";
 
+/// The annotation by which the user allows less memory than the data needs.
+pub(super) const ALLOW_EVICTION: &str = "vedette.dev/allow-eviction";
+
 impl RedisGroup {
     /// Its name.
     #[must_use]
@@ -76,11 +80,13 @@ impl RedisGroup {
     /// Whether the operator may change the instances. Those of a `spec.source` belong to the user until the cutover.
     #[must_use]
     pub fn may_change(&self) -> bool {
-        let annotations = self.metadata.annotations.iter().flatten();
-        self.spec.source.is_none()
-            || annotations
-                .into_iter()
-                .any(|(name, value)| name == CUTOVER && matches!(value.as_str(), "yes" | "true"))
+        self.spec.source.is_none() || self.says_yes(CUTOVER)
+    }
+
+    /// Whether the user has given a permission by this annotation.
+    pub(super) fn says_yes(&self, annotation: &str) -> bool {
+        let value = self.metadata.annotations.as_ref().and_then(|all| all.get(annotation));
+        value.is_some_and(|value| matches!(value.as_str(), "yes" | "true"))
     }
 
     /// The name of the Secret with its certificate. `None` without TLS.
@@ -107,6 +113,7 @@ impl RedisGroup {
     }
 }
 
+// kube's derive would define another struct, without the public fields `status` and `adopted` in their present form.
 impl Resource for RedisGroup {
     type DynamicType = ();
     type Scope = NamespaceResourceScope;

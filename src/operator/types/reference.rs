@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use serde_json::Value;
 
-use super::definition::{definition, shipped};
+use super::definition::{NOT_ALLOWED, definition, shipped};
 
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/kubernetes-operator-reference.md");
 const SPEC: &str = "/spec/versions/0/schema/openAPIV3Schema/properties/spec";
@@ -27,7 +27,8 @@ fn kind(field: &Value) -> String {
 
 /// One row for each field, and for those inside it.
 fn rows(page: &mut String, prefix: &str, schema: &Value) {
-    for (name, field) in schema["properties"].as_object().into_iter().flatten() {
+    let fields = schema["properties"].as_object().into_iter().flatten();
+    for (name, field) in fields.filter(|(_, field)| field["description"] != NOT_ALLOWED) {
         let path = format!("{prefix}{name}");
         let text = field["description"].as_str().unwrap_or_default().replace('|', "\\|").replace('*', "\\*");
         writeln!(page, "| `{path}` | {} | {text} |", kind(field)).unwrap();

@@ -38,20 +38,12 @@ pub struct GroupSpec {
     /// Secrets for the image registry.
     #[cfg_attr(test, schemars(length(max = 8), extend("x-kubernetes-list-type" = "atomic")))]
     pub image_pull_secrets: Vec<SecretReference>,
-    /// Directives of redis.conf. The operator applies a change with CONFIG SET. If the server refuses that at run
-    /// time, the instances are restarted one by one, the primary last. Without maxmemory here, maxmemory is 75 %
-    /// of the memory limit.
-    #[cfg_attr(test, schemars(extend(
-        "maxProperties" = 128,
-        "additionalProperties" = {"type": "string", "maxLength": 1024},
-        "x-kubernetes-validations" = [{
-            "rule": super::definition::refuse_directives(),
-            "message": super::definition::directives_message(),
-        }, {
-            "rule": "self.all(key, key.matches('^[a-z0-9._-]+$'))",
-            "message": "each key of config must be one directive in lower case, such as maxmemory-policy",
-        }],
-    )))]
+    /// Directives of redis.conf, in lower case. A value is a text, a number, a boolean, or a list for a directive that
+    /// is repeated. The operator applies a change with CONFIG SET. If the server refuses that at run time, the
+    /// instances are restarted one by one, the primary last. Without maxmemory here, maxmemory is 75 % of the memory
+    /// limit.
+    #[cfg_attr(test, schemars(schema_with = "super::definition::config"))]
+    #[serde(serialize_with = "super::config::serialize", deserialize_with = "super::config::deserialize")]
     pub config: BTreeMap<String, String>,
     /// CPU and memory of each instance.
     pub resources: Resources,
@@ -252,10 +244,13 @@ pub struct SecretKey {
 pub struct Auth {
     /// Whether the default user needs a password. With false, everybody who can connect has all rights. Default: true.
     pub enabled: bool,
-    /// Your own Secret with the key password. The operator copies the password to NAME-auth. Without this field,
+    /// Your own Secret with the password. The operator copies the password to NAME-auth. Without this field,
     /// the operator generates a password, which can be changed in NAME-auth.
     #[cfg_attr(test, schemars(length(min = 1, max = 253)))]
     pub secret_name: Option<String>,
+    /// The key of that Secret that has the password. Default: password.
+    #[cfg_attr(test, schemars(length(min = 1, max = 253)))]
+    pub secret_key: Option<String>,
     /// Time for which the previous password stays valid after a change. 0s revokes it at once. Default: 24h.
     #[cfg_attr(test, schemars(length(max = 16), regex(pattern = "^[0-9]+(ms|s|m|h)$")))]
     pub grace: String,
@@ -263,7 +258,7 @@ pub struct Auth {
 
 impl Default for Auth {
     fn default() -> Self {
-        Self { enabled: true, secret_name: None, grace: "24h".to_owned() }
+        Self { enabled: true, secret_name: None, secret_key: None, grace: "24h".to_owned() }
     }
 }
 
@@ -283,10 +278,13 @@ pub struct User {
     #[cfg_attr(test, schemars(length(max = 2048)))]
     #[serde(default = "ordinary_rights")]
     pub rules: String,
-    /// Your own Secret with the key password. The operator copies the password to NAME-user-USER. Without this
+    /// Your own Secret with the password. The operator copies the password to NAME-user-USER. Without this
     /// field, the operator generates a password, which can be changed in NAME-user-USER.
     #[cfg_attr(test, schemars(length(min = 1, max = 253)))]
     pub secret_name: Option<String>,
+    /// The key of that Secret that has the password. Default: password.
+    #[cfg_attr(test, schemars(length(min = 1, max = 253)))]
+    pub secret_key: Option<String>,
 }
 
 fn ordinary_rights() -> String {
@@ -362,7 +360,22 @@ pub struct Service {
     /// Type of the Service that leads to the primary. Default: ClusterIP.
     #[serde(rename = "type")]
     pub kind: ServiceType,
-    /// Annotations of the Services.
+    /// Annotations of that Service. With the type ClusterIP, the other Services get them too.
+    #[cfg_attr(test, schemars(extend("maxProperties" = 64, "additionalProperties" = {"type": "string", "maxLength": 4096})))]
+    pub annotations: BTreeMap<String, String>,
+    /// The Service NAME-replicas. Without this field, a new one has the type ClusterIP.
+    pub replicas: Option<ReplicaService>,
+}
+
+/// The Service that leads to the replicas, or to the primary while no replica is ready.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct ReplicaService {
+    /// Type of the Service. Default: ClusterIP.
+    #[serde(rename = "type")]
+    pub kind: ServiceType,
+    /// Annotations of the Service.
     #[cfg_attr(test, schemars(extend("maxProperties" = 64, "additionalProperties" = {"type": "string", "maxLength": 4096})))]
     pub annotations: BTreeMap<String, String>,
 }
@@ -420,7 +433,7 @@ pub struct Failover {
     #[cfg_attr(test, schemars(length(max = 16), regex(pattern = "^[0-9]+(ms|s|m|h)$")))]
     pub fast_down_after: String,
     /// Number of replicas that must be in sync for the primary to accept writes. It must be less than
-    /// replicas. Default: 0.
+    /// replicas. A primary that is cut off then refuses writes before another one is promoted. Default: 0.
     #[cfg_attr(test, schemars(range(min = 0, max = 15)))]
     pub min_replicas: i32,
 }

@@ -24,7 +24,9 @@ pub struct GroupStatus {
     #[cfg_attr(test, schemars(length(max = 64), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"])))]
     pub instances: Vec<Instance>,
     /// Available: the Service leads to a primary that accepts writes. Ready: the observed state matches the
-    /// spec. Reconciling and Stalled: present only while Ready is not true.
+    /// spec. Reconciling and Stalled: present only while Ready is not true. Spread: present only while the loss of one
+    /// node would take all instances, or a majority of the vedettes. PasswordClean: present only while a password ends
+    /// with a line feed.
     #[cfg_attr(test, schemars(length(max = 16), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"])))]
     pub conditions: Vec<Condition>,
 }
@@ -51,12 +53,22 @@ pub struct Binding {
 pub struct Instance {
     /// Name of the Pod.
     pub name: String,
-    /// Primary, Replica, or None while the Pod is not ready.
+    /// Primary, Replica, or None while the Pod is not ready or doesn't answer.
     #[serde(default)]
     pub role: String,
     /// Name of the node.
     #[serde(default)]
     pub node: String,
+    /// Zone of the node, if the operator may read nodes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub zone: Option<String>,
+    /// Product and version that the server reports, for example Valkey 9.0.1. Missing if it doesn't answer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
+    /// Seconds for which the primary had no acknowledgement from this replica when the status was written; 0 for less
+    /// than two. Missing if the replica has no link.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lag: Option<i64>,
 }
 
 /// One condition, in the form of metav1.Condition.

@@ -49,6 +49,10 @@ impl Schemas<'_> {
         for extension in ["x-kubernetes-int-or-string", "x-kubernetes-preserve-unknown-fields"] {
             items.extend((schema[extension] == true).then(|| format!("{place} is {extension}")));
         }
+        // Such an object takes fields of any name and type.
+        if schema["type"] == "object" && schema["x-kubernetes-preserve-unknown-fields"] == true {
+            items.insert(format!("{place}.* is string"));
+        }
 
         let required: Vec<&str> = each(&schema["required"]).filter_map(Value::as_str).collect();
         if self.direction == Direction::Input && schema["type"] == "object" {

@@ -9,35 +9,3 @@ cp deploy/kubernetes/cache.yaml .
 run 'kubectl apply -f cache.yaml'
 grep cache "$printed"
 run 'kubectl scale'
-run 'kubectl patch secret'
-kubectl create -f - <<'END'
-apiVersion: apiextensions.k8s.io/v1
-kind: CustomResourceDefinition
-metadata: {name: podmonitors.monitoring.coreos.com, annotations: {api-approved.kubernetes.io: unapproved}}
-spec:
-  group: monitoring.coreos.com
-  names: {kind: PodMonitor, plural: podmonitors}
-  scope: Namespaced
-  versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]
----
-apiVersion: apiextensions.k8s.io/v1
-kind: CustomResourceDefinition
-metadata: {name: prometheusrules.monitoring.coreos.com, annotations: {api-approved.kubernetes.io: unapproved}}
-spec:
-  group: monitoring.coreos.com
-  names: {kind: PrometheusRule, plural: prometheusrules}
-  scope: Namespaced
-  versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]
-END
-kubectl wait --for=condition=established crd/{podmonitors,prometheusrules}.monitoring.coreos.com
-run operator-monitoring
-kubectl create namespace argocd
-kubectl -n argocd create configmap argocd-cm
-run argocd
-kubectl create -f - <<'END'
-apiVersion: vedette.dev/v1alpha1
-kind: RedisGroup
-metadata: {name: mymaster}
-spec: {source: {statefulSet: {name: redis-node}}}
-END
-run vedette.dev/cutover

@@ -62,32 +62,125 @@ spec:
                     maxLength: 16
                     pattern: ^[0-9]+(ms|s|m|h)$
                     type: string
+                  secretKey:
+                    description: "The key of that Secret that has the password. Default: password."
+                    maxLength: 253
+                    minLength: 1
+                    type: string
                   secretName:
                     description: >-
-                      Your own Secret with the key password. The operator copies the password to
-                      NAME-auth. Without this field, the operator generates a password, which can be
-                      changed in NAME-auth.
+                      Your own Secret with the password. The operator copies the password to
+                      NAME-auth. Without this field, the operator generates a password, which can be changed in
+                      NAME-auth.
                     maxLength: 253
                     minLength: 1
                     type: string
                 type: object
               config:
-                additionalProperties:
-                  maxLength: 1024
-                  type: string
                 description: >-
-                  Directives of redis.conf. The operator applies a change with CONFIG SET. If the
-                  server refuses that at run time, the instances are restarted one by one, the
-                  primary last. Without maxmemory here, maxmemory is 75 % of the memory limit.
+                  Directives of redis.conf, in lower case. A value is a text, a number, a
+                  boolean, or a list for a directive that is repeated. The operator applies a change with
+                  CONFIG SET. If the server refuses that at run time, the instances are restarted
+                  one by one, the primary last. Without maxmemory here, maxmemory is 75 % of the
+                  memory limit.
                 maxProperties: 128
+                nullable: true
+                properties:
+                  aclfile:
+                    description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
+                  appenddirname:
+                    description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
+                  appendfilename:
+                    description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
+                  bind:
+                    description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
+                  cluster-config-file:
+                    description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
+                  cluster-enabled:
+                    description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
+                  daemonize:
+                    description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
+                  dbfilename:
+                    description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
+                  dir:
+                    description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
+                  include:
+                    description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
+                  masterauth:
+                    description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
+                  masteruser:
+                    description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
+                  pidfile:
+                    description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
+                  port:
+                    description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
+                  primaryauth:
+                    description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
+                  primaryuser:
+                    description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
+                  replica-announce-ip:
+                    description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
+                  replica-announce-port:
+                    description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
+                  replicaof:
+                    description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
+                  requirepass:
+                    description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
+                  slaveof:
+                    description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
+                  tls-auth-clients:
+                    description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
+                  tls-ca-cert-dir:
+                    description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
+                  tls-ca-cert-file:
+                    description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
+                  tls-cert-file:
+                    description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
+                  tls-key-file:
+                    description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
+                  tls-port:
+                    description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
+                  tls-replication:
+                    description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
+                  unixsocket:
+                    description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
+                  user:
+                    description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
                 type: object
+                x-kubernetes-preserve-unknown-fields: true
                 x-kubernetes-validations:
-                - message: "config cannot contain these directives, because the operator sets them: port, tls-port, tls-replication, tls-auth-clients, tls-cert-file, tls-key-file, tls-ca-cert-file, tls-ca-cert-dir, bind, unixsocket, dir, dbfilename, appendfilename, appenddirname, replicaof, slaveof, requirepass, masterauth, masteruser, primaryauth, primaryuser, aclfile, user, cluster-enabled, cluster-config-file, replica-announce-ip, replica-announce-port, include, daemonize, pidfile, rename-command"
-                  rule: >-
-                    self.all(key, !(key in
-                    ['port','tls-port','tls-replication','tls-auth-clients','tls-cert-file','tls-key-file','tls-ca-cert-file','tls-ca-cert-dir','bind','unixsocket','dir','dbfilename','appendfilename','appenddirname','replicaof','slaveof','requirepass','masterauth','masteruser','primaryauth','primaryuser','aclfile','user','cluster-enabled','cluster-config-file','replica-announce-ip','replica-announce-port','include','daemonize','pidfile','rename-command']))
-                - message: each key of config must be one directive in lower case, such as maxmemory-policy
-                  rule: self.all(key, key.matches('^[a-z0-9._-]+$'))
+                - message: "config cannot contain these directives, because the operator sets them: port, tls-port, tls-replication, tls-auth-clients, tls-cert-file, tls-key-file, tls-ca-cert-file, tls-ca-cert-dir, bind, unixsocket, dir, dbfilename, appendfilename, appenddirname, replicaof, slaveof, requirepass, masterauth, masteruser, primaryauth, primaryuser, aclfile, user, cluster-enabled, cluster-config-file, replica-announce-ip, replica-announce-port, include, daemonize, pidfile"
+                  rule: "!has(self.port) && !has(self.tls__dash__port) && !has(self.tls__dash__replication) && !has(self.tls__dash__auth__dash__clients) && !has(self.tls__dash__cert__dash__file) && !has(self.tls__dash__key__dash__file) && !has(self.tls__dash__ca__dash__cert__dash__file) && !has(self.tls__dash__ca__dash__cert__dash__dir) && !has(self.bind) && !has(self.unixsocket) && !has(self.dir) && !has(self.dbfilename) && !has(self.appendfilename) && !has(self.appenddirname) && !has(self.replicaof) && !has(self.slaveof) && !has(self.requirepass) && !has(self.masterauth) && !has(self.masteruser) && !has(self.primaryauth) && !has(self.primaryuser) && !has(self.aclfile) && !has(self.user) && !has(self.cluster__dash__enabled) && !has(self.cluster__dash__config__dash__file) && !has(self.replica__dash__announce__dash__ip) && !has(self.replica__dash__announce__dash__port) && !has(self.include) && !has(self.daemonize) && !has(self.pidfile)"
               failover:
                 description: When the primary is considered down, and how many replicas it needs for writes.
                 properties:
@@ -105,7 +198,7 @@ spec:
                     type: string
                   minReplicas:
                     default: 0
-                    description: "Number of replicas that must be in sync for the primary to accept writes. It must be less than replicas. Default: 0."
+                    description: "Number of replicas that must be in sync for the primary to accept writes. It must be less than replicas. A primary that is cut off then refuses writes before another one is promoted. Default: 0."
                     format: int32
                     maximum: 15
                     minimum: 0
@@ -197,8 +290,29 @@ spec:
                     additionalProperties:
                       maxLength: 4096
                       type: string
-                    description: Annotations of the Services.
+                    description: >-
+                      Annotations of that Service. With the type ClusterIP, the other Services get
+                      them too.
                     maxProperties: 64
+                    type: object
+                  replicas:
+                    description: The Service NAME-replicas. Without this field, a new one has the type ClusterIP.
+                    properties:
+                      annotations:
+                        additionalProperties:
+                          maxLength: 4096
+                          type: string
+                        description: Annotations of the Service.
+                        maxProperties: 64
+                        type: object
+                      type:
+                        default: ClusterIP
+                        description: "Type of the Service. Default: ClusterIP."
+                        enum:
+                        - ClusterIP
+                        - NodePort
+                        - LoadBalancer
+                        type: string
                     type: object
                   type:
                     default: ClusterIP
@@ -375,9 +489,14 @@ spec:
                       description: "Rights of the user in the syntax of ACL SETUSER, without passwords. Default: ~* &* +@all -@admin -@dangerous."
                       maxLength: 2048
                       type: string
+                    secretKey:
+                      description: "The key of that Secret that has the password. Default: password."
+                      maxLength: 253
+                      minLength: 1
+                      type: string
                     secretName:
                       description: >-
-                        Your own Secret with the key password. The operator copies the password to
+                        Your own Secret with the password. The operator copies the password to
                         NAME-user-USER. Without this field, the operator generates a password, which can be
                         changed in NAME-user-USER.
                       maxLength: 253
@@ -429,7 +548,7 @@ spec:
                 - name
                 type: object
               conditions:
-                description: "Available: the Service leads to a primary that accepts writes. Ready: the observed state matches the spec. Reconciling and Stalled: present only while Ready is not true."
+                description: "Available: the Service leads to a primary that accepts writes. Ready: the observed state matches the spec. Reconciling and Stalled: present only while Ready is not true. Spread: present only while the loss of one node would take all instances, or a majority of the vedettes. PasswordClean: present only while a password ends with a line feed."
                 items:
                   description: One condition, in the form of metav1.Condition.
                   properties:
@@ -474,6 +593,12 @@ spec:
                 items:
                   description: One instance.
                   properties:
+                    lag:
+                      description: >-
+                        Seconds for which the primary had no acknowledgement from this replica when the
+                        status was written; 0 for less than two. Missing if the replica has no link.
+                      format: int64
+                      type: integer
                     name:
                       description: Name of the Pod.
                       type: string
@@ -481,7 +606,15 @@ spec:
                       description: Name of the node.
                       type: string
                     role:
-                      description: Primary, Replica, or None while the Pod is not ready.
+                      description: Primary, Replica, or None while the Pod is not ready or doesn't answer.
+                      type: string
+                    version:
+                      description: >-
+                        Product and version that the server reports, for example Valkey 9.0.1. Missing
+                        if it doesn't answer.
+                      type: string
+                    zone:
+                      description: Zone of the node, if the operator may read nodes.
                       type: string
                   required:
                   - name

@@ -6,7 +6,7 @@ metadata:
   labels:
     {{- include "vedette-operator.labels" . | nindent 4 }}
 spec:
-  # Only the Lease holder reconciles. Additional replicas are on standby.
+  # Only the Lease holder reconciles. The other takes over when that one's node is lost.
   replicas: {{ .Values.replicas }}
   selector:
     matchLabels:
@@ -32,10 +32,21 @@ spec:
       tolerations:
         {{- toYaml . | nindent 8 }}
       {{- end }}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    app.kubernetes.io/name: vedette-operator
       securityContext:
         runAsNonRoot: true
+        {{- if not .Values.assignedIds }}
         runAsUser: 65532
         runAsGroup: 65532
+        {{- end }}
         seccompProfile:
           type: RuntimeDefault
       containers:
@@ -45,11 +56,21 @@ spec:
           # The fleets and the Pods of the instances use the same image.
           args:
             - operator
+            - "--admin=[::]:9355"
             {{- if .Values.oneNamespace }}
             - --namespace=$(POD_NAMESPACE)
             {{- end }}
             {{- with .Values.serverImage }}
             - --server-image={{ . }}
+            {{- end }}
+            {{- with .Values.clusterDomain }}
+            - --cluster-domain={{ . }}
+            {{- end }}
+            {{- with (.Values.fleet).template }}
+            - {{ printf "--fleet-template=%s" (toJson .) | replace "$" "$$" | quote }}
+            {{- end }}
+            {{- if .Values.assignedIds }}
+            - --assigned-ids
             {{- end }}
           env:
             - name: POD_NAME
@@ -62,6 +83,15 @@ spec:
                 fieldRef:
                   fieldPath: metadata.namespace
             {{- end }}
+          ports:
+            - {name: admin, containerPort: 9355}
+          livenessProbe:
+            httpGet: {path: /live, port: admin}
+            timeoutSeconds: 5
+          readinessProbe:
+            httpGet: {path: /ready, port: admin}
+            periodSeconds: 2
+            timeoutSeconds: 3
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
           securityContext:

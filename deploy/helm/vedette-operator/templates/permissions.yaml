@@ -6,7 +6,8 @@ metadata:
   labels:
     {{- include "vedette-operator.labels" . | nindent 4 }}
 ---
-# All permissions of the operator. It can't delete Secrets.
+# All permissions of the operator. It needs "delete" for each kind that it applies, because the admission plugin
+# OwnerReferencesPermissionEnforcement demands this right for a change of an object's owners.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: {{ .Values.oneNamespace | ternary "Role" "ClusterRole" }}
 metadata:
@@ -17,6 +18,12 @@ metadata:
   labels:
     {{- include "vedette-operator.labels" . | nindent 4 }}
 rules:
+  {{- if not .Values.oneNamespace }}
+  # It spreads Pods over the nodes.
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [list, watch]
+  {{- end }}
   - apiGroups: [vedette.dev]
     resources: [redisgroups]
     verbs: [get, list, watch]
@@ -25,24 +32,24 @@ rules:
     verbs: [patch]
   - apiGroups: [""]
     resources: [configmaps, secrets, serviceaccounts, services]
-    verbs: [get, list, watch, create, patch]
+    verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [apps]
     resources: [statefulsets]
     # It deletes a StatefulSet without its Pods and creates it again when the volumes grow.
     verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
-    verbs: [get, list, watch, create, patch]
+    verbs: [get, list, watch, create, patch, delete]
   # For spec.tls.issuer.
   - apiGroups: [cert-manager.io]
     resources: [certificates]
-    verbs: [get, create, patch]
+    verbs: [get, create, patch, delete]
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
-    verbs: [get, list, watch, create, patch]
+    verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [rbac.authorization.k8s.io]
     resources: [roles, rolebindings]
-    verbs: [get, create, patch]
+    verbs: [get, create, patch, delete]
   - apiGroups: [""]
     resources: [pods]
     # It annotates the Pods of a StatefulSet that it takes over.
@@ -64,7 +71,8 @@ rules:
     verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [events.k8s.io]
     resources: [events]
-    verbs: [create, patch]
+    # Events tell it why a Pod wasn't created.
+    verbs: [list, create, patch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: {{ .Values.oneNamespace | ternary "RoleBinding" "ClusterRoleBinding" }}

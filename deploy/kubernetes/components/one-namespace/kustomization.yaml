@@ -13,6 +13,8 @@ patches:
     options: {allowKindChange: true}
     patch: |-
       - {op: replace, path: /kind, value: Role}
+      - {op: test, path: /rules/0/resources/0, value: nodes}
+      - {op: remove, path: /rules/0}
       - {op: add, path: /metadata/namespace, value: vedette-operator}
   - target: {kind: ClusterRoleBinding}
     options: {allowKindChange: true}

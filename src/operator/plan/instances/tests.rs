@@ -20,16 +20,17 @@ fn pod(ordinal: i32) -> impl Strategy<Value = Pod> {
 
 fn instances() -> impl Strategy<Value = Instances> {
     (0..6_i32, 0..6_i32, any::<[bool; 3]>(), proptest::option::of(0..6_i32)).prop_flat_map(
-        |(wanted, replicas, [has_volumes, is_observed, is_manual], primary)| {
+        |(wanted, replicas, [can_restart, is_observed, is_manual], primary)| {
             let pods: Vec<_> = (0..6).map(|ordinal| proptest::option::of(pod(ordinal))).collect();
             pods.prop_map(move |pods| Instances {
-                wanted: if has_volumes { wanted } else { wanted.max(1) },
+                wanted: if can_restart { wanted } else { wanted.max(1) },
                 replicas,
-                has_volumes,
+                can_restart,
                 is_observed,
                 is_manual,
                 pods: pods.into_iter().flatten().collect(),
                 primary,
+                ..ready(0)
             })
         },
     )
@@ -100,9 +101,16 @@ impl Instances {
     fn carry_out(&mut self, next: Next) -> Result<(), TestCaseError> {
         match next {
             Next::Rest | Next::Wait(_) => {}
+            Next::HandOver(ordinal) => {
+                let mut others = self.pods.iter().filter(|pod| pod.ordinal != ordinal && pod.is_in_sync);
+                self.primary = Some(others.next().unwrap().ordinal);
+            }
             Next::Scale(replicas) => {
+                let removes_primary =
+                    replicas > 0 && replicas < self.replicas && self.primary == Some(replicas);
+                prop_assert!(!removes_primary, "{self:?}");
                 let removed = self.replicas - replicas;
-                prop_assert!(removed <= 1 || replicas == 0 && self.has_volumes, "{self:?}");
+                prop_assert!(removed <= 1 || replicas == 0 && self.can_restart, "{self:?}");
                 prop_assert!(removed <= 0 || replicas == 0 || self.away() == 0, "{self:?}");
                 self.replicas = replicas;
             }
@@ -116,7 +124,7 @@ impl Instances {
                 prop_assert!(!was_ready || self.away() <= 1, "a second instance is taken away: {self:?}");
                 prop_assert!(!was_ready || primary != Some(ordinal) || others_are_updated, "{self:?}");
                 prop_assert!(!was_ready || primary != Some(ordinal) || !self.is_manual, "{self:?}");
-                let has_copy = self.has_volumes
+                let has_copy = self.can_restart
                     || !was_ready
                     || self.pods.iter().any(|pod| pod.is_in_sync && !pod.is_leaving);
                 prop_assert!(has_copy, "the only copy of the data is lost: {self:?}");
@@ -136,7 +144,7 @@ proptest! {
     ) {
         for (operator_first, choice) in choices {
             let next = group.next();
-            let acts = matches!(next, Next::Scale(_) | Next::Evict(_));
+            let acts = matches!(next, Next::Scale(_) | Next::Evict(_) | Next::HandOver(_));
             if acts && operator_first {
                 group.carry_out(next)?;
             } else if !group.advance(choice) {
@@ -165,7 +173,11 @@ fn ready(count: i32) -> Instances {
     Instances {
         wanted: count,
         replicas: count,
-        has_volumes: false,
+        min_replicas: 0,
+        can_restart: false,
+        is_drained: true,
+        is_converting: false,
+        count_to_start: None,
         is_observed: true,
         is_manual: false,
         pods: (0..count).map(pod).collect(),
@@ -234,7 +246,7 @@ fn a_single_instance_without_a_volume_gets_a_replica_before_its_update() {
     group.primary = Some(0);
     group.pods[0].is_updated = false;
     assert_eq!(group.next(), Next::Scale(2));
-    group.has_volumes = true;
+    group.can_restart = true;
     assert_eq!(group.next(), Next::Evict(0));
 }
 
@@ -243,12 +255,37 @@ fn instances_are_removed_one_by_one_from_the_end() {
     let mut group = ready(5);
     group.wanted = 3;
     group.primary = Some(4);
+    assert_eq!(group.next(), Next::HandOver(4));
+    group.primary = Some(1);
     assert_eq!(group.next(), Next::Scale(4));
     group.replicas = 4;
     group.pods[4].is_leaving = true;
     assert_eq!(group.next(), Next::Wait(Waiting::Instance(4)));
     group.pods.pop();
+    group.primary = None;
     assert_eq!(group.next(), Next::Wait(Waiting::Primary));
     group.primary = Some(0);
     assert_eq!(group.next(), Next::Scale(3));
+}
+
+#[test]
+fn an_update_adds_an_instance_if_the_primary_needs_all_its_replicas() {
+    let mut group = Instances { min_replicas: 1, ..ready(2) };
+    group.pods[0].is_updated = false;
+    assert_eq!(group.next(), Next::Scale(3));
+    let mut group = Instances { min_replicas: 1, ..ready(3) };
+    group.pods[0].is_updated = false;
+    assert_eq!(group.next(), Next::Evict(0));
+}
+
+#[test]
+fn a_stopped_group_starts_with_the_instances_that_have_the_newest_data() {
+    for wanted in [1, 5] {
+        let mut group = Instances { wanted, count_to_start: Some(3), ..ready(0) };
+        assert_eq!(group.next(), Next::Scale(3));
+        group.replicas = 3;
+        assert_eq!(group.next(), Next::Wait(Waiting::Instance(0)));
+        group.pods = ready(3).pods;
+        assert_eq!(group.next(), Next::Scale(if wanted == 1 { 2 } else { 5 }));
+    }
 }

@@ -1,20 +1,27 @@
-//! A model of what the operator works with: the API server, the StatefulSet controller, the kubelet and the fleet.
+//! A model of what the operator works with: the API server and the objects of one group.
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
 
 use k8s_openapi::ByteString;
 use proptest::sample::Index;
 use serde_json::{Value, json};
 
+use super::node::Task;
+use super::server::{Files, Server};
+use super::typed;
 use crate::kubernetes::ObjectId;
-use crate::operator::plan::{
-    NewPasswords, Observed, Plan, Settings, Step, id, ids, is_managed, keep_plain_port, live, plan,
-    postpone_requirement, volumes,
-};
-use crate::operator::render::{MANAGER, digest};
+use crate::operator::plan::model::lease_id;
+use crate::operator::plan::objects::is_managed;
+use crate::operator::plan::{Answer, NewPasswords, Observed, Plan, Step, id, ids, inquiries, plan, postpone};
+use crate::operator::render::MANAGER;
+use crate::operator::settings::Settings;
 use crate::operator::types::{Quantity, RedisGroup};
 use crate::types::objects::{LEAVING, POD_KEY};
+
+/// The size that a StatefulSet requests for each volume.
+pub(super) const SIZE: &str = "/spec/volumeClaimTemplates/0/spec/resources/requests/storage";
 
 /// A Secret with a certificate, which the user has created.
 pub(super) const TLS_SECRET: &str = "certificate";
@@ -39,50 +46,56 @@ impl State {
         matches!(self, Self::Unlinked | Self::InSync)
     }
 
-    const fn is_deleted(self) -> bool {
+    pub(super) const fn is_deleted(self) -> bool {
         matches!(self, Self::Leaving | Self::OnLostNode)
     }
 }
 
 pub(super) struct Pod {
     pub(super) state: State,
-    is_asked_to_leave: bool,
+    pub(super) is_asked_to_leave: bool,
     /// The template from which it was created.
-    template: Value,
+    pub(super) template: Value,
     /// The digest of this template.
-    revision: String,
+    pub(super) revision: String,
+    /// `None` until it has started.
+    pub(super) server: Option<Server>,
 }
 
 #[derive(Debug)]
 pub(super) struct Claim {
-    size: Value,
+    pub(super) size: Value,
+    pub(super) files: Files,
     pub(super) is_lost: bool,
     /// A deleted claim stays as long as its Pod.
-    is_deleted: bool,
-}
-
-/// What Kubernetes or the fleet will do at some time.
-enum Task {
-    ObserveSet,
-    CreatePod(usize),
-    ChangePod(usize, State),
-    RemovePod(usize),
-    Promote(usize),
+    pub(super) is_deleted: bool,
 }
 
 /// A namespace with the group `cache`. Pods and claims are indexed by their ordinals.
 pub(super) struct Cluster {
     pub(super) group: RedisGroup,
-    objects: BTreeMap<ObjectId, Value>,
+    pub(super) objects: BTreeMap<ObjectId, Value>,
     pub(super) pods: BTreeMap<usize, Pod>,
     pub(super) claims: BTreeMap<usize, Claim>,
     /// Counts the plans, so that each gets other random passwords.
     plans: u64,
+    /// The number of writes that a primary has acknowledged.
+    pub(super) acknowledged: u64,
+    /// Whether no Pod fails. The fleet then has time to compare all servers before it chooses one.
+    pub(super) is_calm: bool,
 }
 
 /// The number at the end of the name of a Pod or a claim.
 pub(super) fn ordinal(object: &ObjectId) -> usize {
-    object.name.rsplit('-').next().unwrap().parse().unwrap()
+    number(&object.name)
+}
+
+fn number(name: &str) -> usize {
+    name.rsplit('-').next().unwrap().parse().unwrap()
+}
+
+pub(super) fn settings() -> Settings {
+    Settings { vedette_image: "vedette".to_owned(), server_image: "valkey".to_owned(), ..Settings::default() }
 }
 
 impl Cluster {
@@ -93,7 +106,15 @@ impl Cluster {
         let pem = ByteString(b"pem".into());
         let secret = json!({"data": {"tls.crt": pem, "tls.key": pem, "ca.crt": pem}});
         let objects = BTreeMap::from([(id(&group, "v1", "Secret", TLS_SECRET), secret)]);
-        Self { group, objects, pods: BTreeMap::new(), claims: BTreeMap::new(), plans: 0 }
+        Self {
+            group,
+            objects,
+            pods: BTreeMap::new(),
+            claims: BTreeMap::new(),
+            plans: 0,
+            acknowledged: 0,
+            is_calm: false,
+        }
     }
 
     pub(super) const fn has_volumes(&self) -> bool {
@@ -109,6 +130,10 @@ impl Cluster {
         let count = self.set().and_then(|set| set["spec"]["replicas"].as_u64());
         let existing = self.pods.last_key_value().map_or(0, |(last, _)| last + 1);
         count.map_or(existing, |count| usize::try_from(count).unwrap())
+    }
+
+    pub(super) fn wanted(&self) -> usize {
+        usize::try_from(self.group.spec.replicas).unwrap()
     }
 
     /// The Pod that the Service selects.
@@ -147,15 +172,15 @@ impl Cluster {
         }
     }
 
-    fn set(&self) -> Option<&Value> {
+    pub(super) fn set(&self) -> Option<&Value> {
         self.objects.get(&self.set_id())
     }
 
-    fn set_id(&self) -> ObjectId {
+    pub(super) fn set_id(&self) -> ObjectId {
         id(&self.group, "apps/v1", "StatefulSet", "cache")
     }
 
-    fn service_id(&self) -> ObjectId {
+    pub(super) fn service_id(&self) -> ObjectId {
         id(&self.group, "v1", "Service", "cache")
     }
 }
@@ -197,6 +222,7 @@ impl Cluster {
         let pod = self.pods.get_mut(&ordinal).unwrap();
         if pod.state.is_ready() {
             pod.state = state;
+            pod.server = pod.server.take().filter(|_| state != State::Pending);
         }
     }
 
@@ -204,7 +230,7 @@ impl Cluster {
         let Some(ordinal) = choose(choice, self.claims.keys().copied()) else { return };
         self.claims.get_mut(&ordinal).unwrap().is_lost = true;
         if let Some(pod) = self.pods.get_mut(&ordinal).filter(|pod| !pod.state.is_deleted()) {
-            pod.state = State::Pending;
+            (pod.state, pod.server) = (State::Pending, None);
         }
     }
 
@@ -225,34 +251,67 @@ impl Cluster {
 
 /// The operator and the API server.
 impl Cluster {
-    /// Reads the objects as the controller does, and makes a plan.
-    pub(super) fn plan(&mut self) -> Plan {
+    /// Reads the objects and asks the servers, as the controller does.
+    pub(super) fn read(&mut self) -> (RedisGroup, Observed) {
         self.plans += 1;
         let random = |name: &str| format!("{name}{}", self.plans);
         let mut group = self.group.clone();
+        let groups = vec![Arc::new(group.clone())];
         let read = |id| self.objects.get(&id).map(|object| (id, object.clone()));
+        let objects = ids(&group, &groups).into_iter().filter_map(read).collect();
         let mut seen = Observed {
-            groups: vec![group.clone()],
-            objects: ids(&group).into_iter().filter_map(read).collect(),
-            pods: self.pods.iter().map(|(ordinal, pod)| self.pod_object(*ordinal, pod)).collect(),
-            claims: self.claims.iter().map(|(ordinal, claim)| claim_object(*ordinal, claim)).collect(),
+            groups,
+            pods: self.pods.iter().map(|(ordinal, pod)| typed(&self.pod_object(*ordinal, pod))).collect(),
+            claims: self
+                .claims
+                .iter()
+                .map(|(ordinal, claim)| typed(&claim_object(*ordinal, claim)))
+                .collect(),
             new_passwords: NewPasswords {
                 default_user: random("default"),
                 fleet: random("fleet"),
                 operator: random("operator"),
                 seed: random("seed"),
             },
-            ..Observed::default()
+            ..Observed::of(&group, objects).unwrap()
         };
-        keep_plain_port(&mut group, &seen.pods);
-        postpone_requirement(&mut group, &seen);
-        if let Some(live) = live(&group, &seen) {
-            let in_sync = self.pods.iter().filter(|(_, pod)| pod.state == State::InSync);
-            seen.applied.in_sync = in_sync.map(|(ordinal, _)| format!("cache-{ordinal}")).collect();
-            seen.applied.has_new_certificates = live.certificates.is_some();
+        postpone(&mut group, &seen);
+        let inquiries = inquiries(&group, &seen);
+        seen.servers.are_asked = inquiries.is_some();
+        for inquiry in inquiries.unwrap_or_default() {
+            let pod = &self.pods[&number(&inquiry.pod)];
+            let is_primary = self.serving() == Some(number(&inquiry.pod));
+            let report =
+                pod.server.as_ref().map(|server| server.report(is_primary, pod.state == State::InSync));
+            seen.servers.answers.insert(inquiry.pod, Answer { report, ..Answer::default() });
         }
-        let [vedette_image, server_image, namespace] = ["vedette", "valkey", "system"].map(str::to_owned);
-        plan(&group, &seen, &Settings { vedette_image, server_image, namespace })
+        (group, seen)
+    }
+
+    pub(super) fn plan(&mut self) -> Plan {
+        self.plan_within(&mut { usize::MAX })
+    }
+
+    /// Makes a plan. The commands that come before it are sent, and each that changes a server counts as one of the
+    /// `writes` that are left.
+    pub(super) fn plan_within(&mut self, writes: &mut usize) -> Plan {
+        let (group, mut seen) = self.read();
+        let first = plan(&group, &seen, &settings());
+        if first.status.is_some() {
+            return first;
+        }
+        for step in first.steps {
+            let Step::Send(pod, commands) = step else { panic!("a write beside commands: {step:?}") };
+            let is_primary = self.serving() == Some(number(&pod));
+            let server = self.pods.get_mut(&number(&pod)).unwrap().server.as_mut().unwrap();
+            for command in &commands {
+                if *writes > 0 && server.execute(command, is_primary) {
+                    *writes -= 1;
+                }
+            }
+        }
+        seen.servers.are_told = true;
+        plan(&group, &seen, &settings())
     }
 
     /// Panics where the API server would refuse the step.
@@ -268,14 +327,15 @@ impl Cluster {
             Step::Grow(claim, size) => self.claims.get_mut(&ordinal(claim)).unwrap().size = json!(size),
             Step::Replace(set, _) => drop(self.objects.remove(set).unwrap()),
             Step::Leave(pod) => self.pods.get_mut(&ordinal(pod)).unwrap().is_asked_to_leave = true,
-            Step::SetPassword(..) => panic!("only for objects of the user: {step:?}"),
+            Step::SetOwners(lease) => drop(self.objects.insert(lease_id(&self.group), json!(lease))),
+            _ => panic!("the model has no cause for this step: {step:?}"),
         }
     }
 
     fn apply(&mut self, mut object: Value) {
         let known = self.objects.remove(&ObjectId::of(&object)).unwrap_or_default();
         if !known.is_null() {
-            assert_eq!(volumes::size(&object), volumes::size(&known), "the claim template is immutable");
+            assert_eq!(object.pointer(SIZE), known.pointer(SIZE), "the claim template is immutable");
         }
         // These fields belong to other field managers.
         for (parent, field) in [("data", "password"), ("data", "data-nodes"), ("spec", "selector")] {
@@ -283,7 +343,9 @@ impl Cluster {
                 object[parent][field] = known[parent][field].clone();
             }
         }
-        object["status"] = known["status"].clone();
+        if object["kind"] == "StatefulSet" {
+            object["status"] = known["status"].clone();
+        }
         let generation = known["metadata"]["generation"].as_u64().unwrap_or_default();
         object["metadata"]["generation"] = (generation + u64::from(object["spec"] != known["spec"])).into();
         object["metadata"]["managedFields"] =
@@ -313,6 +375,7 @@ impl Cluster {
         object["status"] = json!({
             "conditions": [{"type": "Ready", "status": if pod.state.is_ready() { "True" } else { "False" }}],
             "containerStatuses": [{"name": "redis", "state": {state: {}}}],
+            "podIP": format!("10.0.0.{ordinal}"),
         });
         object
     }
@@ -320,7 +383,7 @@ impl Cluster {
 
 fn claim_object(ordinal: usize, claim: &Claim) -> Value {
     let mut object = json!({
-        "metadata": {"name": format!("data-cache-{ordinal}"), "uid": "u"},
+        "metadata": {"name": format!("data-cache-{ordinal}"), "uid": format!("claim-{ordinal}")},
         "spec": {"resources": {"requests": {"storage": claim.size}}},
         "status": {"phase": if claim.is_lost { "Lost" } else { "Bound" }},
     });
@@ -330,91 +393,24 @@ fn claim_object(ordinal: usize, claim: &Claim) -> Value {
     object
 }
 
-/// The StatefulSet controller, the kubelet and the fleet.
-impl Cluster {
-    /// Does one of the pending tasks. Returns whether there was one.
-    pub(super) fn advance(&mut self, choice: Index) -> bool {
-        choose(choice, self.tasks()).map(|task| self.run(task)).is_some()
-    }
-
-    fn tasks(&self) -> Vec<Task> {
-        let mut tasks = Vec::new();
-        if let Some(set) = self.set() {
-            if set["status"]["observedGeneration"] != set["metadata"]["generation"] {
-                tasks.push(Task::ObserveSet);
-            }
-            tasks.extend(
-                (0..self.replicas()).filter(|ordinal| self.state(*ordinal).is_none()).map(Task::CreatePod),
-            );
-        }
-        let has_primary = self.has_ready_primary();
-        let needs_primary =
-            !has_primary || self.primary().is_some_and(|primary| self.pods[&primary].is_asked_to_leave);
-        for (&ordinal, pod) in &self.pods {
-            let is_surplus = self.set().is_some() && ordinal >= self.replicas();
-            let has_lost_volume = self.claims.get(&ordinal).is_some_and(|claim| claim.is_lost);
-            tasks.extend(match pod.state {
-                State::OnLostNode => None,
-                State::Leaving => Some(Task::RemovePod(ordinal)),
-                _ if is_surplus => Some(Task::ChangePod(ordinal, State::Leaving)),
-                State::Pending => (!has_lost_volume).then_some(Task::ChangePod(ordinal, State::Starting)),
-                State::Starting => Some(Task::ChangePod(ordinal, State::Unlinked)),
-                State::Unlinked if has_primary => Some(Task::ChangePod(ordinal, State::InSync)),
-                State::Unlinked | State::InSync => {
-                    let has_service = self.objects.contains_key(&self.service_id());
-                    (has_service && needs_primary && !pod.is_asked_to_leave).then_some(Task::Promote(ordinal))
-                }
-            });
-        }
-        tasks
-    }
-
-    fn run(&mut self, task: Task) {
-        match task {
-            Task::ObserveSet => {
-                let set = self.objects.get_mut(&self.set_id()).unwrap();
-                let (generation, revision) =
-                    (&set["metadata"]["generation"], digest(&set["spec"]["template"]));
-                set["status"] = json!({"observedGeneration": generation, "updateRevision": revision});
-            }
-            Task::CreatePod(ordinal) => {
-                let set = self.set().unwrap();
-                let (template, size) = (set["spec"]["template"].clone(), volumes::size(set).cloned());
-                if let Some(size) = size {
-                    self.claims.entry(ordinal).or_insert(Claim { size, is_lost: false, is_deleted: false });
-                }
-                self.pods.insert(
-                    ordinal,
-                    Pod {
-                        state: State::Pending,
-                        is_asked_to_leave: false,
-                        revision: digest(&template),
-                        template,
-                    },
-                );
-            }
-            Task::ChangePod(ordinal, state) => self.pods.get_mut(&ordinal).unwrap().state = state,
-            Task::RemovePod(ordinal) => {
-                self.pods.remove(&ordinal);
-                self.claims.retain(|other, claim| *other != ordinal || !claim.is_deleted);
-            }
-            Task::Promote(ordinal) => {
-                let service = self.objects.get_mut(&self.service_id()).unwrap();
-                service["spec"]["selector"][POD_KEY] = format!("cache-{ordinal}").into();
-            }
-        }
-    }
-}
-
 impl fmt::Display for Cluster {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let states: BTreeMap<_, _> = self.pods.iter().map(|(ordinal, pod)| (ordinal, pod.state)).collect();
         write!(out, "{} instances of {}, {states:?}, ", self.replicas(), self.group.spec.replicas)?;
-        write!(out, "primary {:?}, outdated {:?}, claims {:?}", self.primary(), self.outdated(), self.claims)
+        write!(
+            out,
+            "primary {:?}, outdated {:?}, claims {:?}",
+            self.primary(),
+            self.outdated(),
+            self.claims
+        )?;
+        let data: BTreeMap<_, _> =
+            self.pods.keys().map(|pod| (pod, self.server(*pod).map(|server| server.data))).collect();
+        write!(out, ", {} writes, data {data:?}", self.acknowledged)
     }
 }
 
-fn choose<T>(choice: Index, items: impl IntoIterator<Item = T>) -> Option<T> {
+pub(super) fn choose<T>(choice: Index, items: impl IntoIterator<Item = T>) -> Option<T> {
     let mut items: Vec<T> = items.into_iter().collect();
     (!items.is_empty()).then(|| items.swap_remove(choice.index(items.len())))
 }

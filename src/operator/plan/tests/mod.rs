@@ -4,10 +4,15 @@
 //! In the model the operator reaches all instances, and they accept all settings. The system tests cover the rest.
 
 mod cluster;
+mod data;
+mod node;
+mod problems;
+mod server;
 
 use proptest::prelude::*;
 use proptest::sample::Index;
 use proptest::test_runner::RngSeed;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use self::cluster::{Cluster, State};
@@ -15,6 +20,11 @@ use super::Step;
 
 /// A group must be at rest after this many turns without a disturbance.
 const MAX_TURNS: usize = 500;
+
+/// An object as its type.
+pub(super) fn typed<K: DeserializeOwned>(object: &Value) -> K {
+    K::deserialize(object).unwrap()
+}
 
 #[derive(Clone, Debug)]
 enum Event {
@@ -78,8 +88,8 @@ fn happen(cluster: &mut Cluster, event: Event) {
 }
 
 /// Makes a plan, and carries out its first steps. Returns whether it had any.
-fn reconcile(cluster: &mut Cluster, writes: usize) -> bool {
-    let steps = cluster.plan().steps;
+fn reconcile(cluster: &mut Cluster, mut writes: usize) -> bool {
+    let steps = cluster.plan_within(&mut writes).steps;
     for step in steps.iter().take(writes) {
         assert_safe(cluster, step);
         cluster.carry_out(step);
@@ -106,7 +116,8 @@ fn assert_safe(cluster: &Cluster, step: &Step) {
                     "a second instance is away: {cluster}"
                 );
                 assert!(cluster.has_volumes() || cluster.replicas() > 1, "the only copy is lost: {cluster}");
-                let is_last = cluster.outdated() == [ordinal];
+                let is_removed = ordinal + 1 == cluster.replicas() && cluster.wanted() <= ordinal;
+                let is_last = cluster.outdated() == [ordinal] || is_removed;
                 assert!(
                     cluster.primary() != Some(ordinal) || is_last,
                     "the primary is not the last: {cluster}"
@@ -119,6 +130,7 @@ fn assert_safe(cluster: &Cluster, step: &Step) {
             if wanted < cluster.replicas() && !stops_all {
                 assert_eq!(wanted + 1, cluster.replicas(), "two instances are removed at once: {cluster}");
                 assert!(others_are_in_sync(wanted, wanted), "a second instance is away: {cluster}");
+                assert_ne!(cluster.primary(), Some(wanted), "the primary is removed: {cluster}");
             }
         }
         Step::Abandon(pod, _) => {
@@ -129,7 +141,7 @@ fn assert_safe(cluster: &Cluster, step: &Step) {
             assert_ready_primary();
             assert!(cluster.claims[&cluster::ordinal(claim)].is_lost, "data is deleted: {cluster}");
         }
-        Step::Create(_) | Step::Apply(_) | Step::SetPassword(..) | Step::Grow(..) | Step::Replace(..) => {}
+        _ => {}
     }
 }
 
@@ -164,7 +176,7 @@ proptest! {
         }
         settle(&mut cluster, &order);
 
-        let status = cluster.plan().status;
+        let status = cluster.plan().status.unwrap();
         prop_assert_eq!(&status.condition("Ready").unwrap().reason, "Ready", "{}", cluster);
         prop_assert_eq!(status.replicas, cluster.group.spec.replicas);
         prop_assert_eq!(cluster.outdated(), [0; 0]);

@@ -127,6 +127,11 @@ pub(super) fn settings_change_and_wrong_ones_are_reported(site: &Site) {
     let message = site.status("cache")["conditions"][1]["message"].to_string();
     assert!(message.contains("'maxmemory-policy best'") && message.contains("allkeys-lru"), "{message}");
 
+    // The API server can't check the keys of an object whose values have any type.
+    site.apply("cache", spec(json!({"config": {"ReplicaOf": "10.0.0.1 6379"}}))).unwrap();
+    site.wait_for_reason("cache", "SettingRefused");
+    assert!(site.status("cache").to_string().contains("one directive in lower case"));
+
     // No server would start with a misspelled directive.
     site.apply("cache", spec(json!({"config": {"maxmemroy": "1gb"}}))).unwrap();
     site.wait_for_reason("cache", "SettingRefused");

@@ -1,5 +1,7 @@
 //! What a new group has, and what its deletion removes.
 
+use std::process::Command;
+
 use serde_json::{Value, json};
 
 use crate::k8s::manifests;
@@ -42,6 +44,7 @@ pub(super) fn check(site: &Site) {
     });
     alert_rules_use_metrics_that_exist(site);
     argo_cd_shows_the_state(site, &primary);
+    doctor_names_the_fields(site);
     fields_of_others_are_kept(site);
     objects_of_others_are_never_changed(site);
 }
@@ -63,7 +66,7 @@ pub(super) fn everything_goes_with_the_group(site: &Site) {
 fn alert_rules_use_metrics_that_exist(site: &Site) {
     let rules = manifests::read("deploy/helm/vedette-operator/monitoring/alerts.yaml").remove(0);
     let rules = rules["spec"]["groups"][0]["rules"].as_array().unwrap().clone();
-    let (metrics, guide) = (site.metrics(), include_str!("../../../../docs/kubernetes-operator.md"));
+    let (metrics, guide) = (site.metrics(), include_str!("../../../../docs/kubernetes-operator-problems.md"));
     for rule in rules {
         let query = rule["expr"].as_str().unwrap();
         let words = query.split(|letter: char| !(letter.is_ascii_alphanumeric() || letter == '_'));
@@ -73,6 +76,16 @@ fn alert_rules_use_metrics_that_exist(site: &Site) {
         let row = format!("| `{}` |", rule["alert"].as_str().unwrap());
         assert!(guide.contains(&row), "{row} is not explained");
     }
+}
+
+/// The operator would undo CONFIG SET.
+fn doctor_names_the_fields(site: &Site) {
+    let member = poll("a member is ready", || site.endpoints("vedette").pop().ok_or("none"));
+    let mut doctor = Command::new(env!("CARGO_BIN_EXE_vedette"));
+    doctor.args(["doctor", "--at", &format!("{member}:26379"), "--node-user", "default"]);
+    doctor.env("REDISCLI_AUTH", site.password("cache"));
+    let text = String::from_utf8(site.client().run(|| doctor.output()).unwrap().stdout).unwrap();
+    assert!(text.contains("spec.failover.minReplicas") && !text.contains("config set"), "{text}");
 }
 
 /// Argo CD runs the shipped script with Lua 5.1, which Redis also has.

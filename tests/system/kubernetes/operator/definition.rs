@@ -26,6 +26,7 @@ fn bad_input_is_refused_with_a_sentence_that_says_what_to_do() {
         json!({"replicas": 3}),
         json!({"replicas": 0, "storage": {"size": "1Gi"}}),
         json!({"config": {"maxmemory-policy": "allkeys-lru"}, "resources": {"limits": {"memory": "2Gi", "cpu": 2}}}),
+        json!({"config": {"maxclients": 5000, "appendonly": true, "rename-command": ["FLUSHALL \"\"", "KEYS k"]}}),
         json!({"failover": {"minReplicas": 2}, "template": {"spec": {"priorityClassName": "database"}}}),
     ] {
         plane.admin().dry_run(group("good", spec.clone())).unwrap_or_else(|error| panic!("{spec}: {error}"));
@@ -44,9 +45,7 @@ fn bad_input_is_refused_with_a_sentence_that_says_what_to_do() {
     );
     refused("bad", json!({"failover": {"downAfter": "soon"}}), "spec.failover.downAfter");
     refused("bad", json!({"config": {"port": "1"}}), "config cannot contain these directives");
-    for key in ["ReplicaOf", "replicaof 10.0.0.1"] {
-        refused("bad", json!({"config": {key: "1"}}), "one directive in lower case");
-    }
+    refused("bad", json!({"config": {"tls-port": 1}}), "config cannot contain these directives");
     refused("bad", json!({"service": {"type": "Other"}}), "ClusterIP");
     refused("bad", json!({"users": [{"name": "default"}]}), "these names are reserved");
     refused("bad", json!({"tls": {"plain": true}}), "tls needs exactly one of secretName and issuer");

@@ -1,0 +1,122 @@
+//! The port for probes and for Prometheus: `/live`, `/ready` and `/metrics`.
+//!
+//! A thread of its own serves it, so it can tell when the operator's event loop hangs.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::Duration;
+
+use axum::Router;
+use axum::http::StatusCode;
+use axum::http::header::CONTENT_TYPE;
+use axum::routing::get;
+use kube::runtime::reflector::Store;
+use prometheus::{
+    Histogram, HistogramOpts, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry, TextEncoder,
+};
+use tokio::time::{Instant, sleep};
+
+use crate::operator::types::RedisGroup;
+
+/// How often the event loop shows that it runs, and for how long that counts.
+const BEAT: Duration = Duration::from_secs(1);
+const LONGEST_SILENCE: Duration = Duration::from_secs(30);
+/// The conditions of a group that are metrics.
+const CONDITIONS: [&str; 3] = ["Available", "Ready", "Stalled"];
+
+/// The state that the port shows. Clones share it.
+#[derive(Clone)]
+pub(in crate::operator) struct Admin(Arc<State>);
+
+struct State {
+    beat_at: Mutex<Instant>,
+    is_ready: AtomicBool,
+    /// Set while this operator has the Lease.
+    groups: OnceLock<Store<RedisGroup>>,
+    reconciles: IntCounterVec,
+    durations: Histogram,
+}
+
+impl Admin {
+    pub(in crate::operator) fn new() -> prometheus::Result<Self> {
+        let reconciles =
+            Opts::new("vedette_operator_reconciles_total", "Reconciles, by whether the API server answered.");
+        let reconciles = IntCounterVec::new(reconciles, &["result"])?;
+        for result in ["ok", "error"] {
+            reconciles.get_metric_with_label_values(&[result])?;
+        }
+        let durations = HistogramOpts::new("vedette_operator_reconcile_seconds", "How long reconciles take.");
+        Ok(Self(Arc::new(State {
+            beat_at: Mutex::new(Instant::now()),
+            is_ready: AtomicBool::new(false),
+            groups: OnceLock::new(),
+            reconciles,
+            durations: Histogram::with_opts(durations)?,
+        })))
+    }
+
+    /// Shows that the event loop runs. Never returns.
+    pub(super) async fn beat(self) {
+        loop {
+            *self.0.beat_at.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
+            sleep(BEAT).await;
+        }
+    }
+
+    /// The operator has reached the API server. One on standby is ready too, or no rolling update would end.
+    pub(super) fn set_ready(&self) {
+        self.0.is_ready.store(true, Ordering::Relaxed);
+    }
+
+    /// The operator has acquired the Lease. It exits when it loses it.
+    pub(super) fn set_active(&self, groups: Store<RedisGroup>) {
+        self.0.groups.get_or_init(|| groups);
+    }
+
+    pub(super) fn count(&self, is_ok: bool, took: Duration) {
+        self.0.reconciles.with_label_values(&[if is_ok { "ok" } else { "error" }]).inc();
+        self.0.durations.observe(took.as_secs_f64());
+    }
+
+    pub(in crate::operator) fn routes(&self) -> Router {
+        let verdict = |holds: bool| {
+            if holds { (StatusCode::OK, "yes\n") } else { (StatusCode::SERVICE_UNAVAILABLE, "no\n") }
+        };
+        let [live, ready, metrics] = [(); 3].map(|()| self.clone());
+        let is_live =
+            move || live.0.beat_at.lock().unwrap_or_else(PoisonError::into_inner).elapsed() < LONGEST_SILENCE;
+        let text = move || metrics.text().map_err(|_| StatusCode::INTERNAL_SERVER_ERROR);
+        Router::new()
+            .route("/live", get(move || std::future::ready(verdict(is_live()))))
+            .route(
+                "/ready",
+                get(move || std::future::ready(verdict(ready.0.is_ready.load(Ordering::Relaxed)))),
+            )
+            .route(
+                "/metrics",
+                get(move || std::future::ready(([(CONTENT_TYPE, prometheus::TEXT_FORMAT)], text()))),
+            )
+    }
+
+    fn text(&self) -> prometheus::Result<String> {
+        let active = IntGauge::new("vedette_operator_active", "1 if this operator has the Lease.")?;
+        active.set(self.0.groups.get().is_some().into());
+        let conditions =
+            Opts::new("vedette_operator_group_condition", "1 if this condition of a RedisGroup is true.");
+        let conditions = IntGaugeVec::new(conditions, &["group_namespace", "group", "condition"])?;
+        for group in self.0.groups.get().map(Store::state).unwrap_or_default() {
+            for kind in CONDITIONS {
+                let holds = group.status.condition(kind).is_some_and(|condition| condition.status == "True");
+                conditions
+                    .get_metric_with_label_values(&[group.namespace(), group.name(), kind])?
+                    .set(holds.into());
+            }
+        }
+        let registry = Registry::new();
+        registry.register(Box::new(active))?;
+        registry.register(Box::new(conditions))?;
+        registry.register(Box::new(self.0.reconciles.clone()))?;
+        registry.register(Box::new(self.0.durations.clone()))?;
+        TextEncoder::new().encode_to_string(&registry.gather())
+    }
+}

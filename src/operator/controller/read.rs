@@ -1,0 +1,99 @@
+//! Reads what the plan of a group depends on. Nothing is changed here.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+use k8s_openapi::api::events::v1::Event;
+use kube::api::ListParams;
+
+use super::servers::Connections;
+use super::{LIMIT, Operator};
+use crate::daemon::random;
+use crate::kubernetes::{Error, Failure};
+use crate::operator::plan::{
+    NewPasswords, Observed, adopted, id, ids, inquiries, lacks_pods, other_operator, postpone,
+};
+use crate::operator::render::{fleet, selector};
+use crate::operator::types::RedisGroup;
+
+/// Most Events that are read about one StatefulSet.
+const MOST_EVENTS: u32 = 100;
+
+impl Operator {
+    /// The group as it is now, and what exists of it. `None` if it doesn't exist or is being deleted.
+    pub(super) async fn read(
+        &self,
+        watched: &RedisGroup,
+        servers: &mut Connections,
+    ) -> Result<Option<(RedisGroup, Observed)>, Error> {
+        let own_id = super::group_id(watched);
+        let Some(group) = self.documents.get(&own_id, LIMIT).await? else { return Ok(None) };
+        let mut group: RedisGroup = own_id.typed(&group)?;
+        if group.metadata.deletion_timestamp.is_some() {
+            return Ok(None);
+        }
+        let mut groups = self.watched.groups_in(group.namespace());
+        groups.retain(|other| other.name() != group.name());
+        groups.push(Arc::new(group.clone()));
+        groups.sort_by(|one, other| one.uid().cmp(other.uid()));
+
+        let ids = ids(&group, &groups);
+        let found = join_all(ids.iter().map(|id| self.documents.get(id, LIMIT))).await;
+        let mut objects = BTreeMap::new();
+        for (id, object) in ids.into_iter().zip(found) {
+            objects.extend(object?.map(|object| (id, object)));
+        }
+        let mut seen = Observed::of(&group, objects)?;
+        (seen.groups, seen.nodes, seen.now) = (groups, self.watched.nodes(), jiff::Timestamp::now());
+        let [default_user, fleet, operator, seed] = [(); 4].map(|()| random::hex40());
+        seen.new_passwords = NewPasswords { default_user, fleet, operator, seed };
+        if let Some(id) = other_operator(&group, &seen, &self.settings) {
+            // An operator for one namespace may not read it, and takes the group. The other then leaves it alone.
+            seen.other_operator = match self.documents.get(&id, LIMIT).await {
+                Err(error) if error.failure == Failure::Refused => None,
+                found => found?.map(|lease| id.typed(&lease)).transpose()?,
+            };
+        }
+        group.adopted = adopted(&group, &seen);
+        self.read_lists(&group, &mut seen).await?;
+        postpone(&mut group, &seen);
+        if let Some(inquiries) = inquiries(&group, &seen) {
+            seen.servers.answers = servers.ask(&inquiries).await;
+            seen.servers.are_asked = true;
+        }
+        Ok(Some((group, seen)))
+    }
+
+    async fn read_lists(&self, group: &RedisGroup, seen: &mut Observed) -> Result<(), Error> {
+        let labels = selector(group);
+        let labels = labels.as_object().into_iter().flatten();
+        let labels: Vec<String> =
+            labels.map(|(name, value)| format!("{name}={}", value.as_str().unwrap_or_default())).collect();
+        let own = ListParams::default().labels(&labels.join(","));
+        let pods = id(group, "v1", "Pod", "");
+        seen.pods = self.documents.list_as(&pods, &own, LIMIT).await?;
+        seen.pods.sort_by(|one, other| one.metadata.name.cmp(&other.metadata.name));
+        seen.members =
+            self.documents.list_as(&pods, &ListParams::default().labels(fleet::MEMBERS), LIMIT).await?;
+        if group.spec.storage.is_some() {
+            seen.claims =
+                self.documents.list_as(&id(group, "v1", "PersistentVolumeClaim", ""), &own, LIMIT).await?;
+            seen.claims.sort_by(|one, other| one.metadata.name.cmp(&other.metadata.name));
+        }
+        for (set, pods) in [(&seen.set, &seen.pods), (&seen.fleet_set, &seen.members)] {
+            let set = set.as_ref().filter(|set| lacks_pods(set, pods));
+            let Some(uid) = set.and_then(|set| set.metadata.uid.as_ref()) else { continue };
+            let params = ListParams::default()
+                .fields(&format!("regarding.uid={uid},reason=FailedCreate"))
+                .limit(MOST_EVENTS);
+            let events = self
+                .documents
+                .list_as::<Event>(&id(group, "events.k8s.io/v1", "Event", ""), &params, LIMIT)
+                .await;
+            // They only explain a wait. Without them the status says where to look.
+            seen.failed_creations.extend(events.unwrap_or_default());
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,213 @@
+//! One rule: no step removes, restarts or shrinks the only current copy of the data.
+//!
+//! [`super::instances`] keeps it for Pods. This module keeps it for memory and files, and knows which volumes hold the
+//! newest data. A change that could drop data reaches the running servers first. Only when they have accepted it is it
+//! written to the file with which the next server starts.
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::api::core::v1::Pod;
+use serde_json::Value;
+
+use super::model::{Observed, Problem};
+use super::servers::Report;
+use super::{pods, recovery, volumes};
+use crate::config::value::memory;
+use crate::operator::render::{self, APPENDONLY, INSTANCES, MAX_LAG, MAXMEMORY, MIN_REPLICAS, directives};
+use crate::operator::types::{ALLOW_EVICTION, RedisGroup};
+
+/// A number of replicas that no primary has. One that needs so many refuses all writes.
+const NO_WRITES: &str = "1000000";
+/// The annotation of the group's Lease with the last primary.
+const RECORDED_PRIMARY: &str = "vedette.dev/primary";
+
+/// The report of the primary.
+pub(super) fn primary(seen: &Observed) -> Option<&Report> {
+    seen.servers.report(seen.primary()?).filter(|report| report.is_primary)
+}
+
+fn wanted(group: &RedisGroup, name: &str) -> Option<String> {
+    render::settings(&group.spec).get(name).map(|value| directives::argument(value).to_ascii_lowercase())
+}
+
+/// A value of `maxmemory` in bytes. `None` means no limit.
+fn bytes(value: Option<&str>) -> Option<u64> {
+    u64::try_from(memory(value?)?).ok().filter(|bytes| *bytes > 0)
+}
+
+/// Whether a limit is lower than another. `None` means no limit.
+fn is_lower(new: u64, old: Option<u64>) -> bool {
+    old.is_none_or(|old| new < old)
+}
+
+/// Reports a change that leaves the data less memory than they need. The server would evict keys, or refuse writes.
+pub(super) fn too_little_memory(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
+    let (report, pod) = primary(seen).zip(seen.primary_pod()).filter(|_| !group.says_yes(ALLOW_EVICTION))?;
+    let shrinks = |new: Option<u64>, old| new.filter(|new| is_lower(*new, old) && *new < report.data_bytes);
+    let limit = group.spec.resources.limits.get("memory").and_then(|limit| limit.units());
+    let by_directive = shrinks(bytes(wanted(group, MAXMEMORY).as_deref()), bytes(report.setting(MAXMEMORY)));
+    let (what, size) = match (by_directive, shrinks(limit, pods::memory_limit(pod))) {
+        (Some(size), _) if group.spec.config.contains_key(MAXMEMORY) => ("maxmemory of spec.config", size),
+        (Some(size), _) => ("maxmemory, which is 75 % of spec.resources.limits.memory,", size),
+        (None, size) => ("spec.resources.limits.memory", size?),
+    };
+    let message = format!(
+        "The data need {} MiB, but {what} would be {} MiB. The instances stay as they are. Raise the value, or delete \
+         data. To let the server evict keys, run 'kubectl annotate redisgroup {} {ALLOW_EVICTION}=yes'",
+        report.data_bytes.div_ceil(1 << 20),
+        size >> 20,
+        group.name()
+    );
+    Some(Problem::stalled("MemoryTooSmall", message))
+}
+
+/// Changes the directives for a running server, as far as its data need that.
+pub(super) fn adjust(
+    group: &RedisGroup,
+    seen: &Observed,
+    pod: &Pod,
+    settings: &mut BTreeMap<String, String>,
+) {
+    if primary(seen).is_none() || too_little_memory(group, seen).is_some() {
+        settings.remove(MAXMEMORY);
+    }
+    // After the limit was raised, an old Pod keeps its value: its data could grow until the kernel kills the server.
+    if !group.spec.config.contains_key(MAXMEMORY)
+        && let Some(value) = settings.get_mut(MAXMEMORY)
+        && let Some(allowed) = pods::memory_limit(pod).map(render::maxmemory)
+        && value.parse().is_ok_and(|wanted: u64| wanted > allowed)
+    {
+        *value = allowed.to_string();
+        if primary(seen).is_some_and(|primary| allowed < primary.data_bytes) {
+            settings.remove(MAXMEMORY);
+        }
+    }
+    // A server that restarted with the old file would load an append-only file that has stopped growing.
+    let recorded = seen.record(group).and_then(|record| render::recorded(record, APPENDONLY));
+    if !wants_append_only(group) && recorded.is_some_and(is_yes) {
+        settings.remove(APPENDONLY);
+    }
+    if group.spec.replicas == 0 && can_restart(group, seen) {
+        // With a lag of 0 the server would ignore the number.
+        settings.extend(
+            [(MIN_REPLICAS, NO_WRITES), (MAX_LAG, "1")].map(|(name, value)| (name.into(), value.into())),
+        );
+    }
+}
+
+/// The directives that keep their value in the file, because no running server has accepted the new one yet.
+pub(super) fn held(group: &RedisGroup, seen: &Observed) -> BTreeMap<&'static str, Option<String>> {
+    let Some(record) = seen.record(group).filter(|_| group.spec.storage.is_some()) else {
+        return BTreeMap::new();
+    };
+    let (is_up, recorded) = (primary(seen).is_some(), |name| render::recorded(record, name));
+    let new_limit = bytes(wanted(group, MAXMEMORY).as_deref()).filter(|_| !group.says_yes(ALLOW_EVICTION));
+    let shrinks = new_limit.is_some_and(|new| is_lower(new, bytes(recorded(MAXMEMORY))));
+    let changes_file = recorded(APPENDONLY).is_some_and(|old| is_yes(old) != wants_append_only(group));
+    let all =
+        [(MAXMEMORY, shrinks && !is_up), (APPENDONLY, changes_file && !is_up || is_converting(group, seen))];
+    let held = all.into_iter().filter(|(_, is_held)| *is_held);
+    held.map(|(name, _)| (name, recorded(name).map(str::to_owned))).collect()
+}
+
+fn is_yes(value: &str) -> bool {
+    value.eq_ignore_ascii_case("yes")
+}
+
+/// Whether new servers are to load an append-only file from their volume. They then ignore a snapshot.
+pub(super) fn wants_append_only(group: &RedisGroup) -> bool {
+    group.spec.storage.is_some() && wanted(group, APPENDONLY).is_some_and(|value| is_yes(&value))
+}
+
+/// Whether the running servers must still write the append-only files that the next ones load.
+pub(super) fn is_converting(group: &RedisGroup, seen: &Observed) -> bool {
+    let recorded = seen.record(group).and_then(|record| render::recorded(record, APPENDONLY));
+    recorded.is_some_and(|value| !is_yes(value))
+        && primary(seen).is_some()
+        && without_file(group, seen).is_some()
+}
+
+/// The first server that lacks a complete append-only file, if it needs one. A replica without a link doesn't: it gets
+/// its data from the primary again.
+fn without_file<'s>(group: &RedisGroup, seen: &'s Observed) -> Option<(&'s str, &'s Report)> {
+    let mut current = seen.servers.reports().filter(|(_, report)| report.is_primary || report.is_linked);
+    current.find(|(_, report)| !report.has_complete_file).filter(|_| wants_append_only(group))
+}
+
+/// Reports a server whose data the next one wouldn't find.
+pub(super) fn conversion(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
+    let (pod, report) = without_file(group, seen)?;
+    let refusal = seen.servers.answers.get(pod).and_then(|answer| answer.errors.get(APPENDONLY));
+    Some(if let Some(why) = refusal {
+        let message = format!(
+            "Pod '{pod}' has no append-only file, and refuses to write one: {why}. A new server would start empty. Turn \
+             appendonly on there, or set 'appendonly: no' in spec.config until the group is ready"
+        );
+        Problem::stalled("SourceUnsuitable", message)
+    } else if report.has_failed_rewrite {
+        let message = format!(
+            "Pod '{pod}' can't write its append-only file. See 'kubectl logs {pod}': is the volume full?"
+        );
+        Problem::stalled("ConvertingFiles", message)
+    } else {
+        Problem::passing(
+            "ConvertingFiles",
+            format!("Pod '{pod}' writes its append-only file. Until then no Pod is replaced"),
+        )
+    })
+}
+
+/// Whether the primary's data outlast its Pod. What a server of another program saves, and where, is unknown.
+pub(super) fn can_restart(group: &RedisGroup, seen: &Observed) -> bool {
+    // The server may get the spec's value at any moment.
+    let holds = |name, test: fn(&str) -> bool| {
+        let present = primary(seen).and_then(|report| report.setting(name));
+        wanted(group, name).is_none_or(|value| test(&value)) && present.is_none_or(test)
+    };
+    let saves = holds(APPENDONLY, is_yes) || holds("save", |points| !points.is_empty());
+    group.spec.storage.is_some() && saves && !seen.primary_pod().is_some_and(pods::is_foreign)
+}
+
+/// Whether all instances may stop: the primary refuses writes, and its replicas have received the last one. A primary
+/// that doesn't answer may still serve clients, unless its container has ended or its node is lost.
+pub(super) fn is_drained(seen: &Observed) -> bool {
+    let Some(primary) = primary(seen) else {
+        let runs = |pod: &Pod| {
+            pods::may_run(pod) && !pods::is_leaving(pod) && recovery::lost_since(pod, seen).is_none()
+        };
+        return !seen
+            .primary_pod()
+            .is_some_and(|pod| runs(pod) && seen.servers.report(pods::name(pod)).is_none());
+    };
+    // The primary was asked first, so a replica that is up to date has at least its offset.
+    let mut linked = seen.servers.reports().filter(|(_, report)| report.is_linked);
+    primary.setting(MIN_REPLICAS) == Some(NO_WRITES)
+        && linked.all(|(_, replica)| replica.offset >= primary.offset)
+}
+
+/// Whether the primary has fewer replicas than it needs for writes.
+pub(super) fn refuses_writes(seen: &Observed) -> bool {
+    let needed = |report: &Report| report.setting(MIN_REPLICAS)?.parse::<usize>().ok();
+    primary(seen).is_some_and(|report| {
+        report.good_replicas.zip(needed(report)).is_some_and(|(good, needed)| good < needed)
+    })
+}
+
+/// With how many instances the group must start, so that the volume of the last primary is among them, and none that
+/// went out of use earlier. `None` if that volume doesn't exist.
+pub(super) fn count_to_start(group: &RedisGroup, seen: &Observed) -> Option<i32> {
+    let annotation = seen.lease.as_ref()?.metadata.annotations.as_ref()?.get(RECORDED_PRIMARY)?;
+    let recorded: Value = serde_json::from_str(annotation).ok()?;
+    let last_primary = pods::ordinal(group, recorded["pod"].as_str()?)?;
+    let ordinals = volumes::ordinals(group, &seen.claims);
+    let highest = *ordinals.last().filter(|_| ordinals.contains(&last_primary))?;
+    // The vedettes choose at once only if all instances that they knew are back.
+    let last_count = seen.recorded(group, INSTANCES).and_then(|count| count.parse().ok()).unwrap_or(0);
+    Some(last_count.clamp(last_primary + 1, highest + 1))
+}
+
+/// Whether the vedettes have recorded a primary.
+pub(super) fn has_recorded_primary(seen: &Observed) -> bool {
+    let annotations = seen.lease.as_ref().and_then(|lease| lease.metadata.annotations.as_ref());
+    annotations.is_some_and(|all| all.contains_key(RECORDED_PRIMARY))
+}

@@ -1,0 +1,60 @@
+//! The fleet, which all groups of a namespace share.
+//!
+//! One of the groups, its keeper, writes it. The others only read its password.
+
+use std::sync::Arc;
+
+use super::model::{Observed, Problem, Step, id};
+use super::{objects, passwords, recovery, spread};
+use crate::operator::render::fleet::{self, NAME, PASSWORD, SECRET};
+use crate::operator::settings::Settings;
+use crate::operator::types::RedisGroup;
+
+/// The keeper among the groups of a namespace, which are sorted by uid.
+pub(in crate::operator) fn keeper(groups: &[Arc<RedisGroup>]) -> Option<&RedisGroup> {
+    groups.iter().map(Arc::as_ref).find(|group| !group.spec.paused)
+}
+
+pub(super) fn is_keeper(group: &RedisGroup, groups: &[Arc<RedisGroup>]) -> bool {
+    keeper(groups).is_some_and(|keeper| keeper.uid() == group.uid())
+}
+
+/// The next writes for the fleet, and the password by which it logs in after them.
+pub(super) fn plan(
+    group: &RedisGroup,
+    seen: &Observed,
+    settings: &Settings,
+) -> Result<(Vec<Step>, String), Problem> {
+    // A fleet that the operator didn't create is used, but not changed.
+    let is_own = seen.objects.get(&id(group, "apps/v1", "StatefulSet", NAME)).is_none_or(objects::is_managed);
+    let password = passwords::fleet_password(group, seen);
+    if password.is_none() && (!is_own || seen.secret(group, SECRET).is_some()) {
+        return Err(without_password());
+    }
+    if !is_own || !is_keeper(group, &seen.groups) {
+        let keeper = keeper(&seen.groups).map_or("", RedisGroup::name);
+        let message = format!(
+            "The vedettes are created first. If this takes long, see 'kubectl describe rdg/{keeper}'"
+        );
+        return password
+            .map(|password| (Vec::new(), password))
+            .ok_or_else(|| Problem::passing("Applying", message));
+    }
+    let password = password.unwrap_or_else(|| seen.new_passwords.fleet.clone());
+    let wanted = fleet::objects(group.namespace(), &seen.groups, settings, &password);
+    objects::name_taken(&wanted, seen, objects::is_managed)?;
+    let mut steps: Vec<Step> = wanted.into_iter().flat_map(|wanted| objects::writes(wanted, seen)).collect();
+    steps.extend(recovery::of_members(group, seen));
+    if steps.is_empty() {
+        steps = spread::of_members(group, seen);
+    }
+    Ok((steps, password))
+}
+
+fn without_password() -> Problem {
+    let message = format!(
+        "The fleet of this namespace has no password for the instances. Set the key '{PASSWORD}' of the Secret \
+         '{SECRET}', and add the line 'vedette auth-pass-file * /etc/vedette-auth/{PASSWORD}' to the fleet's sentinel.conf"
+    );
+    Problem::stalled("FleetWithoutPassword", message)
+}

@@ -1,0 +1,150 @@
+//! What a group has once: its certificate, its passwords, and the objects around its instances.
+
+use std::time::Duration;
+
+use super::adoption::{self, Takeover};
+use super::certificates::{self, Certificates};
+use super::model::{Observed, Problem, Step};
+use super::set::{self, POLL_INTERVAL};
+use super::{causes, data, formats, live, objects, passwords, recovery, volumes};
+use crate::kubernetes::ObjectId;
+use crate::operator::render::{self, Inputs, Passwords, Wanted};
+use crate::operator::settings::Settings;
+use crate::operator::types::RedisGroup;
+
+/// The writes for the objects of a group.
+#[derive(Default)]
+pub(super) struct Outcome {
+    pub(super) steps: Vec<Step>,
+    pub(super) problem: Option<Problem>,
+    /// Whether the instances may be changed once these steps are done.
+    pub(super) frees_instances: bool,
+    pub(super) again: Option<Duration>,
+}
+
+impl From<Problem> for Outcome {
+    fn from(problem: Problem) -> Self {
+        Self { problem: Some(problem), ..Self::default() }
+    }
+}
+
+/// Decides the writes for the objects of a group whose StatefulSet is to have `replicas` instances. The error is a
+/// problem during which nothing is written.
+pub(super) fn plan(
+    group: &RedisGroup,
+    seen: &Observed,
+    settings: &Settings,
+    fleet_password: &str,
+    replicas: i32,
+) -> Result<Outcome, Problem> {
+    let certificates = match certificates::certificates(group, seen) {
+        Ok(certificates) => certificates,
+        // Without the certificate, nothing is created but the request for it.
+        Err(problem) => {
+            let steps = writes(group, seen, render::certificate(group, settings).into_iter().collect())?;
+            return Ok(Outcome { steps, ..problem.into() });
+        }
+    };
+    let passwords = passwords::passwords(group, seen, fleet_password);
+    let again = due_in(seen, &passwords, certificates.as_ref());
+    let inputs = Inputs { passwords, replicas, ..inputs(group, seen, settings, certificates.as_ref()) };
+    let takeover = adoption::takeover(group, seen);
+    let replaced = passwords::replaced(group, seen);
+    let mut wanted = render::objects(group, &inputs);
+    wanted.retain(|wanted| {
+        // These would concern Pods that still are the user's.
+        let is_early = takeover != Takeover::Done
+            && is_of_kind(wanted, &["StatefulSet", "PodDisruptionBudget", "NetworkPolicy"]);
+        !is_early && !replaced.contains(&ObjectId::of(&wanted.object))
+    });
+
+    let missing = passwords::missing(group, seen);
+    let has_invalid_user = missing.is_some() || live::has_invalid_user(seen);
+    if let Some(problem) =
+        live::refused(group, seen).or(missing).or_else(|| data::too_little_memory(group, seen))
+    {
+        // No instance may start with the refused value. The other objects must follow the running instances.
+        let held_back: &[&str] = if has_invalid_user {
+            &["ConfigMap", "StatefulSet", "Secret"]
+        } else {
+            &["ConfigMap", "StatefulSet"]
+        };
+        wanted.retain(|wanted| objects::known(wanted, seen).is_some() && !is_of_kind(wanted, held_back));
+        let mut steps = writes(group, seen, wanted)?;
+        if takeover == Takeover::Done {
+            steps.extend(recovery::of_instances(group, seen));
+        }
+        return Ok(Outcome { steps, again, ..problem.into() });
+    }
+
+    let is_new = seen.service.is_none() && group.spec.source.is_none() && seen.lease.is_none();
+    let mut steps = Vec::from_iter(is_new.then(|| Step::Create(render::first_lease(group))));
+    steps.extend(writes(group, seen, wanted)?);
+    let problem = match takeover {
+        Takeover::Done => {
+            let expired = certificates.and_then(|certificates| certificates.expired(seen.now));
+            let problem = expired
+                .or_else(|| certificates::member_without_certificate(group, seen))
+                .or_else(|| formats::problem(group, seen))
+                .or_else(|| live::unreachable(group, seen));
+            return Ok(Outcome { steps, problem, frees_instances: true, again });
+        }
+        Takeover::Wait(problem) => causes::refused_pod(seen).unwrap_or(problem),
+        Takeover::Replace(step) => {
+            steps.extend(Some(step).filter(|_| steps.is_empty()));
+            Problem::passing(
+                "Applying",
+                format!("The StatefulSet '{}' is replaced, without its Pods", group.set_name()),
+            )
+        }
+    };
+    let again = again.into_iter().chain(group.may_change().then_some(POLL_INTERVAL)).min();
+    Ok(Outcome { steps, again, ..problem.into() })
+}
+
+fn is_of_kind(wanted: &Wanted, kinds: &[&str]) -> bool {
+    kinds.iter().any(|kind| wanted.object["kind"] == *kind)
+}
+
+/// The writes for these objects, for the copies of passwords and for the Lease.
+fn writes(group: &RedisGroup, seen: &Observed, wanted: Vec<Wanted>) -> Result<Vec<Step>, Problem> {
+    objects::name_taken(&wanted, seen, |known| objects::belongs_to(group, known))?;
+    let steps = wanted.into_iter().flat_map(|wanted| objects::writes(wanted, seen));
+    Ok(steps.chain(passwords::copies(group, seen)).chain(objects::keep_lease(group, seen)).collect())
+}
+
+/// What rendering needs of the existing objects and the running servers.
+fn inputs<'s>(
+    group: &RedisGroup,
+    seen: &'s Observed,
+    settings: &Settings,
+    certificates: Option<&'s Certificates>,
+) -> Inputs<'s> {
+    let adopted_size = || Some(group.adopted.as_ref()?.claim.as_ref()?.1.clone());
+    Inputs {
+        settings: settings.clone(),
+        source_image: adoption::source_image(group, seen),
+        claims: objects::claims_as_owners(group, seen),
+        held: data::held(group, seen),
+        needs_restart: live::needs_restart(group, seen),
+        record: seen.record(group),
+        volume_size: set::own(group, seen)
+            .and_then(volumes::size)
+            .map(|size| size.0.into())
+            .or_else(adopted_size),
+        authority: certificates.map(|certificates| certificates.authority.as_str()),
+        identity: certificates.and_then(|certificates| certificates.identities.last()).map(String::as_str),
+        ..Inputs::default()
+    }
+}
+
+/// The time until something changes that no watch reports.
+pub(super) fn due_in(
+    seen: &Observed,
+    passwords: &Passwords,
+    certificates: Option<&Certificates>,
+) -> Option<Duration> {
+    let poll = (certificates.is_some() && !seen.servers.have_new_certificates()).then_some(POLL_INTERVAL);
+    let expiry = certificates.and_then(|certificates| certificates.valid_for(seen.now));
+    [poll, expiry, passwords::next_expiry(passwords, seen.now)].into_iter().flatten().min()
+}

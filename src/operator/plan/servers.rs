@@ -1,0 +1,155 @@
+//! What the servers of a group report, the commands that they get, and their replies.
+
+use std::collections::BTreeMap;
+
+use crate::protocol::info::{Info, fields};
+use crate::protocol::role::Role;
+
+/// A command that changes a server. Repeating it does no harm.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::operator) enum Command {
+    /// ACL SETUSER, with a name and its rules.
+    SetUser(String, String),
+    /// ACL DELUSER.
+    DeleteUser(String),
+    /// CONFIG SET, with a directive and its value.
+    Set(String, String),
+}
+
+impl Command {
+    /// What it changes: a directive, or `user NAME`.
+    pub(in crate::operator) fn subject(&self) -> String {
+        match self {
+            Self::SetUser(name, _) | Self::DeleteUser(name) => format!("user {name}"),
+            Self::Set(name, _) => name.clone(),
+        }
+    }
+}
+
+/// What a server said about itself, before it got any command.
+#[derive(Clone, Debug, Default)]
+pub(in crate::operator) struct Report {
+    /// Its product and version, such as `Valkey 9.0.1`.
+    pub(super) product: String,
+    /// Major and minor version of Redis. Valkey reports the one whose files it reads.
+    pub(super) version: (u32, u32),
+    pub(super) uptime_seconds: u64,
+    pub(super) is_primary: bool,
+    /// Whether it is a replica whose link is up.
+    pub(super) is_linked: bool,
+    /// Whether it is a replica that has not finished a synchronization since its start.
+    pub(super) was_never_linked: bool,
+    /// Bytes of the replication stream that it has.
+    pub(super) offset: u64,
+    /// For each replica that it has, the address and the seconds since the last acknowledgement.
+    pub(super) lags: BTreeMap<String, u64>,
+    /// How many of them count for writes. It tells this only if it needs some.
+    pub(super) good_replicas: Option<usize>,
+    /// The bytes that it compares with `maxmemory`.
+    pub(super) data_bytes: u64,
+    /// Whether it has an append-only file that isn't being written anew.
+    pub(super) has_complete_file: bool,
+    /// Whether its last attempt to write that file anew has failed.
+    pub(super) has_failed_rewrite: bool,
+    /// Its users, each as a line of an ACL file.
+    pub(in crate::operator) users: Vec<String>,
+    /// The values of the directives that it was asked for, and knows.
+    pub(in crate::operator) settings: BTreeMap<String, String>,
+    /// Whether it presents another certificate than the newest.
+    pub(in crate::operator) has_old_certificate: bool,
+    /// Whether the operator could only connect without a certificate of its own.
+    pub(in crate::operator) refuses_certificate: bool,
+}
+
+impl Report {
+    /// Reads the reply to INFO.
+    pub(in crate::operator) fn from_info(text: &str) -> Self {
+        let info = Info::parse(text).unwrap_or_default();
+        let all: BTreeMap<&str, &str> = fields(text.as_bytes()).collect();
+        let number = |name| all.get(name).and_then(|value| value.parse::<u64>().ok()).unwrap_or_default();
+        let products = [("Valkey", "valkey_version"), ("Redis", "redis_version")];
+        let product = products.iter().find_map(|(name, field)| Some(format!("{name} {}", all.get(field)?)));
+        let online = info.replicas.iter().filter(|replica| replica.online);
+        Self {
+            product: product.unwrap_or_default(),
+            version: info.version.unwrap_or_default(),
+            uptime_seconds: number("uptime_in_seconds"),
+            is_primary: info.role == Some(Role::Primary),
+            is_linked: info.link_up,
+            was_never_linked: info.role == Some(Role::Replica)
+                && !info.link_up
+                && info.link_down_seconds.is_none(),
+            offset: info.offset(),
+            lags: online.filter_map(|replica| Some((replica.host.to_owned(), replica.lag?))).collect(),
+            good_replicas: all.get("min_slaves_good_slaves").and_then(|count| count.parse().ok()),
+            data_bytes: number("used_memory").saturating_sub(number("mem_not_counted_for_evict")),
+            has_complete_file: info.appends && !info.rewrites,
+            has_failed_rewrite: all.get("aof_last_bgrewrite_status") == Some(&"err"),
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn setting(&self, name: &str) -> Option<&str> {
+        self.settings.get(name).map(String::as_str)
+    }
+}
+
+/// Why a server couldn't be asked, or didn't get all its commands.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::operator) enum Failure {
+    /// No reply arrived.
+    Silent(String),
+    /// It refuses the operator.
+    Refused(String),
+}
+
+/// What came from one server.
+#[derive(Clone, Debug, Default)]
+pub(in crate::operator) struct Answer {
+    pub(in crate::operator) report: Option<Report>,
+    pub(in crate::operator) failure: Option<Failure>,
+    /// The errors with which it answered commands, by [`Command::subject`].
+    pub(in crate::operator) errors: BTreeMap<String, String>,
+}
+
+/// What came from all servers that run.
+#[derive(Clone, Debug, Default)]
+pub(in crate::operator) struct Servers {
+    /// Whether they were asked.
+    pub(in crate::operator) are_asked: bool,
+    /// Whether they have got their commands.
+    pub(in crate::operator) are_told: bool,
+    /// By the names of their Pods.
+    pub(in crate::operator) answers: BTreeMap<String, Answer>,
+}
+
+impl Servers {
+    /// The report of the server in this Pod.
+    pub(super) fn report(&self, pod: &str) -> Option<&Report> {
+        self.answers.get(pod)?.report.as_ref()
+    }
+
+    pub(super) fn reports(&self) -> impl Iterator<Item = (&str, &Report)> {
+        self.answers.iter().filter_map(|(pod, answer)| Some((pod.as_str(), answer.report.as_ref()?)))
+    }
+
+    /// Whether the server has got all its commands, and is a primary or a replica whose link is up.
+    pub(super) fn is_in_sync(&self, pod: &str) -> bool {
+        let report = self.answers.get(pod).filter(|answer| answer.failure.is_none());
+        report
+            .and_then(|answer| answer.report.as_ref())
+            .is_some_and(|report| report.is_primary || report.is_linked)
+    }
+
+    /// Whether the server was asked, and gave no reply.
+    pub(super) fn is_silent(&self, pod: &str) -> bool {
+        self.answers.get(pod).is_some_and(|answer| matches!(answer.failure, Some(Failure::Silent(_))))
+    }
+
+    /// Whether all present the newest certificate.
+    pub(super) fn have_new_certificates(&self) -> bool {
+        self.are_asked
+            && self.answers.values().all(|answer| answer.failure.is_none())
+            && self.reports().all(|(_, report)| !report.has_old_certificate)
+    }
+}

@@ -1,0 +1,101 @@
+//! What each StatefulSet of instances needs: their number, their replacement, their recovery and their volumes.
+
+use std::time::Duration;
+
+use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::core::v1::Pod;
+
+use super::instances::{self, Instances, Next, Waiting};
+use super::model::{Observed, Step};
+use super::{adoption, data, pods, recovery, spread, volumes};
+use crate::operator::types::{PrimaryUpdate, RedisGroup};
+
+/// Poll interval while an instance isn't in sync, writes its file or has an old certificate.
+pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(2);
+/// Poll interval while writes are stopped.
+const DRAIN_INTERVAL: Duration = Duration::from_millis(250);
+
+/// The StatefulSet, if it is the operator's.
+pub(super) fn own<'s>(group: &RedisGroup, seen: &'s Observed) -> Option<&'s StatefulSet> {
+    seen.set.as_ref().filter(|_| adoption::theirs(group, seen).is_none())
+}
+
+/// The state of all instances.
+pub(super) fn instances(group: &RedisGroup, seen: &Observed) -> Instances {
+    let set = own(group, seen);
+    let status = set.and_then(|set| set.status.as_ref());
+    let revision = status.and_then(|status| status.update_revision.as_ref());
+    let describe = |pod: &Pod| {
+        let own_revision =
+            pod.metadata.labels.as_ref().and_then(|labels| labels.get("controller-revision-hash"));
+        Some(instances::Pod {
+            ordinal: pods::ordinal(group, pods::name(pod))?,
+            is_updated: !pods::is_asked_to_leave(pod) && revision.is_some() && own_revision == revision,
+            is_ready: pods::is_ready(pod),
+            is_in_sync: seen.servers.is_in_sync(pods::name(pod)),
+            may_run: pods::may_run(pod),
+            is_leaving: pods::is_leaving(pod),
+        })
+    };
+    let found: Vec<instances::Pod> = seen.pods.iter().filter_map(describe).collect();
+    // A StatefulSet that is created again gets all existing Pods.
+    let existing = found.iter().map(|pod| pod.ordinal + 1).max().unwrap_or(0);
+    let count_to_start = data::count_to_start(group, seen);
+    let at_creation = if count_to_start.is_some() { existing } else { existing.max(group.spec.replicas) };
+    Instances {
+        wanted: group.spec.replicas,
+        replicas: set.and_then(|set| set.spec.as_ref()?.replicas).unwrap_or(at_creation),
+        min_replicas: group.spec.failover.min_replicas,
+        can_restart: data::can_restart(group, seen),
+        is_drained: data::is_drained(seen),
+        is_converting: data::is_converting(group, seen),
+        count_to_start,
+        is_observed: revision.is_some()
+            && set.and_then(|set| set.metadata.generation)
+                == status.and_then(|status| status.observed_generation),
+        is_manual: group.spec.update.primary == PrimaryUpdate::Manual,
+        pods: found,
+        primary: seen.primary().and_then(|name| pods::ordinal(group, name)),
+    }
+}
+
+/// The next steps, for a group whose objects are up to date.
+pub(super) fn steps(group: &RedisGroup, seen: &Observed, next: Next) -> Vec<Step> {
+    let repairs = recovery::of_instances(group, seen);
+    if !repairs.is_empty() {
+        return repairs;
+    }
+    match next {
+        Next::Evict(ordinal) | Next::HandOver(ordinal) => {
+            replacement(group, seen, ordinal).into_iter().collect()
+        }
+        Next::Rest => {
+            let growth = volumes::growth(group, own(group, seen), &seen.claims);
+            if growth.is_empty() { spread::of_instances(group, seen) } else { growth }
+        }
+        Next::Scale(_) | Next::Wait(_) => Vec::new(),
+    }
+}
+
+/// The next step that replaces a Pod.
+///
+/// A primary first hands over its role, and is evicted as a replica. So the switchover doesn't compete with the kubelet
+/// for the CPU, the primary stays while the fleet is down, and adopted Pods need no preStop hook.
+fn replacement(group: &RedisGroup, seen: &Observed, ordinal: i32) -> Option<Step> {
+    let pod = seen.pods.iter().find(|pod| pods::ordinal(group, pods::name(pod)) == Some(ordinal))?;
+    let (id, uid) = pods::identify(group, pod);
+    if seen.primary() == Some(pods::name(pod)) && pods::is_ready(pod) && seen.pods.len() > 1 {
+        return (!pods::is_asked_to_leave(pod)).then_some(Step::Leave(id));
+    }
+    Some(Step::Evict(id, uid))
+}
+
+/// The time until something changes that no watch reports.
+pub(super) fn due_in(seen: &Observed, next: Next) -> Option<Duration> {
+    let poll = match next {
+        Next::Wait(Waiting::Link(_) | Waiting::Files) => Some(POLL_INTERVAL),
+        Next::Wait(Waiting::Writes) => Some(DRAIN_INTERVAL),
+        Next::Wait(_) | Next::Rest | Next::Scale(_) | Next::Evict(_) | Next::HandOver(_) => None,
+    };
+    poll.into_iter().chain(recovery::due_in(seen)).min()
+}

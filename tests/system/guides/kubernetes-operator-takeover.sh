@@ -1,0 +1,10 @@
+# shellcheck shell=bash
+kubectl apply --server-side -k deploy/helm/vedette-operator/definition
+kubectl wait --for=condition=established crd/redisgroups.vedette.dev
+kubectl create -f - <<'END'
+apiVersion: vedette.dev/v1alpha1
+kind: RedisGroup
+metadata: {name: mymaster}
+spec: {source: {statefulSet: {name: redis-node}}}
+END
+run vedette.dev/cutover
