@@ -229,6 +229,8 @@ impl ApiCommand {
             ("bind-address", self.host.clone()),
             ("advertise-address", self.host.clone()),
             ("secure-port", self.secure.to_string()),
+            // OpenShift has it. It demands further rights for a change of an object's owners.
+            ("enable-admission-plugins", "OwnerReferencesPermissionEnforcement".to_owned()),
             // No test finds the API server by its Service.
             ("endpoint-reconciler-type", "none".to_owned()),
             ("service-cluster-ip-range", self.ranges.clone()),

@@ -200,6 +200,13 @@ impl Site {
         writers
     }
 
+    /// Sends a command to a member of the fleet.
+    pub(crate) fn tell_fleet(&self, words: &[&str]) -> io::Result<crate::support::Value> {
+        thread::sleep(STEP);
+        let member = self.endpoints("vedette").into_iter().next().ok_or(io::ErrorKind::NotFound)?;
+        self.client().run(|| Client::connect(&member, SENTINEL_PORT)?.command(words))
+    }
+
     /// The ready endpoints of a Service.
     pub(crate) fn endpoints(&self, service: &str) -> Vec<String> {
         endpoints(self.admin(), service)
@@ -208,14 +215,21 @@ impl Site {
     /// Scrapes the metrics of all members of the fleet, including the metrics of the data nodes.
     pub(crate) fn metrics(&self) -> String {
         let members = self.endpoints("vedette");
-        let scrape = |member: &String| {
-            let mut stream = TcpStream::connect((member.as_str(), ADMIN_PORT)).unwrap();
-            write!(stream, "GET /metrics?nodes=all HTTP/1.0\r\nHost: x\r\n\r\n").unwrap();
+        members.iter().map(|member| self.fetch(member, "/metrics?nodes=all").unwrap()).collect()
+    }
+
+    /// The operator's answer to a request for this path, with its head.
+    pub(crate) fn ask_operator(&self, path: &str) -> io::Result<String> {
+        self.fetch(self.network.host(API).address(), path)
+    }
+
+    fn fetch(&self, address: &str, path: &str) -> io::Result<String> {
+        self.client().run(|| {
+            let mut stream = TcpStream::connect((address, ADMIN_PORT))?;
+            write!(stream, "GET {path} HTTP/1.0\r\nHost: x\r\n\r\n")?;
             let mut text = String::new();
-            stream.read_to_string(&mut text).unwrap();
-            text
-        };
-        self.client().run(|| members.iter().map(scrape).collect())
+            stream.read_to_string(&mut text).map(|_| text)
+        })
     }
 
     /// The host of the clients.
@@ -389,6 +403,7 @@ fn operator_command(plane: &ControlPlane, path: &Path) -> Command {
     fs::write(path, kubeconfig(plane.address(), plane.authority(), &user, OPERATOR)).unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_vedette"));
     command.args(["operator", "--image", "vedette", "--server-image", "redis:7"]);
+    command.arg(format!("--admin=0.0.0.0:{ADMIN_PORT}"));
     // Each process has the same Pod name, like a restarted container, so it can take over at once.
     command.env("KUBECONFIG", path).env("POD_NAME", "operator-0");
     command
@@ -416,7 +431,8 @@ fn ask_fleet(admin: &Admin, group: &str) -> Option<String> {
         let mut member = Client::connect(&member, SENTINEL_PORT).ok()?;
         member.command(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", group]).ok()
     });
-    reply?.texts().into_iter().next()
+    // A fleet that has just started knows no primary.
+    reply.filter(|reply| *reply != crate::support::Value::NullArray)?.texts().into_iter().next()
 }
 
 /// All objects of a kind in the namespace.

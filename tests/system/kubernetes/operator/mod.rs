@@ -6,6 +6,8 @@ mod changes;
 mod complete;
 mod definition;
 mod disk;
+mod edits;
 mod losses;
 mod many;
 mod memory;
+mod surroundings;
