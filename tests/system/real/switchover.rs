@@ -340,6 +340,8 @@ fn failover_with_slow_stream(group: &Group, proxy: &SlowProxy) {
     // The delay is longer than the limit for pausing writes. It is shorter than the timeout of the check that the
     // replica receives the stream.
     proxy.late_ms.store(1_500, Ordering::SeqCst);
+    // The other clients may not get to write before the pause.
+    assert_eq!(group.nodes[0].call(&["SET", "late", "yes"]).text(), "OK");
     failover(group);
 }
 
