@@ -24,8 +24,8 @@ pub(super) fn folder() -> PathBuf {
     std::env::var_os(VARIABLE).unwrap_or_else(|| FOLDER.into()).into()
 }
 
-/// The arguments that load the modules in `folder`, apart from those that the server's `arguments` or its files name.
-/// A server exits if it gets a module twice. So there are none if it is unknown what the files say.
+/// Returns a `--loadmodule` argument for each module in `folder` that the server wouldn't load otherwise. A server exits
+/// if it gets a module twice, so nothing is returned if one of its files can't be read.
 pub(super) fn missing(folder: &Path, arguments: &[OsString]) -> Vec<OsString> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     let mut modules: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();

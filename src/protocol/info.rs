@@ -75,6 +75,11 @@ pub(crate) struct ListedReplica<'a> {
 }
 
 impl<'a> Info<'a> {
+    /// Whether it is a replica that has not finished a synchronization since its start.
+    pub(crate) fn was_never_linked(&self) -> bool {
+        self.role == Some(Role::Replica) && !self.link_up && self.link_down_seconds.is_none()
+    }
+
     /// `None` if the text is too long.
     pub(crate) fn parse(text: &'a (impl AsRef<[u8]> + ?Sized)) -> Option<Self> {
         let text = text.as_ref();

@@ -6,6 +6,8 @@ use std::collections::BTreeMap;
 pub const PREFIX: &str = "vedette.dev/";
 /// The annotation that holds the format version of this project's other annotations.
 pub(crate) const FORM: &str = "vedette.dev/form";
+/// The annotation of a group's Lease with the committed primary.
+pub(crate) const PRIMARY: &str = "vedette.dev/primary";
 /// The format version that this daemon writes, and the newest that it can read.
 pub(crate) const NEWEST_FORM: u64 = 1;
 /// Limit for all annotations together, in bytes. The API server's own limit is 256 KiB.

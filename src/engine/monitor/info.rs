@@ -58,7 +58,7 @@ pub(crate) fn on_info_reply(
         data.announced = info.announced.unwrap_or(data.announced);
     }
     data.link_down_ms = info.link_down_seconds.unwrap_or(0) * 1000;
-    data.never_linked = info.role == Some(Role::Replica) && !info.link_up && info.link_down_seconds.is_none();
+    data.never_linked = info.was_never_linked();
     // INFO rounds down to whole seconds, so it may be nearly one more.
     data.primary_contact_at = info.silent_seconds.map(|seconds| {
         let ago = seconds.saturating_add(1).saturating_mul(1_000_000);

@@ -92,7 +92,7 @@ pub(super) async fn run(
         let after_error = |group: Arc<RedisGroup>, error: &Error, operator: Arc<Operator>| {
             Action::requeue(operator.after_error(&group, error))
         };
-        // Its results are those that `after_error` has logged, and groups that were deleted while they waited.
+        // The results need no handling: `after_error` logs each error of a reconcile.
         let results = controller.with_config(config).run(reconcile, after_error, operator);
         tokio::select! {
             () = leader::keep(&leases, &candidate, &log) => {}

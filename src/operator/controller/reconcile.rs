@@ -8,7 +8,9 @@ use serde_json::json;
 use super::servers::Connections;
 use super::{LIMIT, Operator, group_id};
 use crate::kubernetes::{Error, FIELD_MANAGER, Failure, Leases, ObjectId};
-use crate::operator::plan::{Observed, Plan, Step, TRIED, has_two_budgets, is_certificate, plan, refused};
+use crate::operator::plan::{
+    Observed, Plan, Step, TRIED, commands, has_two_budgets, is_certificate, plan, refused,
+};
 use crate::operator::types::{GroupStatus, RedisGroup};
 use crate::types::action::Level;
 use crate::types::objects::LEAVING;
@@ -24,12 +26,8 @@ impl Operator {
     pub(super) async fn reconcile(&self, watched: &RedisGroup) -> Result<Option<Duration>, Error> {
         let mut servers = Connections::default();
         let Some((group, mut seen)) = self.read(watched, &mut servers).await? else { return Ok(None) };
-        let mut next = plan(&group, &seen, &self.settings);
-        if next.status.is_none() {
-            self.send(&group, &next.steps, &mut servers, &mut seen).await;
-            next = plan(&group, &seen, &self.settings);
-        }
-        let Plan { steps, status: Some(status), again } = next else { return Ok(Some(RETRY)) };
+        self.send_commands(&group, &mut servers, &mut seen).await;
+        let Plan { steps, status, again } = plan(&group, &seen, &self.settings);
         for step in &steps {
             if let Err(error) = self.carry_out(&group, step).await {
                 let (status, wait) = after_refusal(&group, &seen, status, step, error)?;
@@ -60,17 +58,15 @@ impl Operator {
         self.log.line(level, None, &format!("RedisGroup '{}/{}': {text}", group.namespace(), group.name()));
     }
 
-    /// Sends the commands among the steps, and adds the replies to `seen`.
-    async fn send(&self, group: &RedisGroup, steps: &[Step], servers: &mut Connections, seen: &mut Observed) {
-        for step in steps {
-            let Step::Send(pod, commands) = step else { continue };
+    /// Sends the servers their commands, and adds the errors to `seen`.
+    async fn send_commands(&self, group: &RedisGroup, servers: &mut Connections, seen: &mut Observed) {
+        for (pod, commands) in &commands(group, seen) {
             let Some(answer) = seen.servers.answers.get_mut(pod) else { continue };
             let log = |what: &str| {
                 self.log_for_group(group, Level::Notice, &format!("changed {what} of the Pod '{pod}'"));
             };
             servers.tell(pod, commands, answer, log).await;
         }
-        seen.servers.are_told = true;
     }
 
     /// Writes the status if it has changed.
@@ -88,8 +84,6 @@ impl Operator {
 
     async fn carry_out(&self, group: &RedisGroup, step: &Step) -> Result<(), Error> {
         let text = match step {
-            // Commands have plans of their own.
-            Step::Send(..) => return Ok(()),
             Step::Create(object) => {
                 self.documents.create(object, FIELD_MANAGER, LIMIT).await?;
                 format!("created the {}", described(&ObjectId::of(object)))

@@ -15,11 +15,10 @@ use super::{pods, recovery, volumes};
 use crate::config::value::memory;
 use crate::operator::render::{self, APPENDONLY, INSTANCES, MAX_LAG, MAXMEMORY, MIN_REPLICAS, directives};
 use crate::operator::types::{ALLOW_EVICTION, RedisGroup};
+use crate::types::lease::PRIMARY as RECORDED_PRIMARY;
 
 /// A number of replicas that no primary has. One that needs so many refuses all writes.
 const NO_WRITES: &str = "1000000";
-/// The annotation of the group's Lease with the last primary.
-const RECORDED_PRIMARY: &str = "vedette.dev/primary";
 
 /// The report of the primary.
 pub(super) fn primary(seen: &Observed) -> Option<&Report> {

@@ -143,15 +143,15 @@ impl Instances {
         }
     }
 
-    /// The number of instances to work towards. An update adds one if none can be spared: the only instance would
+    /// The number of instances to work towards. An update adds one if it can't stop any: the only instance would
     /// lose its data, or the primary would have too few replicas for writes.
     fn target(&self) -> i32 {
-        let has_none_to_spare = match self.wanted {
+        let needs_all = match self.wanted {
             1 => !self.can_restart,
             wanted => wanted - 1 <= self.min_replicas,
         };
         let updates = self.is_observed && self.outdated().any(|pod| pod.ordinal < self.wanted);
-        self.wanted + i32::from(has_none_to_spare && updates)
+        self.wanted + i32::from(needs_all && updates)
     }
 
     /// All instances stop at once, when their volumes have the last write.

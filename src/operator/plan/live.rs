@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use k8s_openapi::api::core::v1::Pod;
 
 use super::certificates::{self, Certificates};
-use super::model::{Observed, Problem, Step};
+use super::model::{Observed, Problem};
 use super::servers::{Command, Failure, Report};
 use super::{data, formats, passwords, pods};
 use crate::operator::render::{
@@ -82,8 +82,8 @@ pub(in crate::operator) fn inquiries(group: &RedisGroup, seen: &Observed) -> Opt
 }
 
 /// The commands for all servers that have reported.
-pub(super) fn commands(group: &RedisGroup, seen: &Observed) -> Vec<Step> {
-    let Some(fleet) = fleet_password(group, seen) else { return Vec::new() };
+pub(super) fn commands(group: &RedisGroup, seen: &Observed) -> BTreeMap<String, Vec<Command>> {
+    let Some(fleet) = fleet_password(group, seen) else { return BTreeMap::new() };
     let users = passwords::live_users(group, seen, &passwords::passwords(group, seen, &fleet));
     let for_pod = |pod: &Pod| {
         let report = seen.servers.report(pods::name(pod))?;
@@ -96,7 +96,7 @@ pub(super) fn commands(group: &RedisGroup, seen: &Observed) -> Vec<Step> {
             settings.extend(LOGIN.map(str::to_owned).into_iter().zip([user.to_owned(), fleet.clone()]));
             for_own(&users, settings, report)
         };
-        (!commands.is_empty()).then(|| Step::Send(pods::name(pod).to_owned(), commands))
+        (!commands.is_empty()).then(|| (pods::name(pod).to_owned(), commands))
     };
     seen.pods.iter().filter_map(for_pod).collect()
 }

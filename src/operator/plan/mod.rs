@@ -27,6 +27,7 @@ mod status;
 mod tests;
 mod volumes;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub(super) use self::adoption::adopted;
@@ -68,18 +69,18 @@ pub(super) fn postpone(group: &mut RedisGroup, seen: &Observed) {
     certificates::postpone_requirement(group, seen);
 }
 
-/// Decides the next writes for a group. Commands come first: only a server can tell whether it accepts a setting.
+/// Decides the commands for the servers, by the names of their Pods. They are sent before [`plan`] is called, and their
+/// errors are added to `seen`: only a server can tell whether it accepts a setting.
+pub(super) fn commands(group: &RedisGroup, seen: &Observed) -> BTreeMap<String, Vec<Command>> {
+    if rivals::problem(seen).is_some() { BTreeMap::new() } else { live::commands(group, seen) }
+}
+
+/// Decides the next writes for a group.
 pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> Plan {
-    let rival = rivals::problem(seen);
-    let commands =
-        if seen.servers.are_told || rival.is_some() { Vec::new() } else { live::commands(group, seen) };
-    if !commands.is_empty() {
-        return Plan { steps: commands, status: None, again: None };
-    }
     let instances = set::instances(group, seen);
     let mut next = instances.next();
     let replicas = if let Next::Scale(replicas) = next { replicas } else { instances.replicas };
-    let Outcome { mut steps, problem, frees_instances, again } = rival
+    let Outcome { mut steps, problem, frees_instances, again } = rivals::problem(seen)
         .map_or_else(|| plan_objects(group, seen, settings, replicas), Err)
         .unwrap_or_else(Outcome::from);
     if frees_instances && steps.is_empty() {
@@ -89,7 +90,7 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
         next = Next::Wait(Waiting::Controller);
     }
     let again = again.into_iter().chain(set::due_in(seen, next).filter(|_| frees_instances)).min();
-    Plan { steps, status: Some(status::status(group, &instances, seen, next, problem)), again }
+    Plan { steps, status: status::status(group, &instances, seen, next, problem), again }
 }
 
 /// The writes for the fleet, and then those for the group's own objects.

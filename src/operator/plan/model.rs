@@ -11,7 +11,7 @@ use k8s_openapi::api::core::v1::{Node, PersistentVolumeClaim, Pod, Service};
 use k8s_openapi::api::events::v1::Event;
 use serde_json::Value;
 
-use super::servers::{Command, Servers};
+use super::servers::Servers;
 use crate::kubernetes::{Error, ObjectId};
 use crate::operator::render::{fleet, lease_name};
 use crate::operator::types::{GroupStatus, Quantity, RedisGroup};
@@ -121,8 +121,6 @@ pub(in crate::operator) struct NewPasswords {
 /// One write.
 #[derive(Clone, Debug, PartialEq)]
 pub(in crate::operator) enum Step {
-    /// Send these commands to the server in the Pod with this name.
-    Send(String, Vec<Command>),
     /// Create this object. It must not exist.
     Create(Value),
     /// Apply this object.
@@ -151,8 +149,7 @@ pub(in crate::operator) enum Step {
 #[derive(Clone, Debug, PartialEq)]
 pub(in crate::operator) struct Plan {
     pub(in crate::operator) steps: Vec<Step>,
-    /// `None` if the steps are commands. Their replies are then added to [`Observed`], and the plan is made again.
-    pub(in crate::operator) status: Option<GroupStatus>,
+    pub(in crate::operator) status: GroupStatus,
     /// When the group must be reconciled again, even if nothing changes.
     pub(in crate::operator) again: Option<Duration>,
 }

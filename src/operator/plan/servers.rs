@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::protocol::info::{Info, fields};
 use crate::protocol::role::Role;
+use crate::types::explanation::Server;
 
 /// A command that changes a server. Repeating it does no harm.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,7 +44,7 @@ pub(in crate::operator) struct Report {
     pub(super) offset: u64,
     /// For each replica that it has, the address and the seconds since the last acknowledgement.
     pub(super) lags: BTreeMap<String, u64>,
-    /// How many of them count for writes. It tells this only if it needs some.
+    /// How many of them count for `min-replicas-to-write`. `None` if that is 0.
     pub(super) good_replicas: Option<usize>,
     /// The bytes that it compares with `maxmemory`.
     pub(super) data_bytes: u64,
@@ -67,18 +68,14 @@ impl Report {
         let info = Info::parse(text).unwrap_or_default();
         let all: BTreeMap<&str, &str> = fields(text.as_bytes()).collect();
         let number = |name| all.get(name).and_then(|value| value.parse::<u64>().ok()).unwrap_or_default();
-        let products = [("Valkey", "valkey_version"), ("Redis", "redis_version")];
-        let product = products.iter().find_map(|(name, field)| Some(format!("{name} {}", all.get(field)?)));
         let online = info.replicas.iter().filter(|replica| replica.online);
         Self {
-            product: product.unwrap_or_default(),
+            product: Server::parse(text.as_bytes()).version.unwrap_or_default(),
             version: info.version.unwrap_or_default(),
             uptime_seconds: number("uptime_in_seconds"),
             is_primary: info.role == Some(Role::Primary),
             is_linked: info.link_up,
-            was_never_linked: info.role == Some(Role::Replica)
-                && !info.link_up
-                && info.link_down_seconds.is_none(),
+            was_never_linked: info.was_never_linked(),
             offset: info.offset(),
             lags: online.filter_map(|replica| Some((replica.host.to_owned(), replica.lag?))).collect(),
             good_replicas: all.get("min_slaves_good_slaves").and_then(|count| count.parse().ok()),
@@ -117,8 +114,6 @@ pub(in crate::operator) struct Answer {
 pub(in crate::operator) struct Servers {
     /// Whether they were asked.
     pub(in crate::operator) are_asked: bool,
-    /// Whether they have got their commands.
-    pub(in crate::operator) are_told: bool,
     /// By the names of their Pods.
     pub(in crate::operator) answers: BTreeMap<String, Answer>,
 }

@@ -80,8 +80,8 @@ pub(super) fn of_members(group: &RedisGroup, seen: &Observed) -> Vec<Step> {
 /// The next steps for a group whose instances are all in sync. The primary stays.
 pub(super) fn of_instances(group: &RedisGroup, seen: &Observed) -> Vec<Step> {
     // The primary would refuse writes while a replica that it needs moves.
-    let can_spare = group.spec.replicas - 1 > group.spec.failover.min_replicas;
-    let set = seen.set.as_ref().filter(|_| can_spare);
+    let can_stop_one = group.spec.replicas - 1 > group.spec.failover.min_replicas;
+    let set = seen.set.as_ref().filter(|_| can_stop_one);
     set.map(|set| steps(group, set, &seen.pods, Crowd::of_instances(group, seen), seen.primary()))
         .unwrap_or_default()
 }
@@ -129,7 +129,9 @@ pub(super) fn warning(group: &RedisGroup, seen: &Observed) -> Option<(&'static s
         ),
         Some(free) => (
             "Crowded",
-            format!("The operator moves a Pod when one can be spared. The node '{free}' has none"),
+            format!(
+                "The operator moves a Pod to the node '{free}' when all are ready, unless spec.failover.minReplicas needs it"
+            ),
         ),
     };
     Some((

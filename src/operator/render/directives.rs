@@ -17,7 +17,8 @@ const SEVERAL_WORDS: [&str; 5] = [
     "shutdown-on-sigterm",
     "rdma-bind",
 ];
-/// Commands that the vedettes, the replicas or the operator use, and those that a server writes for others.
+/// Commands that must keep their names. The vedettes, the replicas or the operator send them, or a server writes them
+/// to its append-only file and to its replicas.
 const NEEDED_COMMANDS: [&str; 23] = [
     "del",
     "pexpireat",

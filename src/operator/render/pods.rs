@@ -99,7 +99,7 @@ pub(super) fn template(group: &RedisGroup, inputs: &Inputs<'_>) -> (Value, Value
     // Only a restart gives a directive its default again.
     let removed = annotation(SETTINGS).unwrap_or_default().split_whitespace();
     let removed: Vec<&str> = removed.filter(|name| !settings.iter().any(|kept| kept == name)).collect();
-    // No running server tells whether it has these directives, so they are compared with the file.
+    // CONFIG GET doesn't know these directives, so they are compared with the file.
     let mut needs_restart = inputs.needs_restart.clone();
     let mut has_changed = false;
     for name in directives::AT_START {

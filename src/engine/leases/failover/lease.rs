@@ -10,10 +10,9 @@ use super::fields::{Fields, Rest};
 use super::instance::Instance;
 use super::progress::{Failover, Past};
 use crate::types::ids::{ClaimId, GroupName, PodUid, RunId};
-use crate::types::lease::{Error, FORM, LeaseFields, NEWEST_FORM, api_number};
+use crate::types::lease::{Error, FORM, LeaseFields, NEWEST_FORM, PRIMARY, api_number};
 
 const GROUP: &str = "vedette.dev/group";
-const PRIMARY: &str = "vedette.dev/primary";
 const REPLICAS: &str = "vedette.dev/replicas";
 const FAILOVER: &str = "vedette.dev/failover";
 const HISTORY: &str = "vedette.dev/history";

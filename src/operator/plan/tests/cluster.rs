@@ -14,7 +14,9 @@ use super::typed;
 use crate::kubernetes::ObjectId;
 use crate::operator::plan::model::lease_id;
 use crate::operator::plan::objects::is_managed;
-use crate::operator::plan::{Answer, NewPasswords, Observed, Plan, Step, id, ids, inquiries, plan, postpone};
+use crate::operator::plan::{
+    Answer, NewPasswords, Observed, Plan, Step, commands, id, ids, inquiries, plan, postpone,
+};
 use crate::operator::render::MANAGER;
 use crate::operator::settings::Settings;
 use crate::operator::types::{Quantity, RedisGroup};
@@ -295,13 +297,8 @@ impl Cluster {
     /// Makes a plan. The commands that come before it are sent, and each that changes a server counts as one of the
     /// `writes` that are left.
     pub(super) fn plan_within(&mut self, writes: &mut usize) -> Plan {
-        let (group, mut seen) = self.read();
-        let first = plan(&group, &seen, &settings());
-        if first.status.is_some() {
-            return first;
-        }
-        for step in first.steps {
-            let Step::Send(pod, commands) = step else { panic!("a write beside commands: {step:?}") };
+        let (group, seen) = self.read();
+        for (pod, commands) in commands(&group, &seen) {
             let is_primary = self.serving() == Some(number(&pod));
             let server = self.pods.get_mut(&number(&pod)).unwrap().server.as_mut().unwrap();
             for command in &commands {
@@ -310,7 +307,6 @@ impl Cluster {
                 }
             }
         }
-        seen.servers.are_told = true;
         plan(&group, &seen, &settings())
     }
 

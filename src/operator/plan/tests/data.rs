@@ -68,7 +68,7 @@ fn happen(cluster: &mut Cluster, event: Event) {
 }
 
 fn is_at_rest(cluster: &mut Cluster) -> bool {
-    cluster.plan().status.unwrap().condition("Ready").unwrap().status == "True"
+    cluster.plan().status.condition("Ready").unwrap().status == "True"
 }
 
 proptest! {
@@ -88,7 +88,7 @@ proptest! {
             happen(&mut cluster, event);
         }
         settle(&mut cluster, &order);
-        let status = cluster.plan().status.unwrap();
+        let status = cluster.plan().status;
         prop_assert!(is_at_rest(&mut cluster) || status.condition("Stalled").is_some(), "{status:?} {cluster}");
 
         if cluster.wanted() == 0 {

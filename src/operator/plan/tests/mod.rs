@@ -176,7 +176,7 @@ proptest! {
         }
         settle(&mut cluster, &order);
 
-        let status = cluster.plan().status.unwrap();
+        let status = cluster.plan().status;
         prop_assert_eq!(&status.condition("Ready").unwrap().reason, "Ready", "{}", cluster);
         prop_assert_eq!(status.replicas, cluster.group.spec.replicas);
         prop_assert_eq!(cluster.outdated(), [0; 0]);

@@ -8,9 +8,8 @@ use super::server::{Files, Server};
 use crate::operator::plan::id;
 use crate::operator::plan::model::lease_id;
 use crate::operator::render::digest;
+use crate::types::lease::PRIMARY as RECORDED_PRIMARY;
 use crate::types::objects::POD_KEY;
-
-const RECORDED_PRIMARY: &str = "vedette.dev/primary";
 
 /// What Kubernetes, a server or the fleet will do at some time.
 pub(super) enum Task {

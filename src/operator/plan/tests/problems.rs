@@ -28,30 +28,16 @@ fn report<'s>(seen: &'s mut Observed, pod: &str) -> &'s mut Report {
 }
 
 fn commands(group: &RedisGroup, seen: &Observed, to: &str) -> Vec<Command> {
-    let steps = plan(group, seen, &settings()).steps.into_iter();
-    steps
-        .flat_map(|step| {
-            if let Step::Send(pod, commands) = step
-                && pod == to
-            {
-                commands
-            } else {
-                Vec::new()
-            }
-        })
-        .collect()
+    crate::operator::plan::commands(group, seen).remove(to).unwrap_or_default()
 }
 
-/// The plan after the commands.
 fn outcome(group: &RedisGroup, seen: &Observed) -> Plan {
-    let mut seen = seen.clone();
-    seen.servers.are_told = true;
-    plan(group, &seen, &settings())
+    plan(group, seen, &settings())
 }
 
 #[track_caller]
 fn condition(group: &RedisGroup, seen: &Observed, kind: &str) -> Condition {
-    let status = outcome(group, seen).status.unwrap();
+    let status = outcome(group, seen).status;
     status.condition(kind).unwrap_or_else(|| panic!("{status:?}")).clone()
 }
 
@@ -96,7 +82,7 @@ fn a_pod_that_does_not_answer_is_not_counted_and_its_node_is_named() {
     seen.pods.iter_mut().for_each(|pod| pod.spec.as_mut().unwrap().node_name = Some("worker2".to_owned()));
     let failure = Some(Failure::Silent("timed out".to_owned()));
     seen.servers.answers.insert(primary, Answer { failure, ..Answer::default() });
-    assert_eq!(outcome(&group, &seen).status.unwrap().ready, "2/3");
+    assert_eq!(outcome(&group, &seen).status.ready, "2/3");
     assert_eq!(condition(&group, &seen, "Available").status, "Unknown");
     let ready = condition(&group, &seen, "Ready");
     assert!(
@@ -177,7 +163,7 @@ fn a_secret_of_the_user_may_have_the_name_of_the_one_for_applications() {
     seen.objects.insert(id(&group, "v1", "Secret", "cache-auth"), secret);
     let Plan { steps, status, .. } = outcome(&group, &seen);
     let [Step::Apply(users)] = &steps[..] else { panic!("{steps:?}") };
-    assert_eq!((&users["metadata"]["name"], status.unwrap().binding), (&json!("cache-users"), None));
+    assert_eq!((&users["metadata"]["name"], status.binding), (&json!("cache-users"), None));
     assert_eq!(condition(&group, &seen, "PasswordClean").reason, "LineFeed");
 }
 
@@ -194,7 +180,7 @@ fn a_second_operator_changes_nothing_while_the_first_renews_its_lease() {
         seen.other_operator =
             Some(typed(&json!({"spec": {"holderIdentity": "first", "renewTime": renewed}})));
         let Plan { steps, status, .. } = plan(&group, &seen, &second);
-        let is_stalled = status.is_some_and(|status| status.condition("Stalled").is_some());
+        let is_stalled = status.condition("Stalled").is_some();
         assert_eq!((steps.is_empty(), is_stalled), (is_left_alone, is_left_alone));
     }
 }
