@@ -1,9 +1,10 @@
 //! Watches the objects and carries out the plans.
 //!
-//! The watches only say which group may have changed. Each plan is made from objects that were read after the
-//! last write, so that no decision about a group's data rests on an old cache.
+//! The watches say which group may have changed, and which copies of objects are outdated. A step that concerns Pods,
+//! volumes or passwords never rests on a copy: all objects are read again before it.
 
 mod admin;
+mod copies;
 mod events;
 mod leader;
 mod read;

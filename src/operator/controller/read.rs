@@ -6,11 +6,12 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 use k8s_openapi::api::events::v1::Event;
 use kube::api::ListParams;
+use serde_json::Value;
 
 use super::servers::Connections;
 use super::{LIMIT, Operator};
 use crate::daemon::random;
-use crate::kubernetes::{Error, Failure};
+use crate::kubernetes::{Error, Failure, ObjectId};
 use crate::operator::plan::{
     NewPasswords, Observed, adopted, id, ids, inquiries, lacks_pods, other_operator, postpone,
 };
@@ -20,15 +21,30 @@ use crate::operator::types::RedisGroup;
 /// Most Events that are read about one StatefulSet.
 const MOST_EVENTS: u32 = 100;
 
+/// Where objects may come from. Pods, claims and Leases are always read from the API server.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Source {
+    Copies,
+    ApiServer,
+}
+
 impl Operator {
+    async fn get(&self, id: &ObjectId, source: Source) -> Result<Option<Value>, Error> {
+        match (source == Source::Copies).then(|| self.watched.copies.get(id)).flatten() {
+            Some(copy) => Ok(Some(copy)),
+            None => self.watched.copies.renew(id, self.documents.get(id, LIMIT)).await,
+        }
+    }
+
     /// The group as it is now, and what exists of it. `None` if it doesn't exist or is being deleted.
     pub(super) async fn read(
         &self,
         watched: &RedisGroup,
+        source: Source,
         servers: &mut Connections,
     ) -> Result<Option<(RedisGroup, Observed)>, Error> {
         let own_id = super::group_id(watched);
-        let Some(group) = self.documents.get(&own_id, LIMIT).await? else { return Ok(None) };
+        let Some(group) = self.get(&own_id, source).await? else { return Ok(None) };
         let mut group: RedisGroup = own_id.typed(&group)?;
         if group.metadata.deletion_timestamp.is_some() {
             return Ok(None);
@@ -39,7 +55,7 @@ impl Operator {
         groups.sort_by(|one, other| one.uid().cmp(other.uid()));
 
         let ids = ids(&group, &groups);
-        let found = join_all(ids.iter().map(|id| self.documents.get(id, LIMIT))).await;
+        let found = join_all(ids.iter().map(|id| self.get(id, source))).await;
         let mut objects = BTreeMap::new();
         for (id, object) in ids.into_iter().zip(found) {
             objects.extend(object?.map(|object| (id, object)));

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use kube::api::PropagationPolicy;
-use serde_json::json;
+use serde_json::{Value, json};
 
+use super::read::Source;
 use super::servers::Connections;
 use super::{LIMIT, Operator, group_id};
 use crate::kubernetes::{Error, FIELD_MANAGER, Failure, Leases, ObjectId};
@@ -24,10 +25,11 @@ const RETRY: Duration = Duration::from_secs(1);
 impl Operator {
     /// Does the next steps for a group. Returns when it is due again, if nothing changes before.
     pub(super) async fn reconcile(&self, watched: &RedisGroup) -> Result<Option<Duration>, Error> {
-        let mut servers = Connections::default();
-        let Some((group, mut seen)) = self.read(watched, &mut servers).await? else { return Ok(None) };
-        self.send_commands(&group, &mut servers, &mut seen).await;
-        let Plan { steps, status, again } = plan(&group, &seen, &self.settings);
+        let mut decided = self.decide(watched, Source::Copies).await?;
+        if decided.as_ref().is_some_and(|(.., plan)| !plan.steps.iter().all(Step::is_reversible)) {
+            decided = self.decide(watched, Source::ApiServer).await?;
+        }
+        let Some((group, seen, Plan { steps, status, again })) = decided else { return Ok(None) };
         for step in &steps {
             if let Err(error) = self.carry_out(&group, step).await {
                 let (status, wait) = after_refusal(&group, &seen, status, step, error)?;
@@ -41,6 +43,30 @@ impl Operator {
         let poll =
             if steps.is_empty() { (!is_at_rest).then_some(NOT_READY_INTERVAL) } else { Some(Duration::ZERO) };
         Ok(again.into_iter().chain(poll).min())
+    }
+
+    /// Reads a group, sends its servers their commands, and makes its plan. `None` if the group is gone.
+    async fn decide(
+        &self,
+        watched: &RedisGroup,
+        source: Source,
+    ) -> Result<Option<(RedisGroup, Observed, Plan)>, Error> {
+        let mut servers = Connections::default();
+        let Some((group, mut seen)) = self.read(watched, source, &mut servers).await? else {
+            return Ok(None);
+        };
+        self.send_commands(&group, &mut servers, &mut seen).await;
+        let plan = plan(&group, &seen, &self.settings);
+        Ok(Some((group, seen, plan)))
+    }
+
+    /// Sends a request that changes an object, and keeps a copy of the result.
+    async fn write(
+        &self,
+        id: &ObjectId,
+        request: impl Future<Output = Result<Value, Error>>,
+    ) -> Result<(), Error> {
+        self.watched.copies.renew(id, async { request.await.map(Some) }).await.map(drop)
     }
 
     /// Logs why a reconcile has failed. Returns when it is repeated.
@@ -75,7 +101,8 @@ impl Operator {
             return Ok(());
         }
         let status = serde_json::to_value(new).unwrap_or_default();
-        self.documents.patch_status(&group_id(group), &status, LIMIT).await?;
+        let id = group_id(group);
+        self.write(&id, self.documents.patch_status(&id, &status, LIMIT)).await?;
         let reason = new.condition("Ready").map_or("", |ready| &ready.reason);
         self.notify(group, new).await;
         self.log_for_group(group, Level::Notice, &format!("wrote the status: {reason}, {} ready", new.ready));
@@ -85,15 +112,18 @@ impl Operator {
     async fn carry_out(&self, group: &RedisGroup, step: &Step) -> Result<(), Error> {
         let text = match step {
             Step::Create(object) => {
-                self.documents.create(object, FIELD_MANAGER, LIMIT).await?;
-                format!("created the {}", described(&ObjectId::of(object)))
+                let id = ObjectId::of(object);
+                self.write(&id, self.documents.create(object, FIELD_MANAGER, LIMIT)).await?;
+                format!("created the {}", described(&id))
             }
             Step::Apply(object) => {
-                self.documents.apply(object, LIMIT).await?;
-                format!("applied the {}", described(&ObjectId::of(object)))
+                let id = ObjectId::of(object);
+                self.write(&id, self.documents.apply(object, LIMIT)).await?;
+                format!("applied the {}", described(&id))
             }
             Step::SetPassword(secret, password) => {
-                self.documents.patch(secret, &json!({"stringData": {"password": password}}), LIMIT).await?;
+                let patch = json!({"stringData": {"password": password}});
+                self.write(secret, self.documents.patch(secret, &patch, LIMIT)).await?;
                 format!("copied the password to the {}", described(secret))
             }
             Step::SetOwners(lease) => {
@@ -101,9 +131,8 @@ impl Operator {
                 "added owners to its Lease".to_owned()
             }
             Step::NoteSpreading(set, note) => {
-                self.documents
-                    .patch(set, &json!({"metadata": {"annotations": {TRIED: note}}}), LIMIT)
-                    .await?;
+                let patch = json!({"metadata": {"annotations": {TRIED: note}}});
+                self.write(set, self.documents.patch(set, &patch, LIMIT)).await?;
                 format!("noted the placement of the Pods on the {}", described(set))
             }
             Step::Leave(pod) => {
@@ -129,7 +158,8 @@ impl Operator {
                 format!("requested {} for the {}", size.0, described(claim))
             }
             Step::Replace(set, uid) => {
-                self.documents.delete(set, uid, PropagationPolicy::Orphan, LIMIT).await?;
+                let deletion = self.documents.delete(set, uid, PropagationPolicy::Orphan, LIMIT);
+                self.watched.copies.renew(set, async { deletion.await.map(|()| None) }).await?;
                 format!("deleted the {} without its Pods, to create it again", described(set))
             }
         };

@@ -18,15 +18,18 @@ use kube::runtime::watcher::{Config, Event};
 use kube::runtime::{WatchStreamExt as _, watcher};
 use kube::{Api, Client, Resource};
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 
-use crate::operator::plan::{is_ready_node, keeper};
+use super::copies::Copies;
+use crate::kubernetes::ObjectId;
+use crate::operator::plan::{changes_fleet, is_managed, is_ready_node, keeper};
 use crate::operator::render::{GROUP_LABEL, MANAGED_BY, fleet};
-use crate::operator::types::RedisGroup;
+use crate::operator::types::{KIND, RedisGroup};
 use crate::telemetry::Telemetry;
 use crate::types::action::Level;
 
-/// Leaves out Secrets that no group uses, and of which a Kubernetes cluster can have thousands.
-const SECRET_TYPES: &str = "type!=helm.sh/release.v1,type!=kubernetes.io/service-account-token";
+/// The types of Secrets that aren't watched. No group uses them, and a Kubernetes cluster can have thousands.
+const OTHER_SECRETS: [&str; 2] = ["helm.sh/release.v1", "kubernetes.io/service-account-token"];
 /// An annotation with a copy of the whole object.
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
@@ -37,6 +40,7 @@ type Due = BoxStream<'static, Groups>;
 #[derive(Clone)]
 pub(super) struct Watched {
     pub(super) groups: Store<RedisGroup>,
+    pub(super) copies: Copies,
     nodes: Store<Node>,
 }
 
@@ -98,9 +102,11 @@ pub(super) fn begin(
     log: &Telemetry,
 ) -> (Watched, impl Stream<Item = ObjectRef<RedisGroup>> + Send + use<>) {
     let (groups, nodes) = (Writer::default(), Writer::default());
-    let watched = Watched { groups: groups.as_reader(), nodes: nodes.as_reader() };
+    let watched =
+        Watched { groups: groups.as_reader(), copies: Copies::new(is_selected), nodes: nodes.as_reader() };
     let watches = Watches { client, namespace, log, watched: watched.clone() };
     let managed = || Config::default().labels(&format!("{}={}", MANAGED_BY.0, MANAGED_BY.1));
+    let secrets = OTHER_SECRETS.map(|name| format!("type!={name}")).join(",");
     let mut all = vec![
         watches.groups(groups),
         watches.objects::<Pod>(managed(), true),
@@ -111,12 +117,38 @@ pub(super) fn begin(
         watches.objects::<PodDisruptionBudget>(managed(), false),
         watches.objects::<NetworkPolicy>(managed(), false),
         // The user's Secrets have no label of the operator.
-        watches.objects::<Secret>(Config::default().fields(SECRET_TYPES), true),
+        watches.objects::<Secret>(Config::default().fields(&secrets), true),
     ];
     // A Role gives no right to read nodes.
     all.extend(namespace.is_empty().then(|| watches.nodes(nodes)));
     let due = stream::select_all(all).flat_map(stream::iter);
     (watched, due.map(|group| ObjectRef::new(group.name()).within(group.namespace())))
+}
+
+/// Whether the selectors in [`begin`] include an object, if its kind is watched.
+fn is_selected(object: &Value) -> bool {
+    match object["kind"].as_str() {
+        Some(KIND) => true,
+        Some("Secret") => OTHER_SECRETS.iter().all(|other| object["type"] != *other),
+        Some(_) | None => is_managed(object),
+    }
+}
+
+/// Reports an event of a watch to the copies. `None` is an error.
+fn note<K: Resource<DynamicType = ()>>(copies: &Copies, event: Option<&Event<K>>) {
+    let id = |object: &K| ObjectId {
+        api_version: K::api_version(&()).into_owned(),
+        kind: K::kind(&()).into_owned(),
+        namespace: object.meta().namespace.clone().unwrap_or_default(),
+        name: object.meta().name.clone().unwrap_or_default(),
+    };
+    match event {
+        Some(Event::Apply(object)) => copies.note_change(&id(object), object.meta().resource_version.clone()),
+        Some(Event::Delete(object)) => copies.note_change(&id(object), None),
+        Some(Event::InitDone) => copies.note_watch(&K::kind(&()), true),
+        Some(Event::Init) | None => copies.note_watch(&K::kind(&()), false),
+        Some(Event::InitApply(_)) => {}
+    }
 }
 
 impl Watches<'_> {
@@ -132,8 +164,9 @@ impl Watches<'_> {
     where
         K: Resource<DynamicType = ()> + Clone + DeserializeOwned + Debug + Send + 'static,
     {
-        let (log, mut logged) = (self.log.clone(), String::new());
+        let (log, mut logged, copies) = (self.log.clone(), String::new(), self.watched.copies.clone());
         let events = watcher(api, config).default_backoff().filter_map(move |event| {
+            note(&copies, event.as_ref().ok());
             match &event {
                 Ok(Event::Init) => {}
                 Ok(_) => logged.clear(),
@@ -160,8 +193,13 @@ impl Watches<'_> {
             store.apply_watcher_event(&event);
             match &event {
                 // The operator's own changes of the status need no plan.
-                Event::Apply(group) if before.is_some_and(|before| summary(&before) == summary(group)) => {
+                Event::Apply(group)
+                    if before.as_ref().is_some_and(|before| summary(before) == summary(group)) =>
+                {
                     Vec::new()
+                }
+                Event::Apply(group) if before.is_some_and(|before| !changes_fleet(&before, group)) => {
+                    watched.groups.get(&ObjectRef::from_obj(group)).into_iter().collect()
                 }
                 Event::Apply(group) | Event::Delete(group) => {
                     watched.with_keeper(group.namespace(), group.name())

@@ -15,6 +15,15 @@ pub(in crate::operator) fn keeper(groups: &[Arc<RedisGroup>]) -> Option<&RedisGr
     groups.iter().map(Arc::as_ref).find(|group| !group.spec.paused)
 }
 
+/// Whether this change of a group needs a plan of the keeper.
+pub(in crate::operator) fn changes_fleet(before: &RedisGroup, after: &RedisGroup) -> bool {
+    let effect = |group: &RedisGroup| {
+        let objects = fleet::objects("", &[Arc::new(group.clone())], &Settings::default(), "");
+        (group.spec.paused, group.metadata.deletion_timestamp.is_some(), objects)
+    };
+    effect(before) != effect(after)
+}
+
 pub(super) fn is_keeper(group: &RedisGroup, groups: &[Arc<RedisGroup>]) -> bool {
     keeper(groups).is_some_and(|keeper| keeper.uid() == group.uid())
 }

@@ -145,6 +145,13 @@ pub(in crate::operator) enum Step {
     Replace(ObjectId, String),
 }
 
+impl Step {
+    /// Whether a later plan can undo all its effects, in case that it followed from an outdated object.
+    pub(in crate::operator) fn is_reversible(&self) -> bool {
+        matches!(self, Self::Apply(object) if object["kind"] != "StatefulSet" && object["kind"] != "Secret")
+    }
+}
+
 /// The next writes, in this order, and the status.
 #[derive(Clone, Debug, PartialEq)]
 pub(in crate::operator) struct Plan {

@@ -14,7 +14,7 @@ use crate::operator::render::{self, APPLIED, GROUP_LABEL, MANAGED_BY, Wanted};
 use crate::operator::types::{KIND, RedisGroup, ReplicaService, ServiceType};
 
 /// Whether the operator created an object.
-pub(super) fn is_managed(object: &Value) -> bool {
+pub(in crate::operator) fn is_managed(object: &Value) -> bool {
     object["metadata"]["labels"].get(MANAGED_BY.0).is_some_and(|value| value == MANAGED_BY.1)
 }
 

@@ -15,7 +15,7 @@ use super::{Admin, Cluster};
 use crate::support::hosts::with_port;
 use crate::support::{Host, Port, Process, external, poll};
 
-/// The audit policy: log the writes of service accounts, with their content.
+/// The audit policy: log the writes of service accounts, with their content, and the operator's reads.
 const AUDIT: &str = "
 apiVersion: audit.k8s.io/v1
 kind: Policy
@@ -24,6 +24,9 @@ rules:
   - level: Request
     userGroups: ['system:serviceaccounts']
     verbs: [create, update, patch, delete, deletecollection]
+  - level: Metadata
+    users: ['system:serviceaccount:vedette-operator:vedette-operator']
+    verbs: [get, list]
   - level: None
 ";
 
@@ -188,7 +191,7 @@ impl ControlPlane {
         self.api.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The audit log so far: one line of JSON for each write that was answered.
+    /// The audit log so far: one line of JSON for each such request that was answered.
     pub(crate) fn audit(&self) -> String {
         fs::read_to_string(self.keys.path("audit.log")).unwrap_or_default()
     }

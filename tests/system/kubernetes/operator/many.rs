@@ -24,7 +24,7 @@ const IN_EACH: usize = 20;
 
 #[test]
 #[ignore = "a measurement that takes minutes"]
-fn a_thousand_groups_need_little_memory_and_no_writes_at_rest() {
+fn a_thousand_groups_need_little_memory_and_few_requests() {
     let site = Site::with_control_plane(0, ControlPlane::audited);
     let (host, dir) = (site.client(), TempDir::new().unwrap());
     // No kubelet runs these Pods. One server answers for all of them.
@@ -36,10 +36,7 @@ fn a_thousand_groups_need_little_memory_and_no_writes_at_rest() {
         let namespace = format!("shop-{namespace}");
         site.admin().namespace(&namespace);
         for group in 0..IN_EACH {
-            site.admin().apply(json!({
-                "apiVersion": "vedette.dev/v1alpha1", "kind": "RedisGroup",
-                "metadata": {"name": format!("cache-{group}"), "namespace": namespace}, "spec": {"replicas": 1},
-            }));
+            site.admin().apply(group_object(&namespace, group, &json!({"replicas": 1})));
         }
     }
     let mut ready = 0;
@@ -51,13 +48,26 @@ fn a_thousand_groups_need_little_memory_and_no_writes_at_rest() {
     }
     println!("{ready} groups: the operator needs {} KB", site.operator.resident_kb());
     thread::sleep(Duration::from_secs(20));
-    let before = writes(&site).len();
+    let before = requests(&site).len();
     thread::sleep(Duration::from_secs(60));
-    let mut written = writes(&site).split_off(before);
-    println!("{} writes within 60 s; memory: {} KB", written.len(), site.operator.resident_kb());
-    assert!(written.len() <= 14, "the Lease is renewed every 5 s: {written:?}");
-    written.dedup();
-    assert_eq!(written, [json!(["leases", "vedette-operator"])]);
+    println!("at rest: {} KB", site.operator.resident_kb());
+    assert_eq!(requests(&site)[before..], [Value::Null; 0]);
+    for group in 0..IN_EACH {
+        let before = requests(&site).len();
+        let spec = json!({"replicas": 1, "config": {"hz": 20}});
+        site.admin().apply(group_object("shop-0", group, &spec));
+        thread::sleep(Duration::from_secs(3));
+        let sent = requests(&site).split_off(before);
+        println!("a change of cache-{group} costs {} requests", sent.len());
+        assert!((1..=20).contains(&sent.len()), "{sent:?}");
+    }
+}
+
+fn group_object(namespace: &str, number: usize, spec: &Value) -> Value {
+    json!({
+        "apiVersion": "vedette.dev/v1alpha1", "kind": "RedisGroup",
+        "metadata": {"name": format!("cache-{number}"), "namespace": namespace}, "spec": spec,
+    })
 }
 
 /// Reports all Pods as ready, and makes the Services select them. Returns the number of groups that are ready.
@@ -93,12 +103,15 @@ fn run_pods(site: &Site, address: &str) -> usize {
     })
 }
 
-/// The resource and the name of each object that the operator has written, from the audit log.
-fn writes(site: &Site) -> Vec<Value> {
+/// The verb, the resource and the name of each request of the operator, except those for its own Lease.
+fn requests(site: &Site) -> Vec<Value> {
     let log = site.plane.audit();
     // The last line may be incomplete.
     let entries = log.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
-    entries.map(|entry| json!([entry["objectRef"]["resource"], entry["objectRef"]["name"]])).collect()
+    let others = entries.filter(|entry| entry["objectRef"]["name"] != "vedette-operator");
+    others
+        .map(|entry| json!([entry["verb"], entry["objectRef"]["resource"], entry["objectRef"]["name"]]))
+        .collect()
 }
 
 fn groups(client: kube::Client) -> Api<DynamicObject> {
