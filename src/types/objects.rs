@@ -14,6 +14,9 @@ pub const POD_KEY: &str = "statefulset.kubernetes.io/pod-name";
 /// The annotation with the `HOST:PORT` by which clients outside of the cluster reach a Pod. It is set on the
 /// Pod, or on a Service that selects only this Pod.
 pub const OUTSIDE: &str = "vedette.dev/outside";
+/// The annotation of a group's Service. If it is `yes` and all data nodes have restarted, none is promoted before the
+/// Pod of the last primary has reported its data.
+pub(crate) const AWAIT_PRIMARY: &str = "vedette.dev/wait-for-last-primary";
 /// With this annotation, a Service for replicas leads to the primary while no replica is ready.
 #[cfg(feature = "daemon")]
 pub(crate) const FALL_BACK: &str = "vedette.dev/fall-back-to-primary";

@@ -8,6 +8,7 @@ use super::calls::{CallKind, LIMIT, Recipient};
 use super::connection::{FencedConnection, ReplyOutcome};
 use super::failover::{GroupLease, Input, Output, Role, Service, Shown, Written, machine};
 use super::labels::{EPOCH, epoch_of};
+use super::service::leading_service;
 use super::state::{LeaseContext, LeaseGroup};
 use super::{report, service};
 use crate::engine::monitor::access::is_wrong_password;
@@ -19,6 +20,7 @@ use crate::engine::state::refusals::Change;
 use crate::protocol::resp::Reply;
 use crate::types::action::{Action, Level, LinkRole};
 use crate::types::ids::{CallNo, PodUid};
+use crate::types::objects::AWAIT_PRIMARY;
 use crate::types::objects::{self, About, Answer, Call, Lease, Object, POD_KEY};
 
 /// The pause after the second failed call in a row. Each further one is twice as long.
@@ -414,6 +416,9 @@ const MOST_INPUTS: usize = 10_000;
 
 /// Sends an input to the state machine, and carries out its outputs.
 pub(crate) fn process_input(leased: &mut LeaseGroup, input: Input, cx: &mut LeaseContext<'_, '_>) {
+    let asked =
+        leading_service(leased, cx.objects).and_then(|service| service.annotations.get(AWAIT_PRIMARY));
+    leased.machine.awaits_last_primary = asked.is_some_and(|value| value == "yes");
     let mut inputs = VecDeque::from([input]);
     for _ in 0..MOST_INPUTS {
         let Some(input) = inputs.pop_front() else { return };

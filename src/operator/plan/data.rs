@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use serde_json::Value;
 
 use super::model::{Observed, Problem};
@@ -16,6 +16,7 @@ use crate::config::value::memory;
 use crate::operator::render::{self, APPENDONLY, INSTANCES, MAX_LAG, MAXMEMORY, MIN_REPLICAS, directives};
 use crate::operator::types::{ALLOW_EVICTION, RedisGroup};
 use crate::types::lease::PRIMARY as RECORDED_PRIMARY;
+use crate::types::objects::AWAIT_PRIMARY;
 
 /// A number of replicas that no primary has. One that needs so many refuses all writes.
 const NO_WRITES: &str = "1000000";
@@ -192,12 +193,31 @@ pub(super) fn refuses_writes(seen: &Observed) -> bool {
     })
 }
 
+/// The ordinal of the primary that the vedettes have recorded last.
+fn last_primary(group: &RedisGroup, seen: &Observed) -> Option<i32> {
+    let annotation = seen.lease.as_ref()?.metadata.annotations.as_ref()?.get(RECORDED_PRIMARY)?;
+    let recorded: Value = serde_json::from_str(annotation).ok()?;
+    pods::ordinal(group, recorded["pod"].as_str()?)
+}
+
+/// The claim of the last primary, while a stopped or deleted group starts again. That primary may have outlived its
+/// replicas, so the vedettes must wait for it, however long its Pod needs.
+pub(super) fn awaited_primary<'s>(
+    group: &RedisGroup,
+    seen: &'s Observed,
+) -> Option<&'s PersistentVolumeClaim> {
+    let is_stopped =
+        seen.set.as_ref().is_none_or(|set| set.spec.as_ref().is_some_and(|spec| spec.replicas == Some(0)));
+    let annotations = seen.service.as_ref().and_then(|service| service.metadata.annotations.as_ref());
+    let is_starting = is_stopped || annotations.is_some_and(|all| all.contains_key(AWAIT_PRIMARY));
+    let ordinal = last_primary(group, seen).filter(|_| is_starting && primary(seen).is_none())?;
+    seen.claims.iter().find(|claim| volumes::ordinal(group, claim) == Some(ordinal))
+}
+
 /// With how many instances the group must start, so that the volume of the last primary is among them, and none that
 /// went out of use earlier. `None` if that volume doesn't exist.
 pub(super) fn count_to_start(group: &RedisGroup, seen: &Observed) -> Option<i32> {
-    let annotation = seen.lease.as_ref()?.metadata.annotations.as_ref()?.get(RECORDED_PRIMARY)?;
-    let recorded: Value = serde_json::from_str(annotation).ok()?;
-    let last_primary = pods::ordinal(group, recorded["pod"].as_str()?)?;
+    let last_primary = last_primary(group, seen)?;
     let ordinals = volumes::ordinals(group, &seen.claims);
     let highest = *ordinals.last().filter(|_| ordinals.contains(&last_primary))?;
     // The vedettes choose at once only if all instances that they knew are back.

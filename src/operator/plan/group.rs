@@ -126,6 +126,7 @@ fn inputs<'s>(
         source_image: adoption::source_image(group, seen),
         claims: objects::claims_as_owners(group, seen),
         held: data::held(group, seen),
+        awaits_last_primary: data::awaited_primary(group, seen).is_some(),
         needs_restart: live::needs_restart(group, seen),
         record: seen.record(group),
         volume_size: set::own(group, seen)

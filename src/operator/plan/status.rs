@@ -4,7 +4,7 @@ use k8s_openapi::api::core::v1::Pod;
 
 use super::instances::{Instances, Next, Waiting};
 use super::model::{Observed, Problem, id};
-use super::{causes, data, passwords, pods, spread};
+use super::{causes, data, passwords, pods, spread, volumes};
 use crate::operator::render::GROUP_LABEL;
 use crate::operator::types::{Binding, Condition, GroupStatus, Instance, RedisGroup};
 use crate::types::objects::LEAVING;
@@ -67,7 +67,14 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
     if next != Next::Rest {
         let of_pod =
             || seen.pods.iter().filter(|pod| !pods::is_ready(pod)).find_map(|pod| causes::of_pod(pod, seen));
-        if let Some(problem) = of_pod().or_else(|| causes::refused_pod(seen)) {
+        if let Some(mut problem) = of_pod().or_else(|| causes::refused_pod(seen)) {
+            if let Some(claim) = data::awaited_primary(group, seen).map(volumes::name) {
+                problem.message = format!(
+                    "{}. The vedettes promote no instance before the one with the claim '{claim}' runs, because it has \
+                     the last writes. To give them up, run 'kubectl delete pvc {claim} --wait=false'",
+                    problem.message
+                );
+            }
             return Some(problem);
         }
     }

@@ -27,12 +27,15 @@ pub(super) fn is_kept(claim: &PersistentVolumeClaim) -> bool {
     phase(claim) != "Lost" && claim.metadata.deletion_timestamp.is_none()
 }
 
+/// The ordinal of the Pod that uses a claim, if it is such a claim.
+pub(super) fn ordinal(group: &RedisGroup, claim: &PersistentVolumeClaim) -> Option<i32> {
+    let pod = name(claim).get(name(claim).rfind(&format!("{}-", group.set_name()))?..)?;
+    pods::ordinal(group, pod).filter(|_| is_kept(claim))
+}
+
 /// The ordinals of the Pods that have such a claim.
 pub(super) fn ordinals(group: &RedisGroup, claims: &[PersistentVolumeClaim]) -> BTreeSet<i32> {
-    let ordinal = |claim| {
-        pods::ordinal(group, name(claim).get(name(claim).rfind(&format!("{}-", group.set_name()))?..)?)
-    };
-    claims.iter().filter(|claim| is_kept(claim)).filter_map(ordinal).collect()
+    claims.iter().filter_map(|claim| ordinal(group, claim)).collect()
 }
 
 fn requested(claim: &PersistentVolumeClaim) -> Option<Quantity> {

@@ -65,6 +65,8 @@ pub(super) struct Inputs<'a> {
     pub(super) authority: Option<&'a str>,
     /// The last certificate that all instances had loaded, and its private key. `None` without TLS.
     pub(super) identity: Option<&'a str>,
+    /// Whether the vedettes must wait for the volume of the last primary.
+    pub(super) awaits_last_primary: bool,
     /// The number of instances that the StatefulSet is to have.
     pub(super) replicas: i32,
 }
@@ -128,7 +130,7 @@ pub(super) fn objects(group: &RedisGroup, inputs: &Inputs<'_>) -> Vec<Wanted> {
         secrets::binding(group, inputs),
         secrets::users(group, inputs),
         Wanted::applied(object(group, "v1", "ConfigMap", "", config)),
-        network::primary_service(group, inputs.authority),
+        network::primary_service(group, inputs),
         network::replica_service(group),
         network::pod_service(group),
         network::disruption_budget(group),

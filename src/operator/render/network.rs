@@ -2,13 +2,13 @@
 
 use serde_json::{Value, json};
 
-use super::{IDENTITY, Wanted, fleet, merge, object, selector};
+use super::{IDENTITY, Inputs, Wanted, fleet, merge, object, selector};
 use crate::operator::types::{PLAIN_PORT, RedisGroup, ServiceType, TLS_PORT};
-use crate::types::objects::{FALL_BACK, TLS_CA, TLS_CLIENT_FILE};
+use crate::types::objects::{AWAIT_PRIMARY, FALL_BACK, TLS_CA, TLS_CLIENT_FILE};
 
 /// The Service that leads to the primary. The fleet adds the primary's Pod to its selector, and server-side apply
 /// treats a selector as one value. So the operator sets the selector only at creation.
-pub(super) fn primary_service(group: &RedisGroup, authority: Option<&str>) -> Wanted {
+pub(super) fn primary_service(group: &RedisGroup, inputs: &Inputs<'_>) -> Wanted {
     let failover = &group.spec.failover;
     let mut service = service(group, "", json!({"type": group.spec.service.kind}));
     merge::merge(&mut service, &json!({"metadata": {"annotations": group.spec.service.annotations}}));
@@ -29,11 +29,14 @@ pub(super) fn primary_service(group: &RedisGroup, authority: Option<&str>) -> Wa
         service["metadata"]["annotations"]["vedette.dev/empty-replica-wait-milliseconds"] =
             u32::MAX.to_string().into();
     }
+    if inputs.awaits_last_primary {
+        service["metadata"]["annotations"][AWAIT_PRIMARY] = "yes".into();
+    }
     if group.spec.source.is_some() {
         let observe = if group.may_change() { "no" } else { "yes" };
         service["metadata"]["annotations"]["vedette.dev/observe"] = observe.into();
     }
-    if let Some(authority) = authority.filter(|_| group.spec.is_encrypted()) {
+    if let Some(authority) = inputs.authority.filter(|_| group.spec.is_encrypted()) {
         service["metadata"]["annotations"][TLS_CA] = authority.into();
     }
     if group.spec.requires_client_certificates() {

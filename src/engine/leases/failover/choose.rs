@@ -270,7 +270,9 @@ pub(crate) fn candidate(
     let all_there =
         machine.nodes.len() > hold.lease.replicas.allowed.len() && machine.nodes.iter().any(is_recorded);
     let all = all_reported_data(machine, hold) && (all_there || waited);
-    let awaited = primary_data_pending(machine, hold, hold.lease.primary.as_ref());
+    let has_reported = |node: (&PodUid, &Listed)| is_recorded(node) && hold.fences.status(node.0).is_some();
+    let awaited = primary_data_pending(machine, hold, hold.lease.primary.as_ref())
+        || machine.awaits_last_primary && !machine.nodes.iter().any(has_reported);
     let restarted = || {
         let may = hold.target.is_none() && no_recorded_data && !awaited && (all || waited);
         may.then(|| choose_restarted(&hold.fences, &machine.nodes, &hold.lease, all)).flatten()

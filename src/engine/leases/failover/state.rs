@@ -62,6 +62,7 @@ impl FailoverMachine {
             nodes: BTreeMap::new(),
             gathered: None,
             may_promote_empty: false,
+            awaits_last_primary: false,
             roles_differ: false,
             request: None,
             terminating: false,
@@ -328,6 +329,8 @@ pub struct FailoverMachine {
     pub(crate) gathered: Option<(Gathered, Time)>,
     /// The primary's return is no longer awaited, even if all replicas are empty.
     pub(crate) may_promote_empty: bool,
+    /// After a restart of all nodes, the recorded primary is awaited without a limit.
+    pub(crate) awaits_last_primary: bool,
     pub(crate) roles_differ: bool,
     /// A requested failover or switchover that hasn't begun yet.
     pub(crate) request: Option<FailoverRequest>,

@@ -9,7 +9,7 @@ use crate::operator::plan::id;
 use crate::operator::plan::model::lease_id;
 use crate::operator::render::digest;
 use crate::types::lease::PRIMARY as RECORDED_PRIMARY;
-use crate::types::objects::POD_KEY;
+use crate::types::objects::{AWAIT_PRIMARY, POD_KEY};
 
 /// What Kubernetes, a server or the fleet will do at some time.
 pub(super) enum Task {
@@ -122,8 +122,8 @@ impl Cluster {
         self.is_calm && has_service && self.serving() == Some(ordinal) && self.pods.keys().any(can_take_over)
     }
 
-    /// After a restart of all Pods the fleet prefers the recorded primary, but it can't wait for a Pod that isn't to
-    /// exist.
+    /// After a restart of all Pods the fleet prefers the recorded primary. It waits for its start only if the Service
+    /// says so, and it can't wait for a Pod that isn't to exist.
     fn is_candidate(&self, ordinal: usize) -> bool {
         let pod = &self.pods[&ordinal];
         if pod.is_asked_to_leave || !pod.state.is_ready() {
@@ -136,7 +136,16 @@ impl Cluster {
         let recorded = lease.and_then(|lease| lease["metadata"]["annotations"][RECORDED_PRIMARY].as_str());
         let is_recorded =
             |ordinal: &usize| recorded.is_some_and(|text| text.contains(&format!("\"cache-{ordinal}\"")));
-        (0..self.replicas()).find(is_recorded).is_none_or(|recorded| recorded == ordinal)
+        let annotations =
+            self.objects.get(&self.service_id()).map(|service| &service["metadata"]["annotations"]);
+        let waits = annotations.is_some_and(|all| all[AWAIT_PRIMARY] == "yes");
+        (0..self.replicas())
+            .find(is_recorded)
+            .is_none_or(|recorded| recorded == ordinal || !waits && !self.runs(recorded))
+    }
+
+    fn runs(&self, ordinal: usize) -> bool {
+        self.server(ordinal).is_some()
     }
 
     fn config(&self) -> Option<&str> {
