@@ -77,7 +77,10 @@ async fn report(client: &mut Client, inquiry: &Inquiry) -> Result<Report, Error>
     let users = list_users(client).await?;
     let mut settings = BTreeMap::new();
     for name in &inquiry.directives {
-        settings.extend(setting(client, name).await?.map(|value| (name.clone(), value)));
+        match setting(client, name).await {
+            Err(Error::Refused(_)) if inquiry.user.is_none() => {}
+            reply => settings.extend(reply?.map(|value| (name.clone(), value))),
+        }
     }
     // After the settings: if they refuse writes, this offset is that of the last one.
     let mut report = Report::from_info(client.ask(&["INFO"]).await?.text().unwrap_or_default());

@@ -6,20 +6,25 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, VolumeMount};
 use serde_json::Value;
 
 use super::model::{Observed, Problem};
 use super::servers::Report;
 use super::{pods, recovery, volumes};
 use crate::config::value::memory;
-use crate::operator::render::{self, APPENDONLY, INSTANCES, MAX_LAG, MAXMEMORY, MIN_REPLICAS, directives};
+use crate::operator::render::{
+    self, APPENDONLY, INSTANCES, MAX_LAG, MAXMEMORY, MIN_REPLICAS, SERVER_IMAGE, directives,
+};
 use crate::operator::types::{ALLOW_EVICTION, RedisGroup};
 use crate::types::lease::PRIMARY as RECORDED_PRIMARY;
 use crate::types::objects::AWAIT_PRIMARY;
 
 /// A number of replicas that no primary has. One that needs so many refuses all writes.
 const NO_WRITES: &str = "1000000";
+/// The directives that name the append-only file, and their defaults.
+pub(super) const FILE_NAMES: [(&str, &str); 2] =
+    [("appenddirname", "appendonlydir"), ("appendfilename", "appendonly.aof")];
 
 /// The report of the primary.
 pub(super) fn primary(seen: &Observed) -> Option<&Report> {
@@ -157,7 +162,33 @@ pub(super) fn conversion(group: &RedisGroup, seen: &Observed) -> Option<Problem>
     })
 }
 
-/// Whether the primary's data outlast its Pod. What a server of another program saves, and where, is unknown.
+/// Whether the next Pod would load the append-only file of a server that another program created: it has the same
+/// image, and the file has the same path in the volume.
+fn leaves_usable_file(group: &RedisGroup, seen: &Observed, pod: &Pod) -> Option<bool> {
+    let report = seen.servers.report(pods::name(pod))?;
+    let (volume, _) = group.adopted.as_ref()?.claim.as_ref()?;
+    let is_root = |mount: &VolumeMount| {
+        let is_whole =
+            mount.sub_path.as_deref().unwrap_or_default().is_empty() && mount.sub_path_expr.is_none();
+        mount.name == *volume
+            && is_whole
+            && Some(mount.mount_path.trim_end_matches('/')) == report.setting("dir")
+    };
+    let mut containers = pod.spec.as_ref()?.containers.iter();
+    let server = containers.find(|container| container.volume_mounts.iter().flatten().any(is_root))?;
+    let image = group.spec.image.as_deref().or_else(|| seen.recorded(group, SERVER_IMAGE));
+    let has_usual_names = FILE_NAMES.iter().all(|(name, usual)| {
+        !group.spec.config.contains_key(*name) && report.setting(name).is_none_or(|own| own == *usual)
+    });
+    Some(
+        wants_append_only(group)
+            && report.has_complete_file
+            && has_usual_names
+            && server.image.as_deref() == image,
+    )
+}
+
+/// Whether the primary's data outlast its Pod.
 pub(super) fn can_restart(group: &RedisGroup, seen: &Observed) -> bool {
     // The server may get the spec's value at any moment.
     let holds = |name, test: fn(&str) -> bool| {
@@ -165,7 +196,10 @@ pub(super) fn can_restart(group: &RedisGroup, seen: &Observed) -> bool {
         wanted(group, name).is_none_or(|value| test(&value)) && present.is_none_or(test)
     };
     let saves = holds(APPENDONLY, is_yes) || holds("save", |points| !points.is_empty());
-    group.spec.storage.is_some() && saves && !seen.primary_pod().is_some_and(pods::is_foreign)
+    let foreign = seen.primary_pod().filter(|pod| pods::is_foreign(pod));
+    // Such a server can't be made to refuse writes, so the whole group must not stop.
+    let is_usable = |pod| group.spec.replicas > 0 && leaves_usable_file(group, seen, pod) == Some(true);
+    group.spec.storage.is_some() && saves && foreign.is_none_or(is_usable)
 }
 
 /// Whether all instances may stop: the primary refuses writes, and its replicas have received the last one. A primary

@@ -27,7 +27,7 @@ pub(in crate::operator) struct Inquiry {
     pub(in crate::operator) pod: String,
     pub(in crate::operator) address: String,
     pub(in crate::operator) port: u16,
-    /// `None`: the default user.
+    /// `None`: the default user of a server that another program created. That server may refuse CONFIG.
     pub(in crate::operator) user: Option<String>,
     /// They are tried in this order.
     pub(in crate::operator) passwords: Vec<String>,
@@ -71,8 +71,8 @@ pub(in crate::operator) fn inquiries(group: &RedisGroup, seen: &Observed) -> Opt
         let known = [passwords.default_user.current.clone()]
             .into_iter()
             .chain(passwords::source_password(group, seen));
-        // Such a server may have no CONFIG.
-        let foreign = Inquiry { user: None, passwords: known.collect(), directives: BTreeSet::new(), ..own };
+        let paths = data::FILE_NAMES.iter().map(|(name, _)| *name).chain(["dir"]).map(str::to_owned);
+        let foreign = Inquiry { user: None, passwords: known.collect(), directives: paths.collect(), ..own };
         pods::is_ready(pod).then_some(foreign)
     };
     let mut all: Vec<Inquiry> =

@@ -20,7 +20,7 @@ use sha2::{Digest as _, Sha256};
 
 pub(super) use self::lease::{first_lease, lease_name};
 pub(super) use self::network::milliseconds;
-pub(super) use self::pods::{ADOPTED, INSTANCES, TRUSTED, WRITER};
+pub(super) use self::pods::{ADOPTED, INSTANCES, SERVER_IMAGE, TRUSTED, WRITER};
 pub(super) use self::secrets::{
     IDENTITY, OPERATOR, OPERATOR_USER, Password, Passwords, password_hash, record_keys, text, user_rules,
     user_secret,

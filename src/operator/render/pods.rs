@@ -13,7 +13,7 @@ const SETTINGS: &str = "vedette.dev/settings";
 /// The annotation with a digest of the settings for which the instances were restarted last.
 const RESTART_FOR: &str = "vedette.dev/restart-for";
 /// The annotation with the server's image for a spec without one. It is chosen once.
-const SERVER_IMAGE: &str = "vedette.dev/server-image";
+pub(in crate::operator) const SERVER_IMAGE: &str = "vedette.dev/server-image";
 /// The annotation with the digest of the fields that the template was rendered for.
 const TEMPLATE_FOR: &str = "vedette.dev/template-for";
 /// Time limit for the preStop hook, in seconds: the primary waits for a replica that synchronizes. All other

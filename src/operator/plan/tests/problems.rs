@@ -8,11 +8,12 @@ use serde_json::{Value, json};
 
 use super::cluster::{Cluster, settings};
 use super::{settle, typed};
+use crate::operator::plan::data::can_restart;
 use crate::operator::plan::{
     Answer, Command, Failure, Observed, Plan, Report, Step, id, other_operator, plan, postpone,
 };
 use crate::operator::settings::Settings;
-use crate::operator::types::{Condition, RedisGroup};
+use crate::operator::types::{Adopted, Condition, RedisGroup};
 
 /// Three instances with volumes at rest, and the names of the primary and of a replica.
 fn at_rest() -> (RedisGroup, Observed, [String; 2]) {
@@ -254,4 +255,23 @@ fn no_pod_is_replaced_and_none_loads_an_append_only_file_until_all_have_written_
         assert_eq!(steps.iter().any(turns_on), is_complete);
         assert_eq!(condition(&group, &seen, "Ready").reason == "ConvertingFiles", !is_complete);
     }
+}
+
+#[test]
+fn a_server_of_another_program_restarts_in_place_only_if_the_next_one_finds_its_file() {
+    let (mut group, mut seen, [primary, _]) = at_rest();
+    group.adopted = Some(Adopted { claim: Some(("data".to_owned(), json!("1Gi"))), ..Adopted::default() });
+    seen.pods.iter_mut().for_each(|pod| pod.metadata.labels = None);
+    report(&mut seen, &primary).settings = [("dir".to_owned(), "/data".to_owned())].into();
+    assert!(can_restart(&group, &seen));
+    for (name, value) in [("dir", "/data/redis"), ("appendfilename", "other.aof")] {
+        let mut seen = seen.clone();
+        report(&mut seen, &primary).settings.insert(name.to_owned(), value.to_owned());
+        assert!(!can_restart(&group, &seen), "{name}");
+    }
+    let mut other_image = group.clone();
+    other_image.spec.image = Some("redis:7".to_owned());
+    assert!(!can_restart(&other_image, &seen));
+    report(&mut seen, &primary).has_complete_file = false;
+    assert!(!can_restart(&group, &seen));
 }
