@@ -76,7 +76,7 @@ async fn touch(cluster: &Cluster, service: &Service) -> Result<Option<Service>, 
 }
 
 /// The Pod that a Service selects by name.
-fn selected(service: &Service) -> Option<&str> {
+pub(super) fn selected(service: &Service) -> Option<&str> {
     service.spec.as_ref()?.selector.as_ref()?.get(POD_KEY).map(String::as_str)
 }
 

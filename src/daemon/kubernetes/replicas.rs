@@ -13,6 +13,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference}
 use tokio::time::Instant;
 
 use super::Cluster;
+use super::endpoints::selected;
 use super::translate::{controller, target};
 use crate::daemon::random;
 use crate::kubernetes::Seen;
@@ -29,6 +30,9 @@ const MANAGER: &str = "vedette";
 /// writes.
 const BATCH_DELAY: Duration = Duration::from_millis(20);
 const MAX_RANDOM_DELAY_MS: u64 = 150;
+/// The delay after a Service has got another primary. kube-proxy changes its rules at most once a second, so an earlier
+/// write could keep the clients of that Service waiting for that second.
+const PRIMARY_FIRST: Duration = Duration::from_millis(400);
 /// Timeout of a write, and the pause after a failure.
 const LIMIT: Duration = Duration::from_secs(5);
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
@@ -61,6 +65,8 @@ pub(crate) struct ClusterView {
     slices: BTreeMap<String, EndpointSlice>,
     /// Services for replicas that wrongly have a selector. Each is logged once.
     logged: Vec<String>,
+    /// When a Service last got another primary.
+    switched_at: Option<Instant>,
 }
 
 impl ClusterView {
@@ -69,6 +75,13 @@ impl ClusterView {
     }
 
     pub(crate) fn service(&mut self, seen: &Seen<Service>) {
+        if let Seen::Changed(service) = seen {
+            let before =
+                service.metadata.name.as_ref().and_then(|name| self.services.get(name)).and_then(selected);
+            if before.is_some() && before != selected(service) {
+                self.switched_at = Some(Instant::now());
+            }
+        }
         note(&mut self.services, seen, |service| &service.metadata);
     }
 
@@ -129,6 +142,10 @@ pub(crate) async fn keep(cluster: Rc<Cluster>) {
         }
         let random_delay = Duration::from_millis(random::seed() % MAX_RANDOM_DELAY_MS);
         tokio::time::sleep(BATCH_DELAY + random_delay).await;
+        let switched_at = cluster.replicas.borrow().switched_at;
+        if let Some(at) = switched_at {
+            tokio::time::sleep_until(at + PRIMARY_FIRST + random_delay).await;
+        }
         let due: Vec<_> = routes.iter().flat_map(|route| due(&cluster, route)).collect();
         for slice in due {
             match write(&cluster, &slice).await {

@@ -12,6 +12,9 @@ use crate::operator::types::{PrimaryUpdate, RedisGroup};
 
 /// Poll interval while an instance isn't in sync, writes its file or has an old certificate.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(2);
+/// How long after the last Pod became ready a planned switchover starts. kube-proxy changes its rules at most once a
+/// second, and the time of a Pod's condition is rounded down to a whole second.
+const PROXY_DELAY: Duration = Duration::from_millis(2500);
 /// Poll interval while writes are stopped.
 const DRAIN_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -85,9 +88,18 @@ fn replacement(group: &RedisGroup, seen: &Observed, ordinal: i32) -> Option<Step
     let pod = seen.pods.iter().find(|pod| pods::ordinal(group, pods::name(pod)) == Some(ordinal))?;
     let (id, uid) = pods::identify(group, pod);
     if seen.primary() == Some(pods::name(pod)) && pods::is_ready(pod) && seen.pods.len() > 1 {
-        return (!pods::is_asked_to_leave(pod)).then_some(Step::Leave(id));
+        return (!pods::is_asked_to_leave(pod) && wait_for_proxy(seen).is_none()).then_some(Step::Leave(id));
     }
     Some(Step::Evict(id, uid))
+}
+
+/// The time until kube-proxy can pass on a switchover at once.
+fn wait_for_proxy(seen: &Observed) -> Option<Duration> {
+    let changes =
+        seen.pods.iter().filter_map(|pod| pods::condition(pod, "Ready")?.last_transition_time.as_ref());
+    // A node whose clock is ahead must not delay the update.
+    let ages = changes.filter_map(|at| Duration::try_from(seen.now.duration_since(at.0)).ok());
+    PROXY_DELAY.checked_sub(ages.min()?)
 }
 
 /// The time until something changes that no watch reports.
@@ -95,7 +107,8 @@ pub(super) fn due_in(seen: &Observed, next: Next) -> Option<Duration> {
     let poll = match next {
         Next::Wait(Waiting::Link(_) | Waiting::Files) => Some(POLL_INTERVAL),
         Next::Wait(Waiting::Writes) => Some(DRAIN_INTERVAL),
-        Next::Wait(_) | Next::Rest | Next::Scale(_) | Next::Evict(_) | Next::HandOver(_) => None,
+        Next::Evict(_) | Next::HandOver(_) => wait_for_proxy(seen),
+        Next::Wait(_) | Next::Rest | Next::Scale(_) => None,
     };
     poll.into_iter().chain(recovery::due_in(seen)).min()
 }

@@ -275,3 +275,28 @@ fn a_server_of_another_program_restarts_in_place_only_if_the_next_one_finds_its_
     report(&mut seen, &primary).has_complete_file = false;
     assert!(!can_restart(&group, &seen));
 }
+
+#[test]
+fn the_switchover_of_an_update_waits_until_kube_proxy_has_passed_on_the_last_ready_pod() {
+    let (group, mut seen, [primary, replica]) = at_rest();
+    seen.pods
+        .iter_mut()
+        .find(|pod| pod.metadata.name.as_ref() == Some(&primary))
+        .unwrap()
+        .metadata
+        .labels
+        .as_mut()
+        .unwrap()
+        .remove("controller-revision-hash");
+    let ready = seen.pods.iter_mut().find(|pod| pod.metadata.name.as_ref() == Some(&replica)).unwrap();
+    let condition = json!({"type": "Ready", "status": "True", "lastTransitionTime": "1970-01-01T00:00:10Z"});
+    ready.status.as_mut().unwrap().conditions = Some(typed(&json!([condition])));
+    for (second, wait) in [(11, Some(1500)), (13, None), (0, None)] {
+        seen.now = jiff::Timestamp::from_second(second).unwrap();
+        let Plan { steps, again, .. } = outcome(&group, &seen);
+        assert_eq!(
+            (matches!(steps[..], [Step::Leave(_)]), again.map(|time| time.as_millis())),
+            (wait.is_none(), wait)
+        );
+    }
+}
