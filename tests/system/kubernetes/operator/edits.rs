@@ -131,13 +131,14 @@ fn edits_that_once_lost_data_keep_every_acknowledged_write() {
     }
 }
 
-/// `VEDETTE_TEST_ROUNDS` sets the number of sequences. Each has its number as its seed.
+/// `VEDETTE_TEST_ROUNDS` sets the number of sequences, and `VEDETTE_TEST_SEED` the seed of the first.
 #[test]
 fn random_edits_keep_every_acknowledged_write() {
-    let rounds = std::env::var("VEDETTE_TEST_ROUNDS").map_or(1, |text| text.parse().unwrap());
+    let [first, rounds]: [u64; 2] = ["VEDETTE_TEST_SEED", "VEDETTE_TEST_ROUNDS"]
+        .map(|name| std::env::var(name).map_or(1, |text| text.parse().unwrap()));
     let site = Site::new(12);
     let mut session = Session::start(&site);
-    for seed in 1..=rounds {
+    for seed in first..first + rounds {
         println!("seed {seed}");
         let mut random = StdRng::seed_from_u64(seed);
         for _ in 0..4 {
