@@ -177,9 +177,8 @@ fn leaves_usable_file(group: &RedisGroup, seen: &Observed, pod: &Pod) -> Option<
     let mut containers = pod.spec.as_ref()?.containers.iter();
     let server = containers.find(|container| container.volume_mounts.iter().flatten().any(is_root))?;
     let image = group.spec.image.as_deref().or_else(|| seen.recorded(group, SERVER_IMAGE));
-    let has_usual_names = FILE_NAMES.iter().all(|(name, usual)| {
-        !group.spec.config.contains_key(*name) && report.setting(name).is_none_or(|own| own == *usual)
-    });
+    let has_usual_names =
+        FILE_NAMES.iter().all(|(name, usual)| report.setting(name).is_none_or(|own| own == *usual));
     Some(
         wants_append_only(group)
             && report.has_complete_file

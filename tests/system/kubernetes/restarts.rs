@@ -2,13 +2,16 @@
 
 use std::time::Duration;
 
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{Pod, Service};
+use kube::Api;
+use kube::api::{Patch, PatchParams};
 use rustix::process::Signal;
+use serde_json::json;
 use tempfile::TempDir;
 
 use crate::k8s::container::{Container, Launch};
 use crate::k8s::world::{GROUP, World, by_force};
-use crate::support::poll;
+use crate::support::{eventually, holds_for, poll};
 
 /// Deletes all Pods at once, and waits until the new Pods, which have new addresses, agree on a primary. The
 /// primary's Pod is deleted last. Otherwise the role could move to a Pod that is deleted a moment later.
@@ -103,6 +106,29 @@ fn pods_that_never_return_do_not_block_the_start() {
     assert_eq!(world.kubelet.connect(&first).unwrap().call(&["GET", "key"]).text(), "kept");
     world.service_writer().wait_for_writes();
     pods.iter().filter(|pod| **pod != first).for_each(|pod| world.kubelet.release(pod));
+    assert_eq!(world.wait_for_primary(), first);
+}
+
+#[test]
+fn the_last_primary_is_awaited_if_the_service_asks_for_that() {
+    let world = World::with_cold_start_wait(Duration::from_millis(500));
+    let first = world.wait_for_primary();
+    world.put_a_key_everywhere(&first);
+    let own = world.service().metadata;
+    let annotations = json!({"vedette.dev/wait-for-last-primary": "yes"});
+    let patch = Patch::Merge(json!({"metadata": {"annotations": annotations}}));
+    world.admin().run(|client| async move {
+        let services = Api::<Service>::namespaced(client, &own.namespace.unwrap());
+        services.patch(&own.name.unwrap(), &PatchParams::default(), &patch).await.unwrap();
+    });
+    let mut replicas: Vec<String> = world.pods().into_iter().map(|(pod, ..)| pod).collect();
+    replicas.retain(|pod| *pod != first);
+    replicas.iter().chain([&first]).for_each(|pod| world.kubelet.kill_and_hold(pod));
+    replicas.iter().for_each(|pod| world.kubelet.release(pod));
+    let are_replicas = || replicas.iter().all(|pod| world.role(pod).is_ok_and(|role| role == "slave"));
+    eventually("the fleet looks for a primary", || are_replicas() && world.holder().is_some());
+    holds_for(Duration::from_secs(4), "no replica is promoted", are_replicas);
+    world.kubelet.release(&first);
     assert_eq!(world.wait_for_primary(), first);
 }
 

@@ -7,7 +7,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 
 use crate::k8s::site::{Site, Writers};
-use crate::support::{eventually, poll};
+use crate::support::{eventually, poll, rounds};
 
 #[derive(Clone, Copy, Debug)]
 enum Edit {
@@ -134,11 +134,10 @@ fn edits_that_once_lost_data_keep_every_acknowledged_write() {
 /// `VEDETTE_TEST_ROUNDS` sets the number of sequences, and `VEDETTE_TEST_SEED` the seed of the first.
 #[test]
 fn random_edits_keep_every_acknowledged_write() {
-    let [first, rounds]: [u64; 2] = ["VEDETTE_TEST_SEED", "VEDETTE_TEST_ROUNDS"]
-        .map(|name| std::env::var(name).map_or(1, |text| text.parse().unwrap()));
+    let first: u64 = std::env::var("VEDETTE_TEST_SEED").map_or(1, |text| text.parse().unwrap());
     let site = Site::new(12);
     let mut session = Session::start(&site);
-    for seed in first..first + rounds {
+    for seed in (first..).take(rounds()) {
         println!("seed {seed}");
         let mut random = StdRng::seed_from_u64(seed);
         for _ in 0..4 {
