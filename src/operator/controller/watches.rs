@@ -1,6 +1,6 @@
 //! Finds out which groups may have changed. Of their objects only the metadata is watched.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::future::ready;
 use std::sync::Arc;
@@ -242,12 +242,17 @@ impl Watches<'_> {
             };
             store.apply_watcher_event(&event);
             let is_first = matches!(event, Event::InitDone);
-            watched
-                .groups
-                .state_filter(|group| is_first || is_news && group.status.condition("Spread").is_some())
+            watched.groups.state_filter(|group| is_first || is_news && may_spread(group))
         });
         due.boxed()
     }
+}
+
+/// Whether two of its instances, or most members of its fleet, share a node.
+fn may_spread(group: &RedisGroup) -> bool {
+    let nodes: BTreeSet<&str> =
+        group.status.instances.iter().map(|instance| instance.node.as_str()).collect();
+    nodes.len() < group.status.instances.len() || group.status.condition("Spread").is_some()
 }
 
 /// What a change by the user changes.

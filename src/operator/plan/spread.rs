@@ -1,4 +1,4 @@
-//! Keeps one node from having all instances of a group, or a majority of the fleet.
+//! Spreads the instances of a group and the members of the fleet over the nodes.
 //!
 //! The scheduler spreads Pods only when they are created. While a node is drained, its Pods move in with the others, and
 //! they stay there when the node is back.
@@ -8,15 +8,13 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{Node, NodeCondition, Pod, Taint, Toleration};
-use serde_json::json;
 
 use super::model::{Observed, Step, id};
 use super::pods;
-use crate::operator::render::digest;
 use crate::operator::types::{RedisGroup, Spread};
 
-/// The annotation of a StatefulSet with a digest of the placement for which a Pod was last evicted. The Pod may come
-/// back to the same node, because the other is full or its volume can't move. It is then not evicted again.
+/// The annotation of a StatefulSet with the number of nodes that its Pods were on when one was last evicted. That Pod may
+/// not get to a further node, because that is full or the volume can't move. No other Pod is evicted then.
 pub(in crate::operator) const TRIED: &str = "vedette.dev/spread-for";
 
 /// Pods that would be lost together.
@@ -25,6 +23,8 @@ struct Crowd<'s> {
     pods: Vec<&'s Pod>,
     /// The nodes that have none of them, and could run one.
     free: Vec<&'s str>,
+    /// The number of nodes that have a Pod of their StatefulSet.
+    used: usize,
 }
 
 impl<'s> Crowd<'s> {
@@ -39,7 +39,7 @@ impl<'s> Crowd<'s> {
         let names = usable.filter_map(|node| node.metadata.name.as_deref());
         let mut free: Vec<&str> = names.filter(|name| !by_node.contains_key(name)).collect();
         free.sort_unstable();
-        Some(Self { node, pods: pods.clone(), free })
+        Some(Self { node, pods: pods.clone(), free, used: by_node.len() })
     }
 
     fn of_members(seen: &'s Observed) -> Option<Self> {
@@ -47,14 +47,8 @@ impl<'s> Crowd<'s> {
         Self::find(&seen.members, wanted.max(seen.members.len()) / 2 + 1, seen)
     }
 
-    fn of_instances(group: &RedisGroup, seen: &'s Observed) -> Option<Self> {
-        let wanted = seen.set.as_ref().map_or(0, size);
-        Self::find(&seen.pods, wanted.max(seen.pods.len()), seen)
-            .filter(|_| group.spec.placement.nodes != Spread::Any)
-    }
-
-    fn digest(&self) -> String {
-        digest(&json!([self.node, self.pods.len()]))
+    fn of_instances(group: &RedisGroup, least: usize, seen: &'s Observed) -> Option<Self> {
+        Self::find(&seen.pods, least, seen).filter(|_| group.spec.placement.nodes != Spread::Any)
     }
 }
 
@@ -82,7 +76,7 @@ pub(super) fn of_instances(group: &RedisGroup, seen: &Observed) -> Vec<Step> {
     // The primary would refuse writes while a replica that it needs moves.
     let can_stop_one = group.spec.replicas - 1 > group.spec.failover.min_replicas;
     let set = seen.set.as_ref().filter(|_| can_stop_one);
-    set.map(|set| steps(group, set, &seen.pods, Crowd::of_instances(group, seen), seen.primary()))
+    set.map(|set| steps(group, set, &seen.pods, Crowd::of_instances(group, 2, seen), seen.primary()))
         .unwrap_or_default()
 }
 
@@ -102,29 +96,32 @@ fn steps(
             text,
         )
     };
-    let Some(crowd) = crowd else { return tried(set).map(|_| note(None)).into_iter().collect() };
-    let is_worth_trying = !crowd.free.is_empty() && tried(set) != Some(&crowd.digest());
+    let Some(crowd) = crowd.filter(|crowd| !crowd.free.is_empty()) else {
+        return tried(set).map(|_| note(None)).into_iter().collect();
+    };
+    let is_worth_trying = tried(set) != Some(&crowd.used.to_string());
     let moving = crowd.pods.iter().rfind(|pod| Some(pods::name(pod)) != stays).filter(|_| is_worth_trying);
     let Some((pod, uid)) = moving.map(|pod| pods::identify(group, pod)) else { return Vec::new() };
-    vec![Step::Evict(pod, uid), note(Some(crowd.digest()))]
+    vec![Step::Evict(pod, uid), note(Some(crowd.used.to_string()))]
 }
 
 /// The reason and the message while the loss of one node would stop failovers, or take all instances.
 pub(super) fn warning(group: &RedisGroup, seen: &Observed) -> Option<(&'static str, String)> {
     let of_members =
         Crowd::of_members(seen).map(|crowd| (crowd, &seen.fleet_set, "A majority of the vedettes"));
+    let all = seen.set.as_ref().map_or(0, size).max(seen.pods.len());
     let (crowd, set, who) =
-        of_members.or_else(|| Some((Crowd::of_instances(group, seen)?, &seen.set, "Each instance")))?;
+        of_members.or_else(|| Some((Crowd::of_instances(group, all, seen)?, &seen.set, "Each instance")))?;
     let (reason, advice) = match crowd.free.first() {
         None if seen.nodes.is_empty() => (
             "NodesUnknown",
             "The operator may not read nodes. If another one has room, delete one of these Pods".to_owned(),
         ),
         None => ("NoOtherNode", "No other node is usable".to_owned()),
-        Some(free) if set.as_ref().and_then(tried) == Some(&crowd.digest()) => (
+        Some(free) if set.as_ref().and_then(tried) == Some(&crowd.used.to_string()) => (
             "Crowded",
             format!(
-                "An evicted Pod came back to it. Make room on the node '{free}', or let its volume move, and delete that Pod"
+                "An evicted Pod came back to a node in use. Make room on the node '{free}', or let its volume move, and delete that Pod"
             ),
         ),
         Some(free) => (
@@ -179,7 +176,7 @@ fn tolerates(toleration: &Toleration, taint: &Taint) -> bool {
 mod tests {
     use std::sync::Arc;
 
-    use serde_json::Value;
+    use serde_json::{Value, json};
 
     use super::*;
     use crate::operator::plan::tests::typed;
@@ -218,6 +215,23 @@ mod tests {
         let spread = fleet(["a", "c", "b"], &free, note.clone());
         assert!(matches!(of_members(&group, &spread)[..], [Step::NoteSpreading(_, None)]));
         assert_eq!(warning(&group, &spread), None);
+    }
+
+    #[test]
+    fn a_replica_that_shares_a_node_moves_once_although_another_node_has_an_instance() {
+        let mut group = RedisGroup::default();
+        group.spec.replicas = 3;
+        let with = |places, tried| {
+            let Observed { fleet_set, members, nodes, .. } = fleet(places, &json!({}), tried);
+            Observed { set: fleet_set, pods: members, nodes, ..Observed::default() }
+        };
+        let steps = of_instances(&group, &with(["a", "a", "b"], None));
+        let [Step::Evict(..), Step::NoteSpreading(_, note)] = &steps[..] else { panic!("{steps:?}") };
+        let went_to_the_other = with(["a", "b", "b"], note.clone());
+        assert_eq!(
+            (of_instances(&group, &went_to_the_other), warning(&group, &went_to_the_other)),
+            (vec![], None)
+        );
     }
 
     #[test]
