@@ -16,6 +16,9 @@ spec:
         app.kubernetes.io/name: vedette-operator
     spec:
       serviceAccountName: vedette-operator
+      tolerations:
+        # The default is five minutes, and both Pods may be on the lost node after a drain.
+        - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 5}
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
