@@ -104,6 +104,9 @@ async fn serve(config: Config, log: &Telemetry, host: &dyn Host) -> Result<u8, S
     let level = Rc::new(Cell::new(config.general.loglevel));
     let journal = Rc::new(ProcessJournal::new(log.clone(), level.clone()));
     let saver = Rc::new(FileSaver::new(Store::new(&config), level, log.clone()));
+    let configured = config.coordination.as_ref().and_then(|coordination| coordination.namespace.clone());
+    let namespace =
+        configured.or_else(|| access.as_ref().map(|access| access.namespace())).unwrap_or_default();
     let node = Node {
         port: announced_port(&config.general),
         requirepass: config.general.requirepass.clone(),
@@ -118,6 +121,8 @@ async fn serve(config: Config, log: &Telemetry, host: &dyn Host) -> Result<u8, S
             ..coordination.fleet.clone()
         }),
         misread_numbers: config.misread_numbers.clone(),
+        tls_files: config.general.tls.client_options(),
+        namespace: namespace.clone(),
         // A fleet keeps its state in Leases, not in the file.
         file_refused: config.coordination.is_none() && !saver.probe(),
     };
@@ -140,7 +145,6 @@ async fn serve(config: Config, log: &Telemetry, host: &dyn Host) -> Result<u8, S
     secrets.read_first(&driver);
     let cluster = match (&config.coordination, access) {
         (Some(coordination), Some(access)) => {
-            let namespace = coordination.namespace.clone().unwrap_or_else(|| access.namespace());
             let cluster = Cluster::new(Setup {
                 access,
                 namespace,

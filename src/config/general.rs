@@ -247,6 +247,26 @@ pub struct Tls {
     pub ciphersuites: Option<String>,
 }
 
+impl Tls {
+    /// The files of outgoing connections, by the options of redis-cli that take them. `None` if these use no TLS.
+    pub(crate) fn client_options(&self) -> Option<std::collections::BTreeMap<String, String>> {
+        let (cert, key) = match &self.client_cert_file {
+            Some(_) => (&self.client_cert_file, &self.client_key_file),
+            None => (&self.cert_file, &self.key_file),
+        };
+        let all = [
+            ("--cacert", &self.ca_cert_file),
+            ("--cacertdir", &self.ca_cert_dir),
+            ("--cert", cert),
+            ("--key", key),
+        ];
+        let named = |(option, path): (&str, &Option<PathBuf>)| {
+            Some((option.to_owned(), std::path::absolute(path.as_ref()?).ok()?.display().to_string()))
+        };
+        self.replication.then(|| all.into_iter().filter_map(named).collect())
+    }
+}
+
 /// Whether clients must present a certificate to the TLS listener.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum AuthClients {

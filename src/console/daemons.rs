@@ -6,7 +6,7 @@ use super::Failure;
 use super::args::ConnectArgs;
 use super::source::Source;
 use crate::agent::options::address;
-use crate::types::explanation::{Activity, Checkup, Explanation, Facts, Finding, Severity, daemon_cli_at};
+use crate::types::explanation::{Activity, Checkup, Explanation, Facts, Finding, Severity};
 
 /// Limit for the number of other daemons to query.
 const MOST_DAEMONS: usize = 32;
@@ -104,7 +104,7 @@ fn settings(own: &Facts, other: &Facts, at: &str) -> Option<Finding> {
     let (option, mine, theirs) = options.into_iter().find(|(_, mine, theirs)| mine != theirs)?;
     let why = format!("{option} is {mine} on this daemon and {theirs} on {at}.");
     let remedy = "Set the same value on every daemon:";
-    let command = format!("{} set {} {option} {mine}", daemon_cli_at(at), own.group);
+    let command = own.set_on_daemons(option, &mine.to_string());
     let found =
         finding(own, "settings", Severity::Advice, "The daemons have different settings", why, remedy);
     Some(Finding { command, ..found })

@@ -10,6 +10,7 @@ pub(super) async fn run(args: &ExplainArgs, terminal: &mut Terminal) -> Result<E
     let lost = args.without.as_deref().map(Lost::parse).transpose().map_err(Failure::Usage)?;
     let explanation = Source::new(&args.connect)?.explain_one(&args.group).await?;
     if let Some(lost) = lost {
+        explanation.facts.check_member(&lost).map_err(Failure::Usage)?;
         let aftermath = explanation.facts.without(&lost);
         match args.output {
             Output::Json => terminal.json(&aftermath)?,
@@ -50,7 +51,7 @@ fn print(explanation: &Explanation, terminal: &mut Terminal) -> Result<(), Failu
         }
         terminal.paragraph(&format!("  {}. ", index + 1), &remedy.text)?;
         terminal.commands(7, &remedy.command)?;
-        terminal.line(&format!("     {}.", remedy.loss))?;
+        terminal.paragraph("     ", &format!("{}.", remedy.loss))?;
     }
     Ok(())
 }

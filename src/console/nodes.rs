@@ -5,7 +5,7 @@ use super::daemons::add;
 use crate::agent::options::address;
 use crate::link::client::Client;
 use crate::protocol::resp::Reply;
-use crate::types::explanation::{Explanation, Finding, Severity, redis_cli};
+use crate::types::explanation::{Explanation, Facts, Finding, Severity};
 
 /// Number of checks for each data node.
 const CHECKS: usize = 3;
@@ -24,10 +24,7 @@ const NEEDED: [&[&str]; 9] = [
 
 /// Checks the data nodes of a group.
 pub(super) async fn check(explanation: &mut Explanation, args: &DoctorArgs) {
-    let facts = &explanation.facts;
-    let replicas = facts.replicas.iter().map(|replica| &replica.node);
-    let nodes = std::iter::once(&facts.primary).chain(replicas).filter(|node| !node.down);
-    let (group, nodes) = (facts.group.clone(), nodes.map(|node| node.address.clone()).collect::<Vec<_>>());
+    let nodes: Vec<String> = explanation.facts.nodes_up().iter().map(|node| node.address.clone()).collect();
     for at in nodes {
         let results = match (&args.node_user, address(&at)) {
             (Some(user), Ok(place)) => {
@@ -38,59 +35,50 @@ pub(super) async fn check(explanation: &mut Explanation, args: &DoctorArgs) {
                     ..args.connect.clone()
                 };
                 match connect.client() {
-                    Ok(mut client) => ask(&mut client, &group, &at).await,
+                    Ok(mut client) => ask(&mut client, &explanation.facts, &at).await,
                     Err(_) => None,
                 }
             }
             (None, _) | (_, Err(_)) => None,
         };
         match results {
-            Some(results) => {
-                let server = &explanation.facts.primary.server;
-                let by_field = |finding: Finding| match server.remedy_by_field(&finding.check) {
-                    Some(remedy) => Finding { remedy: remedy.to_owned(), command: String::new(), ..finding },
-                    None => finding,
-                };
-                add(&mut explanation.checkup, results.map(|finding| finding.map(by_field)));
-            }
+            Some(results) => add(&mut explanation.checkup, results),
             None => explanation.checkup.not_checked += CHECKS,
         }
     }
 }
 
 /// `None` if the node can't be asked.
-async fn ask(client: &mut Client, group: &str, at: &str) -> Option<[Option<Finding>; CHECKS]> {
+async fn ask(client: &mut Client, facts: &Facts, at: &str) -> Option<[Option<Finding>; CHECKS]> {
     let guard = match setting(client, "min-replicas-to-write").await {
         Some(value) => value,
         None => setting(client, "min-slaves-to-write").await?,
     };
     let appends = setting(client, "appendonly").await?;
     let saves = setting(client, "save").await?;
-    let finding = |check: &str, title: &str, why: String, remedy: &str, command: String| Finding {
-        group: group.to_owned(),
+    let finding = |check: &str, title: &str, why: String, (remedy, command): (String, String)| Finding {
+        group: facts.group.clone(),
         check: check.to_owned(),
         severity: Severity::Advice,
         title: title.to_owned(),
         why,
-        remedy: remedy.to_owned(),
+        remedy,
         command,
         short: String::new(),
     };
-    let set = |words: &str| format!("{} config set {words}", redis_cli(at));
     let unguarded = (guard == "0").then(|| {
         let why = format!("min-replicas-to-write is 0 on {at}. If it is cut off as the primary, it takes writes that are lost.");
         let title = "A primary that is cut off takes writes";
-        finding("cut-off-primary", title, why, "Set it to 1:", set("min-replicas-to-write 1"))
+        finding("cut-off-primary", title, why, facts.guard_writes())
     });
     let unsaved = (appends == "no" && saves.is_empty()).then(|| {
         let why = format!("{at} saves nothing to its disk: appendonly is no, and save is empty.");
         let title = "A restart of the whole group loses all data";
-        finding("persistence", title, why, "Turn on the append-only file:", set("appendonly yes"))
+        finding("persistence", title, why, facts.turn_on_persistence())
     });
     let missing = missing_right(client).await.map(|(user, right)| {
         let why = format!("The daemon's user '{user}' lacks the right +{right} on {at}.");
-        let command = format!("{} acl setuser {user} \"+{right}\"", redis_cli(at));
-        finding("rights", "A failover or switchover could fail", why, "Grant it:", command)
+        finding("rights", "A failover or switchover could fail", why, facts.grant(&user, &right))
     });
     Some([unguarded, unsaved, missing])
 }

@@ -6,10 +6,11 @@ use std::collections::BTreeMap;
 
 use super::Failure;
 use super::source::Source;
-use crate::protocol::info::fields;
+use crate::protocol::info::{Info, fields};
 use crate::protocol::resp::Reply;
 use crate::types::explanation::{
-    Activity, Daemon, Explanation, Facts, Node, Obstacle, Preference, Replica, Server, Writes,
+    Access, Activity, Daemon, Explanation, Facts, Node, Obstacle, Preference, Replica, Server, WriteRefusal,
+    Writes,
 };
 use crate::types::text::with_port;
 
@@ -56,6 +57,11 @@ pub(super) async fn explain(source: &mut Source, group: Option<&str>) -> Result<
     let id = source.ask(&["SENTINEL", "MYID"]).await?.ok();
     let id = id.as_ref().and_then(Reply::text).unwrap_or_default().to_owned();
     let own = Daemon { address: source.at.clone(), id, ..Daemon::default() };
+    let info = source.ask(&["INFO", "sentinel"]).await?.ok();
+    let is_tilted = info
+        .as_ref()
+        .and_then(Reply::text)
+        .is_some_and(|text| field(text.as_bytes(), "sentinel_tilt") == Some("1"));
     let mut found = Vec::new();
     for primary in primaries {
         let name = primary.text("name").to_owned();
@@ -67,7 +73,12 @@ pub(super) async fn explain(source: &mut Source, group: Option<&str>) -> Result<
         let peers = list(source, &["SENTINEL", "SENTINELS", &name]).await?;
         let infos = source.ask(&["SENTINEL", "INFO-CACHE", &name]).await?.ok();
         let quorum = source.ask(&["SENTINEL", "CKQUORUM", &name]).await?.err();
-        found.push(Explanation::new(facts(&primary, &replicas, &peers, infos.as_ref(), quorum, &own)));
+        let mut facts = facts(&primary, &replicas, &peers, infos.as_ref(), quorum, &own);
+        facts.access = source.access.clone();
+        facts
+            .problems
+            .extend(is_tilted.then(|| "This Sentinel is in TILT, and starts no failover".to_owned()));
+        found.push(Explanation::new(facts));
     }
     Ok(found)
 }
@@ -103,6 +114,10 @@ fn facts(
     let node = |row: &Fields, offset: Option<u64>| Node {
         address: row.address(),
         down: row.has_flag("s_down"),
+        down_since: before(row.number("s-down-time")),
+        refuses_login: false,
+        replies_with_errors: row.number("last-ping-reply").is_some_and(|age| age < LATE_REPLY)
+            && row.number("last-ok-ping-reply") > Some(2 * LATE_REPLY),
         last_reply: before(row.number("last-ok-ping-reply")),
         ping_us: None,
         slowest_ping_us: None,
@@ -118,6 +133,8 @@ fn facts(
         Writes::Down { since: before(primary.number("last-ok-ping-reply")) }
     } else if primary.text("role-reported") == "slave" {
         Writes::NotPrimary
+    } else if let Some(cause) = info(primary).and_then(Info::parse).and_then(|info| WriteRefusal::of(&info)) {
+        Writes::Refused { cause }
     } else {
         Writes::Yes { since: before(primary.number("role-reported-time")), exact: false }
     };
@@ -146,6 +163,7 @@ fn facts(
                 priority,
                 behind: own_offset.zip(offset).map(|(own, offset)| own.saturating_sub(offset)),
                 online: false,
+                contact_at: None,
                 linked: row.text("master-link-status") == "ok",
                 obstacle,
                 preferred: None,
@@ -210,6 +228,7 @@ fn facts(
         requested: None,
         missing_rights: Vec::new(),
         refusals: Vec::new(),
+        access: Access::default(),
     }
 }
 

@@ -4,8 +4,9 @@ use super::args::ConnectArgs;
 use super::{Failure, sentinel};
 use crate::link::client::{Client, Error};
 use crate::protocol::resp::Reply;
-use crate::types::explanation::Explanation;
+use crate::types::explanation::{Access, Explanation};
 use crate::types::history::FailoverRecord;
+use crate::types::text::with_port;
 
 pub(super) struct Source {
     client: Client,
@@ -13,12 +14,21 @@ pub(super) struct Source {
     pub(super) at: String,
     /// The daemon is a redis-sentinel or valkey-sentinel: it doesn't support SENTINEL EXPLAIN.
     pub(super) is_genuine: bool,
+    /// How this command reaches it. A genuine Sentinel doesn't tell that, nor whether its data nodes need a password.
+    pub(super) access: Access,
 }
 
 impl Source {
     pub(super) fn new(connect: &ConnectArgs) -> Result<Self, Failure> {
         let (host, port) = connect.address()?;
-        Ok(Self { client: connect.client()?, at: format!("{host}:{port}"), is_genuine: false })
+        let client = connect.client()?;
+        let files = [("--cacert", &connect.cacert), ("--cert", &connect.cert), ("--key", &connect.key)];
+        let files = files
+            .into_iter()
+            .filter_map(|(option, path)| Some((option.to_owned(), path.as_ref()?.display().to_string())));
+        let tls = connect.cacert.as_ref().map(|_| files.collect());
+        let access = Access { daemon_password: !client.passwords.is_empty(), tls, ..Access::default() };
+        Ok(Self { client, at: with_port(&host, port), is_genuine: false, access })
     }
 
     /// Sends a command. The inner error is the daemon's error reply. The outer error is a failure of the

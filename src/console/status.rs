@@ -4,7 +4,7 @@ use super::args::{Output, StatusArgs};
 use super::source::Source;
 use super::table::{Terminal, sentence};
 use super::{Exit, Failure, history};
-use crate::types::explanation::{Explanation, Fleet, Obstacle, Row, Status, short_span, size};
+use crate::types::explanation::{Explanation, Fleet, Obstacle, Row, Status, shell_word, short_span, size};
 use crate::types::history::FailoverRecord;
 
 /// Groups that are listed without `--all`, unless more need attention.
@@ -87,8 +87,8 @@ fn all(
 /// Groups that need attention come first, all others by name.
 const fn place(status: Status) -> u8 {
     match status {
-        Status::NoPrimary | Status::FailingOver | Status::AtRisk => 0,
-        Status::NewPrimary | Status::Advice | Status::Ok | Status::Unknown => 1,
+        Status::NoPrimary | Status::FailingOver | Status::AtRisk | Status::Unknown => 0,
+        Status::NewPrimary | Status::Advice | Status::Ok => 1,
     }
 }
 
@@ -135,7 +135,7 @@ fn one(explanation: &Explanation, terminal: &mut Terminal) -> Result<(), Failure
     terminal.columns(&rows, &[])?;
     if !explanation.remedies.is_empty() {
         terminal.line("")?;
-        terminal.line(&format!("vedette explain {} says why, and what helps.", facts.group))?;
+        terminal.line(&format!("vedette explain {} says why, and what helps.", shell_word(&facts.group)))?;
     }
     let note = sentence(&explanation.note, facts.now);
     if explanation.status == Status::AtRisk && !note.is_empty() {

@@ -27,7 +27,7 @@ impl Terminal {
 
     /// Writes a line.
     pub(super) fn line(&mut self, text: &str) -> io::Result<()> {
-        writeln!(self.out, "{}", text.trim_end())
+        writeln!(self.out, "{}", printable(text.trim_end()))
     }
 
     /// Writes a line in the colour of `tone`.
@@ -39,7 +39,7 @@ impl Terminal {
             Tone::Failure => "\x1b[31m",
         };
         if self.color && !code.is_empty() {
-            writeln!(self.out, "{code}{}\x1b[0m", text.trim_end())
+            writeln!(self.out, "{code}{}\x1b[0m", printable(text.trim_end()))
         } else {
             self.line(text)
         }
@@ -58,10 +58,14 @@ impl Terminal {
     pub(super) fn commands(&mut self, indent: usize, text: &str) -> io::Result<()> {
         for command in text.lines() {
             // A quoted word is never broken.
-            let mut quoted = false;
+            let mut quote = None;
             let mark = |letter: char| {
-                quoted ^= letter == '"';
-                if quoted && letter == ' ' { NO_BREAK } else { letter }
+                match quote {
+                    None if letter == '"' || letter == '\'' => quote = Some(letter),
+                    Some(open) if letter == open => quote = None,
+                    Some(_) | None => {}
+                }
+                if quote.is_some() && letter == ' ' { NO_BREAK } else { letter }
             };
             let text: String = command.chars().map(mark).collect();
             let lines = wrap(&text, WIDTH - indent - 4);
@@ -163,10 +167,23 @@ pub(super) fn day(unix_ms: u64) -> String {
     local(unix_ms).map_or_else(String::new, |at| at.strftime(form(&at)).to_string())
 }
 
-/// Breaks a text between words.
+/// Writes as escapes what a terminal would interpret. Names and replies come from other programs.
+fn printable(text: &str) -> String {
+    let reorders = |letter| matches!(letter, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    let show = |letter: char| {
+        if letter.is_control() || reorders(letter) {
+            letter.escape_default().to_string()
+        } else {
+            letter.to_string()
+        }
+    };
+    text.chars().map(show).collect()
+}
+
+/// Breaks a text between words, and makes it printable.
 pub(super) fn wrap(text: &str, width: usize) -> Vec<String> {
     let mut lines = vec![String::new()];
-    for word in text.split(' ') {
+    for word in printable(text).split(' ') {
         let Some(line) = lines.last_mut() else { continue };
         if line.is_empty() {
             line.push_str(word);
@@ -209,6 +226,19 @@ pub(super) mod tests {
         pub(in crate::console) fn text(&self) -> String {
             String::from_utf8(self.0.borrow().clone()).unwrap()
         }
+    }
+
+    #[test]
+    fn escape_sequences_stay_off_the_terminal_and_quoted_words_stay_whole() {
+        let paper = Paper::default();
+        let mut terminal = paper.terminal();
+        terminal.line("a\x1b[31m\u{9b}\n\u{202e}b").unwrap();
+        let name = format!("'{}'", "a \" ".repeat(30));
+        terminal.commands(0, &format!("vedette status {name}")).unwrap();
+        assert_eq!(
+            paper.text(),
+            format!("a\\u{{1b}}[31m\\u{{9b}}\\n\\u{{202e}}b\nvedette status \\\n  {name}\n")
+        );
     }
 
     #[test]

@@ -13,7 +13,7 @@ use super::switchover::Order;
 use crate::protocol::resp::Reply;
 use crate::protocol::role::Role;
 use crate::types::action::{Action, Actions};
-use crate::types::explanation::{Activity, Obstacle};
+use crate::types::explanation::{Activity, KubernetesNames, Obstacle, WriteRefusal};
 use crate::types::history::FailoverRecord;
 use crate::types::ids::{ClientId, ConnId, GroupId};
 use crate::types::objects::{Answered, Seen};
@@ -30,6 +30,10 @@ pub(crate) struct Plan {
     pub(crate) majority: usize,
     /// What prevents a failover although enough daemons are up.
     pub(crate) problems: Vec<String>,
+    /// The names of the group's objects on Kubernetes.
+    pub(crate) kubernetes: Option<KubernetesNames>,
+    /// Why clients don't reach a primary that works.
+    pub(crate) no_route: Option<WriteRefusal>,
 }
 
 /// A coordination. Methods that only one implementation needs do nothing by default.

@@ -5,26 +5,30 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::coordination::{Coordination, Plan};
-use super::monitor::changes;
+use super::monitor::{changes, requests};
 use super::select::Candidate;
 use super::state::State;
 use super::state::addresses::Address;
 use super::state::ballot::Ballot;
 use super::state::context::Context;
 use super::state::group::Group;
-use super::state::instance::Instance;
+use super::state::instance::{Instance, Kind};
 use crate::protocol::info::Info;
 use crate::protocol::role::Role;
 use crate::types::explanation::{
-    Activity, Daemon, Explanation, Facts, Node, Obstacle, Preference, Refusal, Replica, Requested, Server,
-    Uncounted, Writes,
+    Access, Activity, Daemon, Explanation, Facts, KubernetesNames, Node, Obstacle, Preference, Refusal,
+    Replica, Requested, Server, Uncounted, WriteRefusal, Writes,
 };
 use crate::types::ids::GroupId;
+use crate::types::input::Secret;
 use crate::types::text::with_port;
 use crate::types::time::Time;
 
 /// A reply that is overdue by this time is reported. Replies normally take milliseconds.
 const LATE_REPLY: Duration = Duration::from_secs(1);
+
+/// A node that refuses this daemon does so again within this time, as long as it runs.
+const ERROR_VALIDITY: Duration = Duration::from_secs(5);
 
 /// How long a hello from another daemon with this daemon's id is reported. Hellos come every two seconds.
 const OWN_ID_VALIDITY: Duration = Duration::from_secs(10);
@@ -48,7 +52,8 @@ pub(crate) fn explain(
 }
 
 fn facts(group: &Group, coordination: &dyn Coordination, cx: &Context<'_>) -> Facts {
-    let Plan { ranking, mut activity, majority, problems } = coordination.explain(group, cx);
+    let Plan { ranking, mut activity, majority, problems, kubernetes, no_route } =
+        coordination.explain(group, cx);
     if let Some(since) = cx.shared.tilt.since().filter(|_| activity != Activity::Observing) {
         activity = Activity::Tilt { until: (since + cx.shared.periods.tilt_period()).as_millis() };
     } else if let Some(since) = silent_since(&group.primary, cx).filter(|_| !group.primary.is_down())
@@ -61,7 +66,7 @@ fn facts(group: &Group, coordination: &dyn Coordination, cx: &Context<'_>) -> Fa
         now: cx.now.as_millis(),
         version: format!("vedette {}", env!("CARGO_PKG_VERSION")),
         epoch: group.config_epoch,
-        writes: writes(group, cx),
+        writes: writes(group, no_route, cx),
         activity,
         primary: node(group.current(), cx),
         replicas: replicas(group, ranking, cx),
@@ -79,6 +84,23 @@ fn facts(group: &Group, coordination: &dyn Coordination, cx: &Context<'_>) -> Fa
         requested: Some(&group.order.requested).filter(|asked| **asked != Requested::default()).cloned(),
         missing_rights: group.missing_rights.iter().map(|right| (*right).to_owned()).collect(),
         refusals: refusals(group, cx),
+        access: access(group, kubernetes, cx),
+    }
+}
+
+fn access(group: &Group, kubernetes: Option<KubernetesNames>, cx: &Context<'_>) -> Access {
+    let login = requests::auth(group, Kind::Primary, false, cx);
+    let has_file = |name| cx.shared.secrets.contains_key(&Secret::AuthPass(name));
+    Access {
+        node_password: login.is_some(),
+        password_file: has_file(Some(group.name.clone())) || has_file(None),
+        node_user: match login.as_deref() {
+            Some([_, user, _]) => Some(String::from_utf8_lossy(user).into_owned()),
+            Some(_) | None => None,
+        },
+        daemon_password: requests::auth(group, Kind::Peer, false, cx).is_some(),
+        tls: cx.shared.node.tls_files.clone(),
+        kubernetes,
     }
 }
 
@@ -125,9 +147,14 @@ fn ping_us(instance: &Instance, cx: &Context<'_>) -> Option<u64> {
 
 fn node(instance: &Instance, cx: &Context<'_>) -> Node {
     let data = instance.data();
+    let failing = cx.shared.links.get(instance.link).filter(|link| link.silent_since().is_some());
+    let is_recent = |at| cx.now.since(at) < ERROR_VALIDITY;
     Node {
         address: shown(&instance.address, cx),
         down: instance.is_down(),
+        down_since: instance.down_since.map(Time::as_millis),
+        refuses_login: failing.is_some_and(|link| link.refused_on.is_some() && is_recent(link.refused_at)),
+        replies_with_errors: failing.is_some_and(|link| link.pong_at > link.ok_at && is_recent(link.pong_at)),
         last_reply: last_reply(instance, cx),
         ping_us: ping_us(instance, cx),
         slowest_ping_us: cx
@@ -144,7 +171,7 @@ fn node(instance: &Instance, cx: &Context<'_>) -> Node {
     }
 }
 
-fn writes(group: &Group, cx: &Context<'_>) -> Writes {
+fn writes(group: &Group, no_route: Option<WriteRefusal>, cx: &Context<'_>) -> Writes {
     let current = group.current();
     if current.address.port == 0 {
         return Writes::Unknown;
@@ -169,6 +196,9 @@ fn writes(group: &Group, cx: &Context<'_>) -> Writes {
     }
     if data.loading || data.loading_since.is_some() {
         return Writes::Loading { since: data.loading_since.map(Time::as_millis) };
+    }
+    if let Some(cause) = data.write_refusal.clone().or(no_route) {
+        return Writes::Refused { cause };
     }
     Writes::Yes { since: Some(data.role_at.as_millis()), exact: group.generation > 0 }
 }
@@ -198,6 +228,7 @@ fn replicas(group: &Group, ranking: Vec<(Candidate, Option<Obstacle>)>, cx: &Con
             node,
             priority: candidate.priority,
             linked: instance.data().is_some_and(|data| data.link_up),
+            contact_at: instance.data().and_then(|data| data.primary_contact_at).map(Time::as_millis),
             obstacle: obstacle.or(never),
             preferred,
         })

@@ -54,6 +54,22 @@ pub(crate) fn best(candidates: &[Candidate]) -> Option<&Candidate> {
 type Rank = (bool, (Holding, bool), (bool, bool), u32, Reverse<u64>, (bool, String, String));
 
 impl Candidate {
+    /// A node that has reported nothing.
+    pub(crate) const fn unknown(name: String) -> Self {
+        Self {
+            name,
+            run_id: String::new(),
+            stray: false,
+            followed: false,
+            holding: Holding::Nothing,
+            lags: false,
+            refuses: false,
+            priority: 100,
+            offset: 0,
+            is_excluded: true,
+        }
+    }
+
     pub(crate) const fn is_eligible(&self) -> bool {
         !self.is_excluded && self.priority != 0
     }

@@ -228,7 +228,7 @@ fn message(form: MessageForm, batch: &Notice) -> String {
     let text = lines.join("\n");
     match form {
         MessageForm::Json => json!({ "text": text, "failovers": failovers, "checks": checks }),
-        MessageForm::Slack => json!({ "text": text }),
+        MessageForm::Slack => json!({ "text": without_markup(&text) }),
         MessageForm::Alertmanager => {
             let now = Timestamp::now();
             let failovers = failovers.iter().flat_map(|record| failover_alerts(record, now));
@@ -236,6 +236,11 @@ fn message(form: MessageForm, batch: &Notice) -> String {
         }
     }
     .to_string()
+}
+
+/// Keeps a name from becoming a mention or a link. Mattermost also takes a bare `@channel` for a mention.
+fn without_markup(text: &str) -> String {
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('@', "@\u{200b}")
 }
 
 /// The alerts about a failover. A new primary resolves `VedetteFailoverFailed`.
@@ -281,6 +286,11 @@ fn ends_at(is_firing: bool, now: Timestamp) -> String {
 mod tests {
     use super::*;
     use crate::types::history::Reason;
+
+    #[test]
+    fn a_name_is_no_mention_in_a_chat() {
+        assert_eq!(without_markup("<!channel> & @all"), "&lt;!channel&gt; &amp; @\u{200b}all");
+    }
 
     #[test]
     fn a_new_primary_ends_the_alert_that_there_was_none() {

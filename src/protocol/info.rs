@@ -58,7 +58,37 @@ pub(crate) struct Info<'a> {
     pub(crate) appends: bool,
     /// It writes its append-only file anew, or will as soon as it can.
     pub(crate) rewrites: bool,
+    /// Primaries: how many replicas count for `min-replicas-to-write`. `None` if that is 0.
+    pub(crate) good_replicas: Option<usize>,
+    /// How many writes it has refused with NOREPLICAS.
+    pub(crate) refused_for_replicas: u64,
+    pub(crate) memory: Memory<'a>,
     persistent: bool,
+}
+
+/// What decides whether a server has memory for a write.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct Memory<'a> {
+    /// `maxmemory` in bytes; 0 means no limit.
+    pub(crate) limit: u64,
+    used: u64,
+    not_counted: u64,
+    policy: &'a str,
+    has_expiring_keys: bool,
+}
+
+impl Memory<'_> {
+    /// The bytes that the server compares with the limit.
+    pub(crate) const fn counted(&self) -> u64 {
+        self.used.saturating_sub(self.not_counted)
+    }
+
+    /// Whether the limit is exceeded, and none of the `keys` can be evicted.
+    pub(crate) fn is_exhausted(&self, keys: u64) -> bool {
+        let can_evict = self.policy.starts_with("allkeys") && keys > 0
+            || self.policy.starts_with("volatile") && self.has_expiring_keys;
+        self.limit > 0 && self.counted() > self.limit && !can_evict
+    }
 }
 
 /// A replica that its primary lists.
@@ -113,11 +143,22 @@ impl<'a> Info<'a> {
                 "aof_enabled" => info.appends = value != "0",
                 "aof_rewrite_in_progress" | "aof_rewrite_scheduled" => info.rewrites |= value != "0",
                 "rdb_last_load_keys_loaded" => info.persistent = value != "0",
+                "min_slaves_good_slaves" => info.good_replicas = value.parse().ok(),
+                "errorstat_NOREPLICAS" => {
+                    info.refused_for_replicas = value.trim_start_matches("count=").parse().unwrap_or(0);
+                }
+                "maxmemory" => info.memory.limit = value.parse().unwrap_or(0),
+                "maxmemory_policy" => info.memory.policy = value,
+                "used_memory" => info.memory.used = value.parse().unwrap_or(0),
+                "mem_not_counted_for_evict" => info.memory.not_counted = value.parse().unwrap_or(0),
                 _ => {
                     if info.replicas.len() < MAX_REPLICAS {
                         info.replicas.extend(replica(key, value));
                     }
-                    info.keys = info.keys.saturating_add(keys(key, value).unwrap_or(0));
+                    if let Some(keys) = keys(key, value) {
+                        info.keys = info.keys.saturating_add(keys);
+                        info.memory.has_expiring_keys |= !value.contains(",expires=0,");
+                    }
                 }
             }
         }

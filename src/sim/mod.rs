@@ -5,6 +5,8 @@
 //! every event. After the last fault the fleet must recover. The same seed always gives the same run, so a
 //! run that fails is repeated with a trace; without one it takes milliseconds.
 
+#[cfg(test)]
+mod claims;
 mod disk;
 mod facts;
 #[cfg(test)]

@@ -110,6 +110,8 @@ pub struct Pod {
     pub node: String,
     /// It has a deletion timestamp or the annotation [`LEAVING`]: it gives its role to another Pod.
     pub deleting: bool,
+    /// Its condition `Ready` is false, so it is no endpoint of a Service.
+    pub unready: bool,
     /// It has ended (`Succeeded` or `Failed`) and won't run again.
     pub over: bool,
     /// Its containers, as the kubelet last reported them.
@@ -158,6 +160,8 @@ pub struct Service {
     pub port: Option<TargetPort>,
     /// It has no address of its own; its DNS name resolves to its Pods.
     pub headless: bool,
+    /// `publishNotReadyAddresses`.
+    pub publishes_unready: bool,
     /// Creation time, in seconds since 1970.
     pub created: i64,
     /// The field manager that last changed the selector. Only shown in messages.

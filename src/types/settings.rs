@@ -167,6 +167,10 @@ pub struct Node {
     pub misread_numbers: super::misread::MisreadNumbers,
     /// The configuration file was not writable at the start.
     pub file_refused: bool,
+    /// With `tls-replication`: the files for outgoing connections, by the options of redis-cli that take them.
+    pub tls_files: Option<BTreeMap<String, String>>,
+    /// `vedette namespace`. Empty without Kubernetes.
+    pub namespace: String,
 }
 
 /// Settings for the coordination by Kubernetes Leases.

@@ -11,6 +11,7 @@ mod k8s;
 mod support;
 
 mod clients;
+mod drills;
 mod field;
 mod fleets;
 mod guides;

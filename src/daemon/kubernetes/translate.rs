@@ -66,6 +66,11 @@ impl IntoObject for api::Pod {
             outside: annotations.remove(OUTSIDE),
             node: spec.node_name.unwrap_or_default(),
             deleting: self.metadata.deletion_timestamp.is_some() || annotations.contains_key(LEAVING),
+            unready: status
+                .conditions
+                .iter()
+                .flatten()
+                .any(|one| one.type_ == "Ready" && one.status != "True"),
             over: matches!(status.phase.as_deref(), Some("Succeeded" | "Failed")),
             containers: containers.collect(),
             name: self.metadata.name.unwrap_or_default(),
@@ -115,6 +120,7 @@ impl IntoObject for api::Service {
             selector: spec.selector.unwrap_or_default(),
             port,
             headless: spec.cluster_ip.as_deref() == Some("None"),
+            publishes_unready: spec.publish_not_ready_addresses == Some(true),
             created,
             manager,
             deleting: self.metadata.deletion_timestamp.is_some(),

@@ -1,22 +1,61 @@
 //! What the coordination by Leases knows about a group, for its explanation.
 
 use super::failover::{Step, preview};
+use super::service::leading_service;
 use super::state::Leases;
 use super::{commands, node_status};
 use crate::engine::coordination::Plan;
+use crate::engine::monitor::access;
 use crate::engine::select::Candidate;
+use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
 use crate::protocol::resp::Reply;
-use crate::types::explanation::{Activity, Obstacle};
-use crate::types::time::Time;
+use crate::types::explanation::{Activity, KubernetesNames, Obstacle, WriteRefusal};
+use crate::types::objects::POD_KEY;
 
-pub(super) fn explain(fleet: &Leases, group: &Group, now: Time) -> Plan {
+pub(super) fn explain(fleet: &Leases, group: &Group, cx: &Context<'_>) -> Plan {
+    let ranking = ranking(fleet, group);
+    let could_promote = ranking.iter().any(|(candidate, _)| candidate.is_eligible());
+    let leased = fleet.groups.get(&group.id);
+    let pods = leased.into_iter().flat_map(|leased| leased.pods.values());
+    let names = KubernetesNames {
+        namespace: cx.shared.node.namespace.clone(),
+        service: group.service.clone(),
+        pods: pods.map(|pod| (pod.shown.clone(), pod.pod.clone())).collect(),
+        pending_pods: leased.into_iter().flat_map(|leased| leased.pending_pods.values().cloned()).collect(),
+        fleet_size: fleet.config.size,
+    };
     Plan {
-        ranking: ranking(fleet, group),
-        activity: activity(fleet, group).unwrap_or(Activity::Watching),
+        ranking,
+        activity: activity(fleet, group).unwrap_or_else(|| without_claim(group, could_promote, cx)),
         majority: fleet.config.size / 2 + 1,
-        problems: commands::obstacles(fleet, group, now).1,
+        problems: commands::obstacles(fleet, group, cx.now).1,
+        kubernetes: Some(names),
+        no_route: no_endpoint(fleet, group),
     }
+}
+
+/// What the member waits for while no member holds the group's Lease.
+fn without_claim(group: &Group, could_promote: bool, cx: &Context<'_>) -> Activity {
+    if !group.primary.is_down() {
+        Activity::Watching
+    } else if access::is_own_fault(group, cx) {
+        Activity::Refused
+    } else if group.odown_since.is_none() {
+        Activity::Agreeing { agree: group.daemons_reporting_down() }
+    } else if could_promote {
+        Activity::Running { step: "Waiting for the group's Lease".to_owned() }
+    } else {
+        Activity::NoReplica { until: None }
+    }
+}
+
+/// Reports that the Service selects a Pod that isn't ready.
+fn no_endpoint(fleet: &Leases, group: &Group) -> Option<WriteRefusal> {
+    let leased = fleet.groups.get(&group.id)?;
+    let service = leading_service(leased, &fleet.objects).filter(|service| !service.publishes_unready)?;
+    let pod = fleet.objects.pods.get(service.selector.get(POD_KEY)?).filter(|pod| pod.unready)?;
+    Some(WriteRefusal::Endpoint { service: service.name.clone(), pod: pod.name.clone() })
 }
 
 /// What is done for the group under its Lease. `None` if the Lease is free and nothing is to be done.
@@ -48,6 +87,9 @@ fn ranking(fleet: &Leases, group: &Group) -> Vec<(Candidate, Option<Obstacle>)> 
     };
     let statuses: Vec<_> = group.replicas.names().filter_map(status).collect();
     let mut all = preview(&statuses, lease);
+    // A former primary that is down has sent no INFO since it was replaced.
+    let unreported = group.replicas.names().filter(|name| statuses.iter().all(|(known, _)| known != *name));
+    all.extend(unreported.map(|name| (Candidate::unknown(name.clone()), Some(Obstacle::Silent))));
     for (candidate, obstacle) in &mut all {
         if let Some(down_since) = group.replicas.get(&candidate.name).and_then(|replica| replica.down_since) {
             *obstacle = Some(Obstacle::Down { since: Some(down_since.as_millis()) });

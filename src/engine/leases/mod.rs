@@ -172,7 +172,7 @@ impl Coordination for Leases {
     }
 
     fn explain(&self, group: &Group, cx: &Context<'_>) -> Plan {
-        explain::explain(self, group, cx.now)
+        explain::explain(self, group, cx)
     }
 
     fn history(&self, group: GroupId) -> Vec<FailoverRecord> {

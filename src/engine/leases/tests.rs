@@ -39,6 +39,7 @@ fn pod(number: usize) -> Object {
         outside: None,
         node: "one".to_owned(),
         deleting: false,
+        unready: false,
         over: false,
         containers: Vec::new(),
     })
@@ -53,6 +54,7 @@ fn service(number: usize) -> Object {
         selector: [("app".to_owned(), group(number))].into(),
         port: Some(TargetPort::Number(6379)),
         headless: false,
+        publishes_unready: false,
         created: 0,
         manager: "kubectl".to_owned(),
         deleting: false,

@@ -31,7 +31,7 @@ pub(crate) fn tls_failed(
     let user = state.users(id).into_iter().next();
     let (mut cx, groups) = state.split(now, out);
     if let Some(link) = cx.shared.links.get_mut(id).filter(|_| alive) {
-        link.refused_on = Some(conn);
+        (link.refused_on, link.refused_at) = (Some(conn), now);
     }
     let Some((group, which)) = user else { return };
     let Some(group) = groups.get(&group) else { return };
@@ -61,7 +61,7 @@ pub(crate) fn refused(group: &Group, which: &InstanceRef, conn: ConnId, text: &s
     let Some(instance) = group.get(which) else { return };
     let (link, kind) = (instance.link, instance.kind);
     if let Some(link) = cx.shared.links.get_mut(link) {
-        link.refused_on = Some(conn);
+        (link.refused_on, link.refused_at) = (Some(conn), cx.now);
         if kind != Kind::Peer
             && is_wrong_password(text)
             && requests::has_former_password(group, cx)

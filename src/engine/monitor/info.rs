@@ -10,6 +10,7 @@ use super::{fast_down, former, holdings, lineage, reboot, requests, returned, ro
 use crate::engine::state::addresses::{Address, Lookup, address};
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
+use crate::engine::state::instance::DataNode;
 use crate::engine::state::instance::InstanceRef;
 use crate::engine::state::registry;
 use crate::protocol::hello::is_run_id;
@@ -17,6 +18,7 @@ use crate::protocol::info::{Info, ListedReplica, MAX_REPLICAS};
 use crate::protocol::resp::Reply;
 use crate::protocol::role::{Role, RoleReport};
 use crate::types::action::Level;
+use crate::types::explanation::WriteRefusal;
 use crate::types::time::Time;
 
 /// Longest INFO that is kept for SENTINEL INFO-CACHE. A server with many replicas and databases has 10 kB.
@@ -39,6 +41,7 @@ pub(crate) fn on_info_reply(
     // A copy, because the received bytes are part of a larger buffer.
     data.info_text = (bytes.len() <= MAX_KEPT_INFO).then(|| Bytes::copy_from_slice(bytes));
     data.loading = info.loading;
+    note_write_refusal(data, &info);
     data.replication.report(links(&info), cx.now);
     if let Some(count) = info.full_syncs {
         data.full_syncs.note(count, cx.now);
@@ -94,6 +97,17 @@ pub(crate) fn on_info_reply(
         InstanceRef::Replica(_) | InstanceRef::Peer(_) => {}
     }
     reported
+}
+
+/// INFO doesn't say how many replicas a primary needs. It has too few if it has refused a write since the last INFO, and
+/// has no more replicas than it had then.
+fn note_write_refusal(data: &mut DataNode, info: &Info<'_>) {
+    let present = info.good_replicas.map(|good| (info.refused_for_replicas, good));
+    let compared = present.zip(std::mem::replace(&mut data.refused_for_replicas, present));
+    let too_few = compared
+        .filter(|((count, good), (count_before, good_before))| count > count_before && good <= good_before);
+    let refusal = WriteRefusal::of(info).or(too_few.map(|((_, good), _)| WriteRefusal::Replicas { good }));
+    data.write_refusal = refusal.filter(|_| info.role == Some(Role::Primary));
 }
 
 /// Its replication links: how many are up, and how many there are.

@@ -275,6 +275,10 @@ fn info_due(group: &Group, instance: &Instance, cx: &Context<'_>) -> Option<Time
     if in_role && group.duties.discover && data.replication.is_forming(cx.now) {
         period = period.min(FAST_INFO);
     }
+    // People wait for the end of this outage.
+    if data.write_refusal.is_some() {
+        period = period.min(FAST_INFO);
+    }
     // The roles of all nodes show who has replaced a primary that reports itself as a replica.
     let is_demoted = group.primary.data().is_some_and(|data| data.role == Role::Replica);
     if is_demoted && group.primary_confirmed {

@@ -144,6 +144,12 @@ pub(crate) struct Group {
 }
 
 impl Group {
+    /// The daemons for which the primary is down, this one included.
+    pub(crate) fn daemons_reporting_down(&self) -> usize {
+        let peers = self.peers.values().filter_map(Instance::peer).filter(|peer| peer.reports_down);
+        peers.count() + usize::from(self.primary.is_down())
+    }
+
     /// The instance whose address clients are given: from state reconf_slaves on, the promoted replica.
     pub(crate) fn current(&self) -> &Instance {
         if let Some(failover) = &self.failover

@@ -14,6 +14,7 @@ use super::replication::Replication;
 use super::signs::Sign;
 use crate::protocol::history::{History, ReplId};
 use crate::protocol::role::Role;
+use crate::types::explanation::WriteRefusal;
 use crate::types::time::Time;
 
 /// What an instance is by the configuration of its group, whatever it reports.
@@ -144,6 +145,10 @@ pub(crate) struct DataNode {
     pub(crate) history: Option<History>,
     /// The history that it held when it last reported itself as a replica.
     pub(crate) replica_history: Option<ReplId>,
+    /// Primaries: why it refuses writes, by its last INFO.
+    pub(crate) write_refusal: Option<WriteRefusal>,
+    /// How many writes it had refused with NOREPLICAS at its last INFO, and how many replicas counted.
+    pub(crate) refused_for_replicas: Option<(u64, usize)>,
     /// It is loading its data.
     pub(crate) loading: bool,
     /// Since when it answers PING with LOADING.
@@ -198,6 +203,8 @@ impl DataNode {
             rebooted_at: None,
             restarted: false,
             loaded_at: None,
+            write_refusal: None,
+            refused_for_replicas: None,
             history: None,
             replica_history: None,
             loading: false,

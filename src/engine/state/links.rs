@@ -142,6 +142,7 @@ pub(crate) struct Link {
     /// The connection on which the node last refused this daemon, because of its certificate, credentials or
     /// rights.
     pub(crate) refused_on: Option<ConnId>,
+    pub(crate) refused_at: Time,
     pub(crate) password: PasswordChoice,
     /// The node has sent an acceptable reply.
     pub(crate) was_ok: bool,
@@ -167,6 +168,7 @@ impl Link {
             ok_at: now,
             pong_at: now,
             refused_on: None,
+            refused_at: now,
             password: PasswordChoice::default(),
             was_ok: false,
             slowest: Longest::default(),

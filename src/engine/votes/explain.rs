@@ -19,6 +19,8 @@ pub(super) fn explain(group: &Group, cx: &Context<'_>) -> Plan {
         activity: activity(group, could_promote, cx),
         majority: group.majority(),
         problems: Vec::new(),
+        kubernetes: None,
+        no_route: None,
         ranking,
     }
 }
@@ -41,8 +43,7 @@ fn activity(group: &Group, could_promote: bool, cx: &Context<'_>) -> Activity {
         return Activity::Refused;
     }
     let Some(turn_at) = group.turn_at.filter(|_| group.odown_since.is_some()) else {
-        let agree = group.peers.values().filter_map(Instance::peer).filter(|peer| peer.reports_down).count();
-        return Activity::Agreeing { agree: agree + 1 };
+        return Activity::Agreeing { agree: group.daemons_reporting_down() };
     };
     let next_attempt = group.attempt_at.map(|at| turns::next_attempt_at(group, at, cx));
     let until = next_attempt.map_or(turn_at, |at| at.max(turn_at)).as_millis();

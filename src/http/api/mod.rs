@@ -255,7 +255,9 @@ async fn explanation(
     let parameters = Parameters::of(query);
     let lost = Lost::parse(parameters.get("without").unwrap_or_default());
     let lost = lost.map_err(|text| Problem::invalid(&format!("without: {text}")))?;
-    Ok(json(&state.explain_one(&name).await?.facts.without(&lost)))
+    let facts = state.explain_one(&name).await?.facts;
+    facts.check_member(&lost).map_err(|text| Problem::not_found(&text))?;
+    Ok(json(&facts.without(&lost)))
 }
 
 /// What would make a failover fail, and advice

@@ -78,8 +78,8 @@ impl Report {
             was_never_linked: info.was_never_linked(),
             offset: info.offset(),
             lags: online.filter_map(|replica| Some((replica.host.to_owned(), replica.lag?))).collect(),
-            good_replicas: all.get("min_slaves_good_slaves").and_then(|count| count.parse().ok()),
-            data_bytes: number("used_memory").saturating_sub(number("mem_not_counted_for_evict")),
+            good_replicas: info.good_replicas,
+            data_bytes: info.memory.counted(),
             has_complete_file: info.appends && !info.rewrites,
             has_failed_rewrite: all.get("aof_last_bgrewrite_status") == Some(&"err"),
             ..Self::default()

@@ -9,6 +9,8 @@ mod run;
 #[cfg(test)]
 mod tests;
 #[cfg(test)]
+mod tests_answers;
+#[cfg(test)]
 mod tests_memory;
 #[cfg(test)]
 mod tests_observe;

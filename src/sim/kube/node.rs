@@ -216,6 +216,7 @@ impl World {
             outside: None,
             node: format!("node-{at}"),
             deleting: pod.deleting,
+            unready: false,
             over: false,
             containers: vec![container],
         };

@@ -40,6 +40,7 @@ pub(super) fn without_daemons(seed: u64, annotations: &[(&str, &str)]) -> World 
         selector: [("app".to_owned(), "redis".to_owned())].into(),
         port: Some(TargetPort::Number(6379)),
         headless: false,
+        publishes_unready: false,
         created: 0,
         manager: "kubectl".to_owned(),
         deleting: false,

@@ -4,6 +4,8 @@
 //! fact is checked against every invariant.
 
 mod administrator;
+#[cfg(test)]
+mod answers;
 mod boot;
 mod daemon;
 mod deliver;

@@ -4,7 +4,9 @@ use serde::{Deserialize, Serialize};
 
 use super::facts::{Activity, Facts, Obstacle, Writes};
 use super::findings::Finding;
+use super::outage::Outage;
 use super::remedies::Remedy;
+use super::replication::missing_member;
 use super::text::Text;
 use super::verdict::Severity;
 
@@ -42,9 +44,58 @@ fn answer(tone: Tone, title: Text, detail: Text, line: Text) -> Answer {
     Answer { tone, title, detail, line }
 }
 
+/// An answer to the first question that says why this daemon can't tell.
+fn unknown(why: &str) -> Answer {
+    let detail = Text::new(format!("From this daemon's view: {why}."));
+    answer(Tone::Warning, Text::new("Unknown"), detail, Text::new(format!("unknown: {why}")))
+}
+
 /// Can clients write?
 pub(super) fn writes(facts: &Facts) -> Answer {
+    let (at, known) = (&facts.primary.address, facts.daemons.len());
+    if let Some((other, count)) = facts.other_primary() {
+        return unknown(&format!(
+            "this daemon names {at} as the primary, but {count} of {known} daemons name {other}"
+        ));
+    }
+    match facts.outage() {
+        Some(Outage::Login) => {
+            return unknown(&format!("{at} runs, but refuses this daemon's password or certificate"));
+        }
+        Some(Outage::OwnView) => {
+            return unknown(&format!("{at} doesn't reply to this daemon, but {}", facts.others_view()));
+        }
+        Some(Outage::Isolated) => return unknown("this daemon reaches no data node and no other daemon"),
+        Some(Outage::NoQuorum | Outage::NoReplica | Outage::Overdue) | None => {}
+    }
+    let mut own = own_view(facts);
+    // The others may have chosen another primary.
+    if facts.daemons_up() < facts.majority && known > 1 {
+        let up = facts.daemons_up();
+        own.detail = own.detail.and(format!(" This is the view of a daemon that reaches {up} of {known}."));
+        own.line = own.line.and(format!(", as seen by a daemon that reaches {up} of {known}"));
+    }
+    own
+}
+
+/// Whether the node that this daemon has as the primary takes writes.
+fn own_view(facts: &Facts) -> Answer {
     let at = &facts.primary.address;
+    let good = facts
+        .primary
+        .server
+        .good_replicas
+        .filter(|good| *good < facts.replicas.len() && !facts.is_settling());
+    if let (Writes::Yes { .. }, Some(good)) = (&facts.writes, good) {
+        let why = format!("unless min-replicas-to-write is above {good}, the number of replicas in sync");
+        let title = Text::new(format!("Probably, to {at}"));
+        return answer(
+            Tone::Plain,
+            title,
+            Text::new(format!("Yes, {why}.")),
+            Text::new(format!("probably, to {at}, {why}")),
+        );
+    }
     match &facts.writes {
         Writes::Yes { since, exact } => {
             let (detail, line) = match since {
@@ -90,6 +141,15 @@ pub(super) fn writes(facts: &Facts) -> Answer {
             Text::new(format!("{at} is loading its data.")),
             Text::new(format!("no: {at} is loading its data")),
         ),
+        Writes::Refused { cause } => {
+            let why = cause.text(at);
+            answer(
+                Tone::Failure,
+                Text::new("No"),
+                Text::new(format!("By the last report, {why}.")),
+                Text::new(format!("no: {why}")),
+            )
+        }
         Writes::Unknown => answer(
             Tone::Plain,
             Text::new("Not known yet"),
@@ -101,10 +161,52 @@ pub(super) fn writes(facts: &Facts) -> Answer {
 
 /// What is vedette doing?
 pub(super) fn activity(facts: &Facts) -> Answer {
-    let both = |tone: Tone, title: Text, detail: Text| {
-        let line = title.clone().continued();
-        answer(tone, title, detail, line)
+    let waiting = |why: &str, detail: String| {
+        both(Tone::Warning, Text::new(format!("Waiting: {why}")), Text::new(detail))
     };
+    match facts.outage() {
+        Some(Outage::Login) => {
+            return waiting(
+                "the primary refuses this daemon",
+                "Its password or certificate is wrong.".to_owned(),
+            );
+        }
+        Some(Outage::OwnView) => {
+            return waiting("others still reach the primary", format!("{}.", facts.others_view()));
+        }
+        Some(Outage::Isolated) => {
+            return waiting("this daemon is cut off", "It can't start a failover.".to_owned());
+        }
+        Some(Outage::NoQuorum) if facts.activity != Activity::Observing => {
+            let why = facts.why_no_quorum();
+            let line = Text::new("unable to fail over: ").then(&Text::new(why.clone()).continued());
+            return answer(
+                Tone::Warning,
+                Text::new("Unable to fail over: no quorum"),
+                Text::new(format!("{why}.")),
+                line,
+            );
+        }
+        Some(Outage::NoReplica) if facts.all_fit_refuse() => {
+            return waiting("the replicas refuse SLAVEOF", "It keeps trying.".to_owned());
+        }
+        Some(Outage::NoReplica)
+            if !matches!(facts.activity, Activity::NoReplica { .. } | Activity::Observing) =>
+        {
+            return waiting("no replica may be promoted", "It keeps trying.".to_owned());
+        }
+        Some(Outage::NoQuorum | Outage::NoReplica | Outage::Overdue) | None => {}
+    }
+    step(facts)
+}
+
+fn both(tone: Tone, title: Text, detail: Text) -> Answer {
+    let line = title.clone().continued();
+    answer(tone, title, detail, line)
+}
+
+/// The present step of the daemon.
+fn step(facts: &Facts) -> Answer {
     match &facts.activity {
         Activity::Watching => watching(facts),
         Activity::Tilt { until } => both(
@@ -149,6 +251,11 @@ pub(super) fn activity(facts: &Facts) -> Answer {
                     Text::new("Next attempt in ").until(*until).and(", or as soon as a replica is fit."),
                     Text::new("waiting: no replica may be promoted; tries in ").until(*until),
                 ),
+                None if facts.is_genuine() => both(
+                    Tone::Warning,
+                    title,
+                    Text::new("Sentinel tries again after twice its failover-timeout."),
+                ),
                 None => both(Tone::Warning, title, Text::new("It acts as soon as a replica is fit.")),
             }
         }
@@ -192,6 +299,9 @@ fn watching(facts: &Facts) -> Answer {
     let (fit, replicas) = (facts.fit().count(), facts.replicas.len());
     let (up, known) = (facts.daemons_up(), facts.daemons.len());
     let detail = Text::new(format!("{fit} of {replicas} replicas are fit, {up} of {known} daemons are up."));
+    if let Some(loss) = facts.loss_by_failover().filter(|_| facts.could_fail_over()) {
+        return both(Tone::Warning, Text::new(format!("Watching; a failover would lose {loss}")), detail);
+    }
     if facts.could_fail_over() {
         return answer(
             Tone::Plain,
@@ -217,7 +327,7 @@ fn watching(facts: &Facts) -> Answer {
     } else {
         "the daemons disagree"
     };
-    let why = facts.problems.first().map_or(why, String::as_str);
+    let why = facts.api_problem().or(facts.problems.first()).map_or(why, String::as_str);
     answer(
         Tone::Plain,
         Text::new("Watching; a failover would fail"),
@@ -228,15 +338,11 @@ fn watching(facts: &Facts) -> Answer {
 
 /// What should you do?
 pub(super) fn advice(facts: &Facts, remedies: &[Remedy], findings: &[Finding]) -> Answer {
-    let down = matches!(facts.writes, Writes::Down { .. } | Writes::NotPrimary | Writes::Loading { .. });
-    if down
-        && matches!(facts.activity, Activity::NoReplica { .. } | Activity::Refused | Activity::Watching)
-        && let Some(remedy) = remedies.first()
-    {
-        let line = Text::new(remedy.short.clone()).continued();
-        return answer(Tone::Plain, Text::new(remedy.short.clone()), Text::new(remedy.because.clone()), line);
+    let action = |short: &str, why: &str| both(Tone::Warning, Text::new(short), Text::new(why));
+    if let Some(remedy) = remedies.first() {
+        return action(&remedy.short, &remedy.because);
     }
-    if down {
+    if facts.writes.lacks_primary() || facts.writes == Writes::Unknown && facts.problems.is_empty() {
         return answer(
             Tone::Plain,
             Text::new("Nothing yet"),
@@ -257,6 +363,12 @@ pub(super) fn advice(facts: &Facts, remedies: &[Remedy], findings: &[Finding]) -
             Text::new(fatal.short.clone()).continued(),
         );
     }
+    if let Some(finding) = findings.iter().find(|finding| finding.check == "replication") {
+        return action(&finding.short, &finding.why);
+    }
+    if let Some((short, why)) = missing_member(facts) {
+        return action(&short, &why);
+    }
     let (detail, line) = match findings.len() {
         0 => ("All checks passed.".to_owned(), "do nothing".to_owned()),
         1 => (
@@ -273,11 +385,14 @@ pub(super) fn advice(facts: &Facts, remedies: &[Remedy], findings: &[Finding]) -
 
 /// The group's note in the list of groups. Can be empty.
 pub(super) fn note(facts: &Facts, activity: &Answer, findings: &[Finding]) -> Text {
-    if matches!(facts.activity, Activity::NoReplica { .. }) {
+    if facts.outage() == Some(Outage::NoReplica) && !facts.all_fit_refuse() {
         return Text::new(format!("No replica may be promoted: {}", obstacles(facts)));
     }
-    if facts.activity != Activity::Watching {
+    if facts.activity != Activity::Watching || facts.outage().is_some() {
         return activity.title.clone();
+    }
+    if let Writes::Refused { cause } = &facts.writes {
+        return Text::new(format!("No writes: {}", cause.text(&facts.primary.address)));
     }
     match findings.first() {
         Some(finding) if finding.severity == Severity::Fails && facts.fit().next().is_none() => {

@@ -3,8 +3,10 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::commands::Access;
 use super::refusal::Refusal;
 use super::text::Moment;
+pub(super) use super::writes::{WriteRefusal, Writes};
 
 /// After a switch, the connections to the replicas are made again. Their INFO replies arrive within this time, in
 /// milliseconds.
@@ -67,6 +69,9 @@ pub struct Facts {
     /// Commands of this daemon that data nodes have refused within the last day, and not accepted since.
     #[serde(default)]
     pub refusals: Vec<Refusal>,
+    /// What the commands of remedies need.
+    #[serde(default)]
+    pub access: Access,
 }
 
 /// Who requested a switchover, and why. The caller supplies both; they are not verified.
@@ -77,40 +82,6 @@ pub struct Requested {
     pub by: String,
     /// The reason. Empty if none was given.
     pub why: String,
-}
-
-/// Whether clients can write.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
-#[serde(tag = "state", rename_all = "snake_case")]
-pub enum Writes {
-    /// The primary takes writes.
-    Yes {
-        /// Since when it is the primary. If `exact` is false, it has been the primary for longer: since
-        /// before this daemon began to monitor it.
-        since: Option<Moment>,
-        /// See `since`.
-        exact: bool,
-    },
-    /// A planned switchover holds back writes.
-    Held {
-        /// They are released at this time at the latest.
-        until: Moment,
-    },
-    /// The primary is silent, or down for this daemon.
-    Down {
-        /// Its last reply, if there was one.
-        since: Option<Moment>,
-    },
-    /// The node is up, and reports that it is a replica.
-    NotPrimary,
-    /// The node is loading its data.
-    Loading {
-        /// Since when.
-        since: Option<Moment>,
-    },
-    /// No node has replied yet, or no primary is known.
-    Unknown,
 }
 
 /// What the daemon does for a group.
@@ -225,6 +196,15 @@ pub struct Node {
     pub address: String,
     /// Whether it is subjectively down.
     pub down: bool,
+    /// Since when it is.
+    #[serde(default)]
+    pub down_since: Option<Moment>,
+    /// Whether it has just refused the daemon's password or certificate.
+    #[serde(default)]
+    pub refuses_login: bool,
+    /// Whether it runs, and answers PING with errors.
+    #[serde(default)]
+    pub replies_with_errors: bool,
     /// Its last valid reply to PING.
     pub last_reply: Option<Moment>,
     /// The time that its last PING took, in microseconds.
@@ -258,6 +238,12 @@ pub struct Server {
     pub guards_writes: Option<bool>,
     /// Its data are saved to the disk.
     pub persistent: Option<bool>,
+    /// It has an append-only file.
+    #[serde(default)]
+    pub appends: Option<bool>,
+    /// How many replicas count for `min-replicas-to-write`, if that is above 0.
+    #[serde(default)]
+    pub good_replicas: Option<usize>,
     /// The path of its configuration file.
     #[serde(default)]
     pub config_file: Option<String>,
@@ -275,6 +261,9 @@ pub struct Replica {
     pub behind: Option<u64>,
     /// Whether its link to the primary is up.
     pub linked: bool,
+    /// When it last received something from the primary, at the earliest.
+    #[serde(default)]
+    pub contact_at: Option<Moment>,
     /// Whether the primary lists it as a replica that is online.
     #[serde(default)]
     pub online: bool,
@@ -391,6 +380,18 @@ impl Facts {
     #[must_use]
     pub fn daemons_up(&self) -> usize {
         self.daemons.iter().filter(|daemon| !daemon.down).count()
+    }
+
+    /// Whether a redis-sentinel or valkey-sentinel reports.
+    pub(super) const fn is_genuine(&self) -> bool {
+        self.version.is_empty()
+    }
+
+    /// Another primary that a majority of the daemons report, and their number.
+    pub(super) fn other_primary(&self) -> Option<(&str, usize)> {
+        let named = || self.daemons.iter().filter_map(|daemon| daemon.other_primary.as_deref());
+        let counted = named().map(|primary| (primary, named().filter(|other| *other == primary).count()));
+        counted.max_by_key(|(_, count)| *count).filter(|(_, count)| *count >= self.majority)
     }
 
     /// Votes that a failover needs.

@@ -6,8 +6,10 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::addresses::is_loopback;
-use super::facts::{Activity, Daemon, Facts, Obstacle, Replica};
-use super::remedies::{daemon_cli, host, redis_cli, vedette_cli};
+use super::commands::host;
+use super::facts::{Activity, Daemon, Facts, Obstacle, Replica, Writes};
+use super::outage::Outage;
+use super::remedies::remedies;
 use super::text::span;
 use super::verdict::{Found, Severity, Verdict, advice, advice_with};
 use super::{addresses, servers};
@@ -63,9 +65,11 @@ pub struct Checkup {
 type Check = fn(&Facts) -> Verdict;
 
 const CHECKS: &[(&str, Check)] = &[
+    ("writes", writes),
     ("replicas", replicas),
     ("quorum", quorum),
     (Finding::AGREEMENT, agreement),
+    ("replication", super::replication::replication),
     ("stale-daemons", stale_daemons),
     ("spare-daemon", spare_daemon),
     ("hosts", hosts),
@@ -124,8 +128,8 @@ fn replicas(facts: &Facts) -> Verdict {
         }
         (_, Some(replica)) => {
             let at = &replica.node.address;
-            let command = format!("{} config set replica-priority 100", redis_cli(at));
-            (why, "Allow a replica to be promoted:".to_owned(), command, format!("Allow {at} to be promoted"))
+            let (remedy, command) = facts.set_on_nodes(&[&replica.node], "replica-priority", "100");
+            (why, remedy, command, format!("Allow {at} to be promoted"))
         }
         (Some(_), None) => {
             let remedy = "Start the replicas again, or repair their links to the primary.".to_owned();
@@ -160,32 +164,45 @@ pub fn why_not(facts: &Facts, replica: &Replica) -> String {
 }
 
 fn quorum(facts: &Facts) -> Verdict {
-    let (up, needed, known) = (facts.daemons_up(), facts.votes_needed(), facts.daemons.len());
-    if up >= needed && facts.problems.is_empty() {
+    if facts.has_quorum() {
         return Verdict::Passed;
     }
-    let down = facts.daemons.iter().find(|daemon| daemon.down);
-    let (why, remedy, short) = match (facts.problems.first(), down) {
-        (Some(problem), _) if up >= needed => {
-            (format!("{problem}."), "Repair this first.".to_owned(), format!("Repair {}", facts.group))
-        }
-        _ if needed > known => (
-            format!("{needed} daemons must agree, but only {known} are known."),
+    let missing = facts.missing_daemons();
+    let (remedy, short) = if facts.api_problem().is_some() || facts.daemons_up() >= facts.votes_needed() {
+        ("Repair this first.".to_owned(), format!("Repair {}", facts.group))
+    } else if facts.votes_needed() > facts.daemons.len() {
+        (
             format!("Start more daemons, or lower the quorum of {}.", facts.group),
             "Start more daemons".to_owned(),
-        ),
-        (_, Some(daemon)) => (
-            format!("{up} of {known} daemons are up; {needed} are needed."),
-            format!("Start {} again.", daemon.address),
-            format!("Start the daemon {} again", daemon.address),
-        ),
-        (_, None) => (
-            format!("{up} of {known} daemons are up; {needed} are needed."),
-            "Start more daemons.".to_owned(),
-            "Start more daemons".to_owned(),
-        ),
+        )
+    } else {
+        (format!("Start {missing} again."), format!("Start a missing daemon: {missing}"))
     };
-    let found = Found { title: "Too few daemons can agree", why, remedy, command: String::new(), short };
+    let (why, command) =
+        (format!("{}.", facts.why_no_quorum()), facts.kubectl(&["get", "pods", "-o", "wide"]));
+    Verdict::Found(Severity::Fails, Found { title: "Too few daemons can agree", why, remedy, command, short })
+}
+
+/// An outage is a finding, too.
+fn writes(facts: &Facts) -> Verdict {
+    if !facts.writes.lacks_primary() && !matches!(facts.writes, Writes::Refused { .. }) {
+        return if facts.writes == Writes::Unknown { Verdict::NotChecked } else { Verdict::Passed };
+    }
+    let is_uncertain = facts.outage().is_some_and(Outage::is_uncertain);
+    let title = if is_uncertain { "This daemon can't use the primary" } else { "Clients can't write" };
+    let found = match remedies(facts).into_iter().next() {
+        Some(best) => {
+            let remedy = if best.loses { format!("{} {}.", best.text, best.loss) } else { best.text };
+            Found { title, why: best.because, remedy, command: best.command, short: best.short }
+        }
+        None => Found {
+            title,
+            why: format!("{} doesn't work as a primary.", facts.primary.address),
+            remedy: "Wait for it, or for the failover.".to_owned(),
+            command: String::new(),
+            short: "Wait".to_owned(),
+        },
+    };
     Verdict::Found(Severity::Fails, found)
 }
 
@@ -216,8 +233,9 @@ fn stale_daemons(facts: &Facts) -> Verdict {
         facts.majority,
         facts.daemons.len()
     );
-    let command = vedette_cli(facts, &format!("reset {} --stale", facts.group));
-    advice_with("A daemon that is gone still counts", why, "Forget it on every daemon:", command)
+    let command =
+        if facts.is_genuine() { facts.reset_sentinels() } else { facts.vedette("reset", &["--stale"]) };
+    advice_with("A daemon that is gone still counts", why, ("Forget it on every daemon:".to_owned(), command))
 }
 
 fn spare_daemon(facts: &Facts) -> Verdict {
@@ -263,16 +281,19 @@ fn lone_quorum(facts: &Facts) -> Verdict {
         return Verdict::Passed;
     }
     let why = "The quorum is 1, so one daemon with a broken network starts failovers.".to_owned();
-    let command = format!("{} set {} quorum {}", daemon_cli(facts), facts.group, facts.majority);
-    advice_with("One daemon alone declares the primary down", why, "Raise it on every daemon:", command)
+    let command = facts.set_on_daemons("quorum", &facts.majority.to_string());
+    advice_with(
+        "One daemon alone declares the primary down",
+        why,
+        (format!("Raise it to {} on every daemon.", facts.majority), command),
+    )
 }
 
 fn rights(facts: &Facts) -> Verdict {
     let Some(right) = facts.missing_rights.first() else { return Verdict::Passed };
-    let at = &facts.primary.address;
-    let why = format!("The daemon's user lacks the right +{right} on the data nodes.");
-    let command = format!("{} acl setuser USER \"+{right}\"", redis_cli(at));
-    advice_with("Switchovers can lose writes", why, "Grant it on every data node:", command)
+    let user = facts.access.node_user.as_deref().unwrap_or("default");
+    let why = format!("The daemon's user '{user}' lacks the right +{right} on the data nodes.");
+    advice_with("Switchovers can lose writes", why, facts.grant(user, right))
 }
 
 fn refusals(facts: &Facts) -> Verdict {

@@ -27,6 +27,12 @@ pub struct Row {
     pub could_fail_over: bool,
     /// A short note about its state. Can be empty.
     pub note: Text,
+    /// What a person should do. Absent if nothing.
+    #[serde(default)]
+    pub action: Option<Text>,
+    /// Whether a failover would lose more than the writes of the last moment.
+    #[serde(default)]
+    pub loses_writes: bool,
 }
 
 /// The state of a data node, as the list of groups shows it.
@@ -61,7 +67,7 @@ pub enum Status {
     Advice,
     /// All is well.
     Ok,
-    /// Nothing is known yet.
+    /// Nothing is known yet, or this daemon can't tell whether clients can write.
     Unknown,
 }
 
@@ -99,7 +105,7 @@ fn can_write(rows: &[Row]) -> Answer {
         let count = down.len();
         let detail = match (first.since, count) {
             (Some(since), 1) => {
-                Text::new(format!("{} has no primary since ", first.group)).at(since).and(".")
+                Text::new(format!("{} takes no writes since ", first.group)).at(since).and(".")
             }
             _ => {
                 let names: Vec<&str> = down.iter().take(3).map(|row| row.group.as_str()).collect();
@@ -111,6 +117,11 @@ fn can_write(rows: &[Row]) -> Answer {
         let line =
             Text::new(if all == 1 { "no".to_owned() } else { format!("not to {count} of {}", groups(all)) });
         return Answer { tone: Tone::Failure, title, detail, line };
+    }
+    if let Some(row) = rows.iter().find(|row| row.status == Status::Unknown && row.action.is_some()) {
+        let title = Text::new(format!("Unknown for {unknown} of {}", groups(all)));
+        let detail = Text::new(format!("{}: ", row.group)).then(&row.note.clone().continued());
+        return Answer { tone: Tone::Warning, line: title.clone().continued(), title, detail };
     }
     if all == 0 || unknown == all {
         let title = if all == 0 { "No group is monitored" } else { "Not known yet" };
@@ -140,7 +151,9 @@ fn doing(rows: &[Row]) -> Answer {
     let (running, waiting, done) =
         (count(Status::FailingOver), count(Status::NoPrimary), count(Status::NewPrimary));
     let able = rows.iter().filter(|row| row.could_fail_over).count();
-    let able = format!("{able} of {} could fail over now", groups(rows.len()));
+    let losing = rows.iter().filter(|row| row.could_fail_over && row.loses_writes).count();
+    let losing = if losing == 0 { String::new() } else { format!(", {losing} with a loss of writes") };
+    let able = format!("{able} of {} could fail over now{losing}", groups(rows.len()));
     if running + waiting == 0 {
         let detail = Text::new(format!("{able}."));
         let line = Text::new(format!("watching; {able}"));
@@ -186,6 +199,14 @@ fn advice(rows: &[Row]) -> Answer {
             line,
         };
     }
+    let needs_action = rows.iter().filter(|row| row.status != Status::FailingOver);
+    if let Some((row, action)) =
+        needs_action.filter_map(|row| Some((row, row.action.as_ref()?))).min_by_key(|(row, _)| row.writable)
+    {
+        let line = Text::new(format!("look at {}: ", row.group)).then(&action.clone().continued());
+        let title = Text::new(format!("Look at {}", row.group));
+        return Answer { tone: Tone::Warning, title, detail: action.clone(), line };
+    }
     if first(Status::FailingOver).is_some() {
         let detail = Text::new("vedette tries again if a failover fails.");
         return Answer {
@@ -226,6 +247,8 @@ mod tests {
             nodes: vec![NodeMark::Fit],
             could_fail_over: status == Status::Ok,
             note: Text::new(if status == Status::AtRisk { "No replica is fit" } else { "" }),
+            action: None,
+            loses_writes: false,
         }
     }
 

@@ -54,7 +54,9 @@ impl Lost {
 }
 
 fn is_on(address: &str, host: &str) -> bool {
-    address.rsplit_once(':').is_some_and(|(on, _)| on.trim_matches(['[', ']']) == host)
+    address
+        .rsplit_once(':')
+        .is_some_and(|(on, _)| on.trim_matches(['[', ']']) == host.trim_matches(['[', ']']))
 }
 
 /// The predicted outcome of a loss.
@@ -68,11 +70,26 @@ pub struct Aftermath {
 }
 
 impl Facts {
+    /// Checks that the group has such a member. The error lists those that it has.
+    pub(crate) fn check_member(&self, lost: &Lost) -> Result<(), String> {
+        let nodes =
+            || std::iter::once(&self.primary).chain(self.replicas.iter().map(|replica| &replica.node));
+        if nodes().any(|node| lost.takes_node(&node.address))
+            || self.daemons.iter().any(|daemon| lost.takes_daemon(&daemon.address, &daemon.id))
+        {
+            return Ok(());
+        }
+        let daemons = self.daemons.iter().map(|daemon| format!("daemon:{}", daemon.address));
+        let known: Vec<String> =
+            nodes().map(|node| format!("node:{}", node.address)).chain(daemons).collect();
+        Err(format!("'{}' has no such member at '{}'. It has: {}", self.group, lost.name(), known.join(", ")))
+    }
+
     /// What would happen if the primary were lost, and `lost` with it.
     #[must_use]
     pub fn without(&self, lost: &Lost) -> Aftermath {
         let next: Option<&Replica> = self.fit().find(|replica| !lost.takes_node(&replica.node.address));
-        let remaining = self.daemons.iter().filter(|daemon| !daemon.down);
+        let remaining = self.daemons.iter().filter(|daemon| !daemon.down && daemon.other_primary.is_none());
         let remaining = remaining.filter(|daemon| !lost.takes_daemon(&daemon.address, &daemon.id)).count();
         let (known, needed, name) = (self.daemons.len(), self.votes_needed(), lost.name());
         let daemons = format!("{remaining} of {known} daemons remain, {needed} are needed.");
@@ -83,7 +100,7 @@ impl Facts {
         if let Some(problem) = self.problems.first() {
             return Aftermath { promoted: None, text: format!("{lost}, nothing is promoted. {problem}.") };
         }
-        let Some(next) = next else {
+        let Some(next) = next.filter(|_| !self.all_fit_refuse()) else {
             return Aftermath {
                 promoted: None,
                 text: format!("{lost}, no replica is left to promote. {daemons}"),

@@ -4,31 +4,41 @@
 mod addresses;
 mod answers;
 mod choice;
+mod commands;
 mod facts;
 mod findings;
 mod fleet;
 mod loss;
 mod numbers;
+mod outage;
 mod refusal;
 mod remedies;
+mod replication;
 mod server;
 mod servers;
 mod text;
 mod verdict;
+mod writes;
 
 use serde::{Deserialize, Serialize};
 
 pub use self::answers::{Answer, Tone};
+#[cfg(feature = "daemon")]
+pub(crate) use self::commands::shell_word;
+pub(crate) use self::commands::{Access, KubernetesNames};
+pub use self::commands::{daemon_cli_at, redis_cli};
 pub use self::facts::{
-    Activity, Daemon, Facts, Node, Obstacle, Preference, Replica, Requested, Server, Uncounted, Writes,
+    Activity, Daemon, Facts, Node, Obstacle, Preference, Replica, Requested, Server, Uncounted,
 };
 pub use self::findings::{Checkup, Finding, STALE_AFTER, why_not};
 pub use self::fleet::{Fleet, NodeMark, Row, Status};
 pub use self::loss::{Aftermath, Lost};
 pub(crate) use self::refusal::Refusal;
-pub use self::remedies::{Remedy, daemon_cli_at, redis_cli};
+pub use self::remedies::Remedy;
 pub use self::text::{Moment, Part, Text, grouped, millis, short_span, size, span};
 pub use self::verdict::Severity;
+pub(crate) use self::writes::WriteRefusal;
+pub use self::writes::Writes;
 
 /// For this time after a failover, in milliseconds, the group is listed among those with a new primary.
 const NEW_FOR: u64 = 60_000;
@@ -50,7 +60,7 @@ pub struct Explanation {
     pub advice: Answer,
     /// The group's note in the list of groups.
     pub note: Text,
-    /// What helps if nothing can be promoted, best first.
+    /// What helps if clients can't write and no failover ends that, best first.
     pub remedies: Vec<Remedy>,
     /// What was checked.
     pub checkup: Checkup,
@@ -83,7 +93,7 @@ impl Explanation {
             Writes::Yes { since, exact } => (true, since, exact),
             Writes::Held { .. } => (true, None, false),
             Writes::Down { since } | Writes::Loading { since } => (false, since, false),
-            Writes::NotPrimary | Writes::Unknown => (false, None, false),
+            Writes::NotPrimary | Writes::Refused { .. } | Writes::Unknown => (false, None, false),
         };
         let chosen =
             if let Activity::Promoting { replica, .. } = &facts.activity { Some(replica) } else { None };
@@ -103,23 +113,37 @@ impl Explanation {
             nodes: facts.replicas.iter().map(mark).collect(),
             could_fail_over: facts.could_fail_over(),
             note: self.note.clone(),
+            action: Some(self.advice.title.clone()).filter(|_| self.advice.tone == Tone::Warning),
+            loses_writes: facts.loss_by_failover().is_some(),
         }
     }
 }
 
 fn status(facts: &Facts, checkup: &Checkup) -> Status {
     let fails = checkup.findings.first().is_some_and(|finding| finding.severity == Severity::Fails);
+    match facts.outage() {
+        Some(outage) if outage.is_uncertain() => return Status::Unknown,
+        Some(_) => return Status::NoPrimary,
+        None if facts.other_primary().is_some() => return Status::Unknown,
+        None => {}
+    }
     if facts.activity.is_acting() {
         return Status::FailingOver;
     }
     match facts.writes {
-        Writes::Down { .. } | Writes::NotPrimary | Writes::Loading { .. } => Status::NoPrimary,
+        Writes::Down { .. } | Writes::NotPrimary | Writes::Loading { .. } | Writes::Refused { .. } => {
+            Status::NoPrimary
+        }
         Writes::Unknown => Status::Unknown,
         Writes::Yes { .. } | Writes::Held { .. } if fails => Status::AtRisk,
         Writes::Yes { since: Some(since), exact: true } if facts.now < since.saturating_add(NEW_FOR) => {
             Status::NewPrimary
         }
-        Writes::Yes { .. } | Writes::Held { .. } if !checkup.findings.is_empty() => Status::Advice,
+        Writes::Yes { .. } | Writes::Held { .. }
+            if !checkup.findings.is_empty() || replication::missing_member(facts).is_some() =>
+        {
+            Status::Advice
+        }
         Writes::Yes { .. } | Writes::Held { .. } => Status::Ok,
     }
 }

@@ -1,8 +1,9 @@
-//! What helps if no replica can be promoted. The remedy with the least loss comes first.
+//! What helps if clients can't write, and no failover ends that. The remedy with the least loss comes first.
 
 use serde::{Deserialize, Serialize};
 
-use super::facts::{Activity, Facts, Obstacle, Replica, Writes};
+use super::facts::{Facts, Obstacle, Replica, WriteRefusal, Writes};
+use super::outage::Outage;
 use super::text::size;
 
 /// Something that a person can do.
@@ -23,114 +24,294 @@ pub struct Remedy {
     pub loses: bool,
 }
 
-/// The host in `host:port`.
-pub(super) fn host(address: &str) -> &str {
-    address.rsplit_once(':').map_or(address, |(host, _)| host.trim_matches(['[', ']']))
-}
+impl Remedy {
+    /// One that loses nothing, and has no command.
+    fn new(short: String, because: impl Into<String>, text: impl Into<String>) -> Self {
+        let (because, text) = (because.into(), text.into());
+        Self { short, because, text, command: String::new(), loss: "No loss".to_owned(), loses: false }
+    }
 
-fn port(address: &str) -> &str {
-    address.rsplit_once(':').map_or("6379", |(_, port)| port)
-}
+    fn by(self, command: String) -> Self {
+        Self { command, ..self }
+    }
 
-/// `redis-cli` with the options that reach a node.
-#[must_use]
-pub fn redis_cli(address: &str) -> String {
-    match port(address) {
-        "6379" => format!("redis-cli -h {}", host(address)),
-        port => format!("redis-cli -h {} -p {port}", host(address)),
+    fn losing(self, loss: impl Into<String>) -> Self {
+        Self { loss: loss.into(), loses: true, ..self }
     }
 }
 
-/// `redis-cli` on the host of any daemon.
-pub(super) fn daemon_cli(facts: &Facts) -> String {
-    let port = facts.daemons.first().and_then(|daemon| daemon.address.rsplit_once(':'));
-    format!("redis-cli -p {} sentinel", port.map_or("26379", |(_, port)| port))
-}
-
-/// `redis-cli` for a daemon at this address.
-#[must_use]
-pub fn daemon_cli_at(address: &str) -> String {
-    format!("redis-cli -h {} -p {} sentinel", host(address), port(address))
-}
-
-/// A command of vedette for the daemon that reports, on its own host.
-pub(super) fn vedette_cli(facts: &Facts, words: &str) -> String {
-    match facts.daemons.first().map_or("26379", |daemon| port(&daemon.address)) {
-        "26379" => format!("vedette {words}"),
-        port => format!("vedette {words} --at localhost:{port}"),
-    }
-}
-
-/// Remedies for a group whose primary is down and whose failover doesn't go on by itself.
+/// The remedies, best first. Empty if clients can write, or soon will.
 pub(super) fn remedies(facts: &Facts) -> Vec<Remedy> {
-    let stuck = matches!(facts.activity, Activity::NoReplica { .. } | Activity::Refused | Activity::Watching);
-    if !stuck || matches!(facts.writes, Writes::Yes { .. } | Writes::Held { .. } | Writes::Unknown) {
-        return Vec::new();
+    if let Writes::Refused { cause } = &facts.writes {
+        return for_refused_writes(facts, cause);
     }
-    let mut found: Vec<Remedy> = Vec::new();
-    let least_behind = |fits: &dyn Fn(&Obstacle) -> bool| {
+    let at = &facts.primary.address;
+    let forced =
+        || facts.fit().next().filter(|_| facts.api_problem().is_none()).map(|replica| force(facts, replica));
+    let mut found: Vec<Remedy> = match facts.outage() {
+        None => return Vec::new(),
+        Some(Outage::Login) => return vec![correct_login(facts)],
+        Some(Outage::OwnView) => {
+            let text =
+                format!("Check the network between this daemon and {at}. Ask another daemon what it sees.");
+            let because = format!("{at} doesn't reply to this daemon, but {}.", facts.others_view());
+            return vec![Remedy::new(format!("Check the network from this daemon to {at}"), because, text)];
+        }
+        Some(Outage::Isolated) => {
+            let because = "This daemon reaches no data node and no other daemon.";
+            let text =
+                "Check the network of this daemon's host. If another daemon answers you, rely on that one.";
+            return vec![Remedy::new(
+                "Check this daemon's network, and ask another daemon".to_owned(),
+                because,
+                text,
+            )];
+        }
+        Some(Outage::NoQuorum) => [restore_quorum(facts)].into_iter().chain(forced()).collect(),
+        Some(Outage::NoReplica) => for_unfit_replicas(facts),
+        Some(Outage::Overdue) => {
+            let because = "No failover has succeeded, and this daemon doesn't know why.";
+            let text = "Compare what the daemons see, and read their logs.";
+            let compare =
+                Remedy::new("Compare the daemons".to_owned(), because, text).by(facts.vedette("doctor", &[]));
+            [compare].into_iter().chain(forced()).collect()
+        }
+    };
+    // It comes before the others that lose writes only if it loses none.
+    let restart = restart(facts);
+    let place = found.iter().position(|remedy| remedy.loses).filter(|_| !restart.loses);
+    found.insert(place.unwrap_or(found.len()), restart);
+    found
+}
+
+fn for_refused_writes(facts: &Facts, cause: &WriteRefusal) -> Vec<Remedy> {
+    let because = format!("Clients can't write: {}.", cause.text(&facts.primary.address));
+    match cause {
+        WriteRefusal::Memory { .. } => {
+            let text = if facts.primary.server.is_of_operator() {
+                "Raise spec.resources.limits.memory of the RedisGroup, or maxmemory in its spec.config. Or delete keys."
+            } else {
+                "Raise maxmemory on each data node, if the hosts have room, or delete keys. A failover doesn't help."
+            };
+            vec![Remedy::new("Raise maxmemory, or delete keys".to_owned(), because, text)]
+        }
+        WriteRefusal::Replicas { .. } => {
+            let text = "Start the replicas again, or repair their links to the primary.";
+            let repair = Remedy::new("Bring a replica back".to_owned(), because.clone(), text);
+            let text = match &facts.access.kubernetes {
+                None => {
+                    "Let the primary take writes without replicas. Set the value back when they have returned."
+                }
+                Some(_) if facts.primary.server.is_of_operator() => {
+                    "Lower spec.failover.minReplicas of the RedisGroup."
+                }
+                Some(_) => "Set min-replicas-to-write to 0 on the primary, until the replicas have returned.",
+            };
+            let allow = Remedy::new("Allow writes without replicas".to_owned(), because, text)
+                .by(facts.on_node(&facts.primary, &["config", "set", "min-replicas-to-write", "0"]))
+                .losing("New writes exist only once, and are lost with the primary");
+            vec![repair.by(facts.kubectl(&["get", "pods"])), allow]
+        }
+        WriteRefusal::Endpoint { pod, .. } => {
+            let look = Remedy::new(
+                format!("See why Pod {pod} is not ready"),
+                because.clone(),
+                "See why the Pod is not ready.",
+            );
+            let text = "Move the role to a replica. Its Pod must be ready.";
+            let switch = facts.fit().next().map(|_| {
+                Remedy::new("Switch over".to_owned(), because, text)
+                    .by(facts.vedette("switchover", &["--yes"]))
+            });
+            [look.by(facts.describe_pod(&facts.primary))].into_iter().chain(switch).collect()
+        }
+    }
+}
+
+fn correct_login(facts: &Facts) -> Remedy {
+    let (at, access) = (&facts.primary.address, &facts.access);
+    let what = if access.tls.is_some() { "password or certificate" } else { "password" };
+    let (short, because) =
+        (format!("Correct the daemons' {what}"), format!("{at} runs, but refuses this daemon's {what}."));
+    let user = access.node_user.as_deref().unwrap_or("default");
+    if access.password_file {
+        let place =
+            if access.kubernetes.is_some() { ", which comes from a Secret" } else { " on every daemon" };
+        let text = format!(
+            "Write the password of the user '{user}' into the file of 'vedette auth-pass-file'{place}."
+        );
+        return Remedy::new(short, because, text);
+    }
+    let text = format!(
+        "Give every daemon the password of the user '{user}', as 'sentinel auth-pass'. The log has the reply of {at}."
+    );
+    Remedy::new(short, because, text).by(if access.kubernetes.is_some() {
+        String::new()
+    } else {
+        facts.set_password()
+    })
+}
+
+fn restore_quorum(facts: &Facts) -> Remedy {
+    let (because, missing) = (format!("{}.", facts.why_no_quorum()), facts.missing_daemons());
+    let pods = facts.kubectl(&["get", "pods", "-o", "wide"]);
+    let remedy = if facts.api_problem().is_some() {
+        let text = "Check the API server, and the network to it. No role changes without it.";
+        Remedy::new("Restore the connection to the API server".to_owned(), because, text)
+    } else if facts.daemons_up() >= facts.votes_needed() && facts.problems.is_empty() {
+        let text =
+            "Compare the daemons: they should have the same primary and the same down-after-milliseconds.";
+        return Remedy::new("Compare the daemons".to_owned(), because, text).by(facts.vedette("doctor", &[]));
+    } else if missing.is_empty() {
+        Remedy::new(
+            "Restore the quorum".to_owned(),
+            because.clone(),
+            format!("{because} Repair this, or start more daemons."),
+        )
+    } else {
+        let text = format!(
+            "Start the daemons again, or repair the network to them: {missing}. A failover then follows."
+        );
+        Remedy::new(format!("Start a missing daemon: {missing}"), because, text)
+    };
+    Remedy { loss: "No loss beyond that of a usual failover".to_owned(), ..remedy.by(pods) }
+}
+
+/// A failover without votes.
+fn force(facts: &Facts, replica: &Replica) -> Remedy {
+    let at = &replica.node.address;
+    let text = format!(
+        "Force the failover to {at}. First make sure that the primary is off, and that no other daemon has replaced it: \
+         otherwise there are two primaries."
+    );
+    let command = if facts.is_genuine() { facts.force_sentinel() } else { switch_with_loss(facts, at) };
+    Remedy::new(format!("Force the failover to {at}"), "It needs no votes.", text)
+        .by(command)
+        .losing(loss(replica))
+}
+
+fn loss(replica: &Replica) -> String {
+    match replica.behind {
+        Some(behind) if behind > 0 => format!("Loses at least {}", size(behind)),
+        Some(_) | None => "Loses the writes that it has not received".to_owned(),
+    }
+}
+
+fn switch_with_loss(facts: &Facts, to: &str) -> String {
+    facts.vedette("switchover", &["--to", to, "--accept-loss", "--yes"])
+}
+
+fn for_unfit_replicas(facts: &Facts) -> Vec<Remedy> {
+    let least_behind = |fits: fn(&Obstacle) -> bool| {
         let all = facts.replicas.iter().filter(|replica| replica.obstacle.as_ref().is_some_and(fits));
         all.min_by_key(|replica| replica.behind.unwrap_or(u64::MAX))
     };
-    let newest = facts.replicas.iter().filter_map(|replica| replica.node.offset).max();
-    if let Some(replica) = least_behind(&|obstacle| *obstacle == Obstacle::PriorityZero) {
-        found.push(allow(replica, newest));
+    let mut found = Vec::new();
+    if facts.all_fit_refuse() {
+        let text = "Correct the rights of the daemon's user on the replicas. For a renamed command, set 'sentinel rename-command'.";
+        found.push(Remedy::new(
+            "Let the replicas accept SLAVEOF".to_owned(),
+            "They refuse to be promoted.",
+            text,
+        ));
     }
-    let at = &facts.primary.address;
-    found.push(Remedy {
-        short: format!("Start {at} again"),
-        because: "No replica can take over.".to_owned(),
-        text: format!("Start the old primary {at} again. It keeps its role."),
-        command: String::new(),
-        loss: "No loss if its data is on its disk".to_owned(),
-        loses: false,
-    });
-    if let Some(replica) = least_behind(&|obstacle| matches!(obstacle, Obstacle::LinkBroken { .. })) {
-        found.push(accept_loss(facts, replica));
-    } else if let Some(replica) = least_behind(&|obstacle| *obstacle == Obstacle::LacksData) {
+    found.extend(
+        least_behind(|obstacle| *obstacle == Obstacle::PriorityZero).map(|replica| allow(facts, replica)),
+    );
+    if let Some(replica) = least_behind(|obstacle| matches!(obstacle, Obstacle::Down { .. })) {
         let at = &replica.node.address;
-        found.push(Remedy {
-            short: format!("Promote {at} without the data"),
-            text: format!("Promote {at}, although it doesn't have the data of the primary."),
-            loss: "May lose all data: the other nodes copy it".to_owned(),
-            ..accept_loss(facts, replica)
-        });
+        let text = format!(
+            "Start the replica {at} again, or repair the network to it. It is promoted if it has the data."
+        );
+        let start = Remedy::new(format!("Bring the replica {at} back"), "It is down, too.", text);
+        found.push(start.by(facts.describe_pod(&replica.node)).losing(loss(replica)));
+    }
+    if let Some(replica) = least_behind(|obstacle| matches!(obstacle, Obstacle::LinkBroken { .. })) {
+        found.push(accept_loss(facts, replica, "with its old data").losing(loss(replica)));
+    } else if let Some(replica) = least_behind(|obstacle| *obstacle == Obstacle::LacksData) {
+        found.push(
+            accept_loss(facts, replica, "without the data")
+                .losing("May lose all data: the other nodes copy it"),
+        );
     }
     found
 }
 
-fn allow(replica: &Replica, newest: Option<u64>) -> Remedy {
+/// What can be done about the primary itself.
+fn restart(facts: &Facts) -> Remedy {
+    let (primary, at) = (&facts.primary, &facts.primary.address);
+    let because = "No replica takes over.";
+    if facts.access.kubernetes.is_some() {
+        let text = format!(
+            "See why the Pod of {at} doesn't work. Kubernetes restarts it, but not on a node that is down."
+        );
+        return Remedy::new(format!("See why {at} doesn't work"), because, text)
+            .by(facts.describe_pod(primary));
+    }
+    if primary.replies_with_errors || !matches!(facts.writes, Writes::Down { .. }) {
+        let text = format!(
+            "{at} runs, but doesn't work as a primary. Its reply and its log say why; it may want another password."
+        );
+        return Remedy::new(format!("See why {at} doesn't work"), because, text)
+            .by(facts.on_node(primary, &["role"]));
+    }
+    let start = |text| Remedy::new(format!("Start {at} again"), because, text);
+    if primary.server.appends == Some(true) || facts.replicas.is_empty() {
+        let text = format!("Start the old primary {at} again. It keeps its role.");
+        return Remedy { loss: "No loss if its data is on its disk".to_owned(), ..start(text) };
+    }
+    let (file, loss) = match (primary.server.appends, primary.server.persistent) {
+        (None, _) => {
+            ("This daemon doesn't know what it has saved", "Erases on all nodes what its disk lacks")
+        }
+        (Some(_), Some(true)) => {
+            ("It has only a snapshot", "Erases on all nodes what was written after that snapshot")
+        }
+        (Some(_), _) => ("It has saved nothing since its start", "May erase all data on all nodes"),
+    };
+    let text = format!(
+        "Don't start {at} again before a replica is promoted, or you have saved a copy of one. {file}, and the replicas \
+         would copy what it loads."
+    );
+    let short = format!("Save a replica's data before you start {at} again");
+    Remedy::new(short, format!("{file}, so its restart would erase data on the replicas."), text).losing(loss)
+}
+
+fn allow(facts: &Facts, replica: &Replica) -> Remedy {
     let at = &replica.node.address;
-    let is_newest = replica.node.offset >= newest;
-    Remedy {
-        short: format!("Allow {at} to be promoted"),
-        because: if is_newest {
-            "It has the newest data, but its priority is 0.".to_owned()
-        } else {
-            "It is up, but its priority is 0.".to_owned()
-        },
-        text: "Allow this replica to be promoted. vedette promotes it as soon as it sees the change."
-            .to_owned(),
-        command: format!("{} config set replica-priority 100", redis_cli(at)),
-        loss: match replica.behind {
-            Some(0) | None => "No known loss".to_owned(),
-            Some(behind) => format!("Loses {} by the last reports", size(behind)),
-        },
-        loses: replica.behind.is_some_and(|behind| behind > 0),
+    let newest = facts.replicas.iter().filter_map(|replica| replica.node.offset).max();
+    let because = if replica.node.offset >= newest {
+        "It has the newest data, but its priority is 0."
+    } else {
+        "It is up, but its priority is 0."
+    };
+    let mut command = facts.change_nodes(&[&replica.node], &["config", "set", "replica-priority", "100"]);
+    let text = if facts.access.kubernetes.is_some() {
+        command = switch_with_loss(facts, at);
+        "Promote this replica in spite of its priority."
+    } else if !facts.is_genuine() {
+        "Allow this replica to be promoted. vedette promotes it as soon as it sees the change."
+    } else if facts.access.node_password || facts.access.daemon_password {
+        "Allow this replica to be promoted. Sentinel tries again within twice its failover-timeout; SENTINEL FAILOVER ends that wait."
+    } else {
+        command = format!("{command} &&\nsleep 3 &&\n{}", facts.force_sentinel());
+        "Allow this replica to be promoted, and order a failover. Sentinel alone would wait for twice its failover-timeout."
+    };
+    let remedy = Remedy::new(format!("Allow {at} to be promoted"), because, text).by(command);
+    match replica.behind {
+        Some(0) | None => Remedy { loss: "No known loss".to_owned(), ..remedy },
+        Some(behind) => remedy.losing(format!("Loses {} by the last reports", size(behind))),
     }
 }
 
-fn accept_loss(facts: &Facts, replica: &Replica) -> Remedy {
-    let (at, group) = (&replica.node.address, &facts.group);
-    Remedy {
-        short: format!("Promote {at} with its old data"),
-        because: "Nothing else can take over.".to_owned(),
-        text: format!("Promote {at} with its old data."),
-        command: vedette_cli(facts, &format!("switchover {group} --to {at} --accept-loss")),
-        loss: match replica.behind {
-            Some(behind) => format!("Loses at least {}", size(behind)),
-            None => "Loses all writes since its link broke".to_owned(),
-        },
-        loses: true,
+fn accept_loss(facts: &Facts, replica: &Replica, how: &str) -> Remedy {
+    let at = &replica.node.address;
+    let remedy = |text| Remedy::new(format!("Promote {at} {how}"), "Nothing else can take over.", text);
+    if facts.is_genuine() {
+        return remedy(format!(
+            "Promote {at} {how}. Sentinel can't do that: send it REPLICAOF NO ONE, then remove the group from each \
+             Sentinel, and monitor {at} with the same options."
+        ));
     }
+    remedy(format!("Promote {at} {how}.")).by(switch_with_loss(facts, at))
 }

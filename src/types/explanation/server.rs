@@ -14,16 +14,9 @@ const LONGEST_PATH: usize = 256;
 const OPERATORS_FILE: &str = "/config/redis.conf";
 
 impl Server {
-    /// The remedy for a finding of this check, if the server seems to be one of the operator's.
-    pub(crate) fn remedy_by_field(&self, check: &str) -> Option<&'static str> {
-        let remedy = match check {
-            "cut-off-primary" => {
-                "Set spec.failover.minReplicas of the RedisGroup to 1, or else min-replicas-to-write in redis.conf."
-            }
-            "persistence" => "Use a RedisGroup with spec.storage, or else turn appendonly on in redis.conf.",
-            _ => return None,
-        };
-        (self.config_file.as_deref() == Some(OPERATORS_FILE)).then_some(remedy)
+    /// Whether the server seems to be one of the operator's.
+    pub(super) fn is_of_operator(&self) -> bool {
+        self.config_file.as_deref() == Some(OPERATORS_FILE)
     }
 
     /// Reads the reply to INFO. Unknown lines are ignored.
@@ -33,7 +26,7 @@ impl Server {
         let mut product = "Redis";
         let (mut own_version, mut version) = (None, None);
         let (mut uptime, mut clock, mut saved_at, mut unsaved) = (None, None, None, 0);
-        let (mut is_primary, mut guards, mut appends) = (false, false, None);
+        let (mut is_primary, mut appends) = (false, None);
         for (key, value) in fields(info) {
             let number = || value.parse::<u64>().ok();
             match key {
@@ -51,7 +44,7 @@ impl Server {
                 }
                 "config_file" => server.config_file = Some(cut(value, LONGEST_PATH).to_owned()),
                 "role" => is_primary = value == "master",
-                "min_slaves_good_slaves" => guards = true,
+                "min_slaves_good_slaves" => server.good_replicas = value.parse().ok(),
                 "aof_enabled" => appends = Some(value != "0"),
                 "rdb_last_save_time" => saved_at = number(),
                 "rdb_changes_since_last_save" => unsaved = number().unwrap_or(0),
@@ -61,7 +54,8 @@ impl Server {
         server.clock = clock;
         let clock = clock.map(|millis| millis / 1000);
         server.version = own_version.or(version).map(|version| format!("{product} {version}"));
-        server.guards_writes = is_primary.then_some(guards);
+        server.guards_writes = is_primary.then_some(server.good_replicas.is_some());
+        server.appends = appends;
         // Without a save, the time of the last one is that of the start.
         let started_at = clock.zip(uptime).map(|(clock, uptime)| clock.saturating_sub(uptime));
         let saved = saved_at.zip(started_at).map(|(saved_at, started_at)| saved_at > started_at + 1);

@@ -1,7 +1,6 @@
 //! Checks of the data nodes' servers, by their INFO.
 
 use super::facts::{Facts, Node, Replica};
-use super::remedies::redis_cli;
 use super::text::short_span;
 use super::verdict::{Verdict, advice, advice_with};
 
@@ -51,18 +50,48 @@ pub(super) fn latency(facts: &Facts) -> Verdict {
     )
 }
 
-/// Advice to change a directive: by this command, unless the operator would undo that.
-fn setting_advice(
-    facts: &Facts,
-    check: &str,
-    title: &'static str,
-    why: String,
-    remedy: &str,
-    command: String,
-) -> Verdict {
-    match facts.primary.server.remedy_by_field(check) {
-        Some(remedy) => advice(title, why, remedy),
-        None => advice_with(title, why, remedy, command),
+impl Facts {
+    /// The remedy for data nodes that save nothing: a sentence, and the command.
+    pub(crate) fn turn_on_persistence(&self) -> (String, String) {
+        if self.primary.server.is_of_operator() {
+            return (
+                "Use a RedisGroup with spec.storage, or else turn appendonly on in redis.conf.".to_owned(),
+                String::new(),
+            );
+        }
+        self.set_on_nodes(&self.nodes_up(), "appendonly", "yes")
+    }
+
+    /// The remedy for a primary that takes writes while it is cut off: a sentence, and the command.
+    pub(crate) fn guard_writes(&self) -> (String, String) {
+        let price = "Then no write is possible while no replica is in sync.";
+        // After a failover the new primary needs a replica, too.
+        if self.replicas.iter().filter(|replica| replica.linked && !replica.node.down).count() < 2 {
+            return (
+                format!(
+                    "Run two replicas, and then set min-replicas-to-write to 1 (spec.failover.minReplicas in a RedisGroup). {price}"
+                ),
+                String::new(),
+            );
+        }
+        if self.primary.server.is_of_operator() {
+            let text = "Set spec.failover.minReplicas of the RedisGroup to 1, or else min-replicas-to-write in redis.conf.";
+            return (format!("{text} {price}"), String::new());
+        }
+        let (text, command) = self.set_on_nodes(&self.nodes_up(), "min-replicas-to-write", "1");
+        (format!("Let a primary refuse writes while no replica is in sync. {text}"), command)
+    }
+
+    /// The remedy for a right that the daemon's user lacks: a sentence, and the command.
+    pub(crate) fn grant(&self, user: &str, right: &str) -> (String, String) {
+        if self.access.kubernetes.is_some() {
+            return (
+                format!("Add +{right} to the user '{user}' in the configuration of the Pods."),
+                String::new(),
+            );
+        }
+        let command = self.change_nodes(&self.nodes_up(), &["acl", "setuser", user, &format!("+{right}")]);
+        ("Grant it on each data node. With an aclfile, also run ACL SAVE there:".to_owned(), command)
     }
 }
 
@@ -70,13 +99,10 @@ pub(super) fn persistence(facts: &Facts) -> Verdict {
     match facts.primary.server.persistent {
         None => Verdict::NotChecked,
         Some(true) => Verdict::Passed,
-        Some(false) => setting_advice(
-            facts,
-            "persistence",
+        Some(false) => advice_with(
             "A restart of the whole group loses all data",
             format!("{} saves nothing to its disk.", facts.primary.address),
-            "Turn on the append-only file, on each data node:",
-            format!("{} config set appendonly yes", redis_cli(&facts.primary.address)),
+            facts.turn_on_persistence(),
         ),
     }
 }
@@ -85,13 +111,10 @@ pub(super) fn cut_off_primary(facts: &Facts) -> Verdict {
     match facts.primary.server.guards_writes {
         None => Verdict::NotChecked,
         Some(true) => Verdict::Passed,
-        Some(false) => setting_advice(
-            facts,
-            "cut-off-primary",
+        Some(false) => advice_with(
             "A primary that is cut off takes writes",
             "min-replicas-to-write is 0. These writes are lost when it comes back.".to_owned(),
-            "Set it to 1, on each data node:",
-            format!("{} config set min-replicas-to-write 1", redis_cli(&facts.primary.address)),
+            facts.guard_writes(),
         ),
     }
 }
@@ -124,12 +147,8 @@ pub(super) fn resynchronization(facts: &Facts) -> Verdict {
     advice_with(
         "Replicas copy all data again and again",
         format!(
-            "{count} full synchronizations began within an hour. Usual cause: the primary's output buffer is full."
+            "{count} full synchronizations began within the last hour. Usual cause: the primary's output buffer is full."
         ),
-        "Raise its limit on the primary:",
-        format!(
-            "{} config set client-output-buffer-limit \"replica 1gb 512mb 60\"",
-            redis_cli(&facts.primary.address)
-        ),
+        facts.set_on_nodes(&facts.nodes_up(), "client-output-buffer-limit", "replica 1gb 512mb 60"),
     )
 }

@@ -12,6 +12,7 @@ fn replica(address: &str, behind: u64, obstacle: Option<Obstacle>) -> Replica {
         behind: Some(behind),
         linked: true,
         online: true,
+        contact_at: None,
         obstacle,
         preferred: None,
     }
@@ -29,7 +30,12 @@ fn healthy() -> Facts {
         vote: None,
         other_primary: None,
     };
-    let server = Server { guards_writes: Some(true), persistent: Some(true), ..Server::default() };
+    let server = Server {
+        guards_writes: Some(true),
+        persistent: Some(true),
+        appends: Some(true),
+        ..Server::default()
+    };
     Facts {
         group: "orders".to_owned(),
         now: 1_000_000,
@@ -53,6 +59,7 @@ fn healthy() -> Facts {
         requested: None,
         missing_rights: Vec::new(),
         refusals: Vec::new(),
+        access: Access::default(),
     }
 }
 
@@ -95,10 +102,14 @@ fn the_remedy_with_the_least_loss_comes_first() {
         .iter()
         .map(|remedy| (remedy.command.lines().next().unwrap_or(""), remedy.loses))
         .collect();
-    let allow = "redis-cli -h 10.0.3.1 config set replica-priority 100";
+    let allow = "redis-cli -h 10.0.3.1 config set replica-priority 100 &&";
     assert_eq!(
         remedies,
-        [(allow, false), ("", false), ("vedette switchover orders --to 10.0.2.1:6379 --accept-loss", true)]
+        [
+            (allow, false),
+            ("", false),
+            ("vedette switchover orders --to 10.0.2.1:6379 --accept-loss --yes --at 10.0.1.10:26379", true)
+        ]
     );
 }
 
@@ -195,6 +206,8 @@ fn the_server_is_read_from_info() {
         clients: Some(7),
         guards_writes: Some(false),
         persistent: Some(false),
+        appends: Some(false),
+        good_replicas: None,
         config_file: None,
     };
     assert_eq!(Server::parse(info.as_bytes()), expected);

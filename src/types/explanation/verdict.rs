@@ -33,7 +33,7 @@ pub(super) fn advice(title: &'static str, why: String, remedy: impl Into<String>
     Verdict::Found(Severity::Advice, found)
 }
 
-pub(super) fn advice_with(title: &'static str, why: String, remedy: &str, command: String) -> Verdict {
-    let found = Found { title, why, remedy: remedy.to_owned(), command, short: String::new() };
+pub(super) fn advice_with(title: &'static str, why: String, (remedy, command): (String, String)) -> Verdict {
+    let found = Found { title, why, remedy, command, short: String::new() };
     Verdict::Found(Severity::Advice, found)
 }

@@ -11,7 +11,8 @@ use tempfile::TempDir;
 
 use crate::k8s::container::{Container, Launch};
 use crate::k8s::world::{GROUP, World, by_force};
-use crate::support::{eventually, holds_for, poll};
+use crate::support::poll::holds_for;
+use crate::support::{eventually, poll};
 
 /// Deletes all Pods at once, and waits until the new Pods, which have new addresses, agree on a primary. The
 /// primary's Pod is deleted last. Otherwise the role could move to a Pod that is deleted a moment later.
@@ -125,7 +126,8 @@ fn the_last_primary_is_awaited_if_the_service_asks_for_that() {
     replicas.retain(|pod| *pod != first);
     replicas.iter().chain([&first]).for_each(|pod| world.kubelet.kill_and_hold(pod));
     replicas.iter().for_each(|pod| world.kubelet.release(pod));
-    let are_replicas = || replicas.iter().all(|pod| world.role(pod).is_ok_and(|role| role == "slave"));
+    let are_replicas =
+        || replicas.iter().all(|pod| world.role(pod).is_ok_and(|role| role.starts_with("slave")));
     eventually("the fleet looks for a primary", || are_replicas() && world.holder().is_some());
     holds_for(Duration::from_secs(4), "no replica is promoted", are_replicas);
     world.kubelet.release(&first);

@@ -54,7 +54,7 @@ fn each_fault_is_found_with_its_remedy_and_a_healthy_fleet_has_none() {
         set(group, replicas[1], "appendonly", "yes");
     });
     group.node(primary).call(&["ACL", "SETUSER", "default", "-client|pause"]);
-    finds(&mut group, 0, "acl setuser default \"+client|pause\"", |group| {
+    finds(&mut group, 0, "'+client|pause'", |group| {
         group.node(primary).call(&["ACL", "SETUSER", "default", "+client|pause"]);
     });
     for port in &replicas {
@@ -105,6 +105,6 @@ fn each_fault_is_found_with_its_remedy_and_a_healthy_fleet_has_none() {
     }
     eventually("doctor finds the synchronizations", || {
         let (_, text) = doctor(&group);
-        text.contains("Replicas copy all data again and again") && text.contains("\"replica 1gb 512mb 60\"")
+        text.contains("Replicas copy all data again and again") && text.contains("'replica 1gb 512mb 60'")
     });
 }

@@ -1,0 +1,273 @@
+//! The commands of remedies, written so that they work as pasted into a shell.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+
+use serde::{Deserialize, Serialize};
+
+use super::facts::{Facts, Node};
+
+/// How the data nodes and the daemons are reached. It contains no secret.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
+#[serde(default)]
+pub struct Access {
+    /// Whether the daemon sends the data nodes a password.
+    pub(crate) node_password: bool,
+    /// Whether it reads this password from a file.
+    pub(crate) password_file: bool,
+    /// Its user on the data nodes. Absent for the default user.
+    pub(crate) node_user: Option<String>,
+    /// Whether the daemons ask for a password.
+    pub(crate) daemon_password: bool,
+    /// With TLS: the files on the daemon's host, by the options of redis-cli that take them.
+    pub(crate) tls: Option<BTreeMap<String, String>>,
+    /// Absent unless the daemons are coordinated by Kubernetes Leases.
+    pub(crate) kubernetes: Option<KubernetesNames>,
+}
+
+/// The names of a group's objects on Kubernetes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
+#[serde(default)]
+pub(crate) struct KubernetesNames {
+    pub(crate) namespace: String,
+    /// The Service whose annotations are the group's options. Absent for a group from the configuration file.
+    pub(crate) service: Option<String>,
+    /// The Pods of the data nodes, by `host:port`.
+    pub(crate) pods: BTreeMap<String, String>,
+    /// The Pods of the group that have no address.
+    pub(crate) pending_pods: Vec<String>,
+    /// How many members the fleet should have.
+    pub(crate) fleet_size: usize,
+}
+
+/// A text as one word for a shell. Characters that a terminal might interpret are written as escapes.
+pub(crate) fn shell_word(text: &str) -> String {
+    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "_-.,:/@+".contains(letter);
+    let is_visible = |letter: char| letter == ' ' || letter.is_ascii_graphic() || letter.is_alphanumeric();
+    if !text.is_empty() && text.chars().all(is_plain) {
+        return text.to_owned();
+    }
+    if text.chars().all(|letter| is_visible(letter) && letter != '\'') {
+        return format!("'{text}'");
+    }
+    let mut word = String::from("$'");
+    for byte in text.bytes() {
+        if is_plain(byte.into()) {
+            word.push(byte.into());
+        } else {
+            // Writing to a String can't fail.
+            let _ = write!(word, "\\x{byte:02x}");
+        }
+    }
+    word + "'"
+}
+
+fn joined(words: &[&str]) -> String {
+    words.iter().map(|word| shell_word(word)).collect::<Vec<_>>().join(" ")
+}
+
+/// The host in `host:port`.
+pub(super) fn host(address: &str) -> &str {
+    address.rsplit_once(':').map_or(address, |(host, _)| host.trim_matches(['[', ']']))
+}
+
+fn port(address: &str) -> &str {
+    address.rsplit_once(':').map_or("6379", |(_, port)| port)
+}
+
+/// `redis-cli` with the options that name a node.
+#[must_use]
+pub fn redis_cli(address: &str) -> String {
+    // A daemon without any connection doesn't know its own host.
+    let host = Some(host(address)).filter(|host| !host.is_empty()).unwrap_or("localhost");
+    match port(address) {
+        "6379" => joined(&["redis-cli", "-h", host]),
+        port => joined(&["redis-cli", "-h", host, "-p", port]),
+    }
+}
+
+/// `redis-cli` for a daemon at this address.
+#[must_use]
+pub fn daemon_cli_at(address: &str) -> String {
+    joined(&["redis-cli", "-h", host(address), "-p", port(address), "sentinel"])
+}
+
+/// Stops the commands after it, with a hint, if a variable is not set.
+fn needs(variable: &str, what: &str) -> String {
+    format!(": \"${{{variable}:?export the {what}}}\"")
+}
+
+/// One command of the shell, so that a missing password stops all of it. A daemon that doesn't answer stops it, too.
+fn chain(lines: impl IntoIterator<Item = String>) -> String {
+    lines.into_iter().collect::<Vec<_>>().join(" &&\n")
+}
+
+impl Facts {
+    /// `redis-cli` for a node or a daemon, followed by these words.
+    fn cli(&self, address: &str, words: &[&str]) -> String {
+        let files = self.access.tls.iter().flatten().flat_map(|(option, path)| [option.as_str(), path]);
+        let tls = self.access.tls.as_ref().map(|_| "--tls");
+        let words: Vec<&str> = tls.into_iter().chain(files).chain(words.iter().copied()).collect();
+        format!("{} {}", redis_cli(address), joined(&words))
+    }
+
+    fn node_login(&self) -> Option<String> {
+        self.access.node_password.then(|| needs("REDISCLI_AUTH", "password of the data nodes"))
+    }
+
+    fn daemon_login(&self) -> Option<String> {
+        self.access.daemon_password.then(|| needs("REDISCLI_AUTH", "password of the daemons"))
+    }
+
+    /// The data nodes that are up.
+    pub(crate) fn nodes_up(&self) -> Vec<&Node> {
+        let all = std::iter::once(&self.primary).chain(self.replicas.iter().map(|replica| &replica.node));
+        all.filter(|node| !node.down).collect()
+    }
+
+    /// Sends a command to one data node. Empty on Kubernetes, where its address is of no use outside the cluster.
+    pub(super) fn on_node(&self, node: &Node, words: &[&str]) -> String {
+        if self.access.kubernetes.is_some() {
+            return String::new();
+        }
+        chain(self.node_login().into_iter().chain([self.cli(&node.address, words)]))
+    }
+
+    /// Changes these data nodes, and saves the change in the files of those that have one. Empty on Kubernetes, where the
+    /// next Pod would lack the change.
+    pub(crate) fn change_nodes(&self, nodes: &[&Node], words: &[&str]) -> String {
+        if self.access.kubernetes.is_some() {
+            return String::new();
+        }
+        let changes = nodes.iter().map(|node| self.cli(&node.address, words));
+        let with_file = nodes.iter().filter(|node| node.server.config_file.as_deref() != Some(""));
+        let saves = with_file.map(|node| self.cli(&node.address, &["config", "rewrite"]));
+        chain(self.node_login().into_iter().chain(changes).chain(saves))
+    }
+
+    /// The remedy that sets a directive on these data nodes: a sentence, and the command.
+    pub(crate) fn set_on_nodes(&self, nodes: &[&Node], name: &str, value: &str) -> (String, String) {
+        let place = match nodes {
+            [node] => node.address.as_str(),
+            _ => "each data node",
+        };
+        let text = match &self.access.kubernetes {
+            None => format!("Set {name} to {value} on {place}:"),
+            Some(_) if self.primary.server.is_of_operator() => {
+                format!("Set '{name}: {value}' in spec.config of the RedisGroup.")
+            }
+            Some(_) => {
+                format!("Set '{name} {value}' in the redis.conf of the Pods, and replace them one by one.")
+            }
+        };
+        (text, self.change_nodes(nodes, &["config", "set", name, value]))
+    }
+
+    /// Sets an option of the group on every daemon that is up. Empty for a group from a file that Kubernetes mounts.
+    pub(crate) fn set_on_daemons(&self, option: &str, value: &str) -> String {
+        if let Some(names) = &self.access.kubernetes {
+            let annotation = format!("vedette.dev/{option}={value}");
+            let annotate =
+                |service| self.kubectl(&["annotate", "--overwrite", "service", service, &annotation]);
+            return names.service.as_deref().map(annotate).unwrap_or_default();
+        }
+        chain(self.daemon_login().into_iter().chain(self.on_daemons(&[
+            "sentinel",
+            "set",
+            &self.group,
+            option,
+            value,
+        ])))
+    }
+
+    fn on_daemons(&self, words: &[&str]) -> Vec<String> {
+        self.daemons
+            .iter()
+            .filter(|daemon| !daemon.down)
+            .map(|daemon| self.cli(&daemon.address, words))
+            .collect()
+    }
+
+    /// Gives every daemon the password of the data nodes. It is in no argument, where other users could read it.
+    pub(super) fn set_password(&self) -> String {
+        let sets = self.on_daemons(&["-x", "sentinel", "set", &self.group, "auth-pass"]);
+        let sets = sets.into_iter().map(|set| format!("printf %s \"$NODE_PASSWORD\" | {set}"));
+        let password = needs("NODE_PASSWORD", "password of the data nodes");
+        chain([password].into_iter().chain(self.daemon_login()).chain(sets))
+    }
+
+    /// Orders a failover from a genuine Sentinel.
+    pub(super) fn force_sentinel(&self) -> String {
+        chain(
+            self.daemon_login()
+                .into_iter()
+                .chain(self.on_daemons(&["sentinel", "failover", &self.group]).into_iter().take(1)),
+        )
+    }
+
+    /// Makes genuine Sentinels forget what is gone. Each needs some seconds to find the others again.
+    pub(super) fn reset_sentinels(&self) -> String {
+        // The argument is a pattern.
+        let escape = |letter: char| "*?[]\\".contains(letter).then_some('\\').into_iter().chain([letter]);
+        let pattern: String = self.group.chars().flat_map(escape).collect();
+        let resets = self.on_daemons(&["sentinel", "reset", &pattern]).join(" &&\nsleep 30 &&\n");
+        chain(self.daemon_login().into_iter().chain([resets]))
+    }
+
+    /// A command of vedette about the group, for the daemon that reports.
+    pub(super) fn vedette(&self, command: &str, options: &[&str]) -> String {
+        let own = self.daemons.first().map_or("", |daemon| daemon.address.as_str());
+        let at = if host(own).is_empty() { format!("localhost:{}", port(own)) } else { own.to_owned() };
+        let mut words = match &self.access.kubernetes {
+            Some(names) => vec!["kubectl", "vedette", "-n", &names.namespace, command],
+            None => vec!["vedette", command],
+        };
+        let is_like_option = self.group.starts_with('-');
+        words.extend((!is_like_option).then_some(self.group.as_str()));
+        words.extend(options);
+        if self.access.kubernetes.is_none() {
+            words.extend(["--at", &at]);
+            let files = self.access.tls.iter().flatten().filter(|(option, _)| *option != "--cacertdir");
+            words.extend(files.flat_map(|(option, path)| [option.as_str(), path]));
+        }
+        words.extend(is_like_option.then_some(["--", &self.group]).into_iter().flatten());
+        chain(self.daemon_login().into_iter().chain([joined(&words)]))
+    }
+
+    /// A command of kubectl in the group's namespace. Empty without Kubernetes.
+    pub(super) fn kubectl(&self, words: &[&str]) -> String {
+        let command = |names: &KubernetesNames| {
+            format!("kubectl -n {} {}", shell_word(&names.namespace), joined(words))
+        };
+        self.access.kubernetes.as_ref().map(command).unwrap_or_default()
+    }
+
+    /// Shows why the Pod of a data node doesn't work. Empty without Kubernetes.
+    pub(super) fn describe_pod(&self, node: &Node) -> String {
+        match self.access.kubernetes.as_ref().and_then(|names| names.pods.get(&node.address)) {
+            Some(pod) => self.kubectl(&["describe", "pod", pod]),
+            None => self.kubectl(&["get", "pods"]),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_word_stays_one_word_without_control_characters() {
+        for (text, word) in [
+            ("orders", "orders"),
+            ("", "''"),
+            ("a;touch x;$b", "'a;touch x;$b'"),
+            ("größe", "'größe'"),
+            ("it's", r"$'it\x27s'"),
+            ("e\x1b[31m\n\u{a0}", r"$'e\x1b\x5b31m\x0a\xc2\xa0'"),
+        ] {
+            assert_eq!(shell_word(text), word);
+        }
+    }
+}

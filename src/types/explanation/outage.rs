@@ -1,0 +1,159 @@
+//! Why a group whose primary doesn't work for this daemon won't get a new one by itself.
+
+use super::facts::{Activity, Daemon, Facts, Writes};
+
+/// The other daemons and the replicas have answered this long after the primary went down, in milliseconds.
+const ANSWERED_AFTER: u64 = 3_000;
+/// A failover takes less than a second. After this time, in milliseconds, something prevents it.
+const OVERDUE_AFTER: u64 = 30_000;
+/// A replica that received data this long after the primary's last reply has not lost it, in milliseconds. It is longer
+/// than the time between two PINGs.
+const STILL_REACHED_AFTER: u64 = 2_000;
+
+/// The cause.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Outage {
+    /// The primary runs, and refuses this daemon's password or certificate.
+    Login,
+    /// Replicas or other daemons reach the primary.
+    OwnView,
+    /// This daemon reaches no node and no other daemon.
+    Isolated,
+    /// Too few daemons are up or agree, or they lack the API server.
+    NoQuorum,
+    /// No replica may be promoted, or all refuse.
+    NoReplica,
+    /// Nothing is known to be wrong, but no failover has succeeded.
+    Overdue,
+}
+
+impl Outage {
+    /// Whether clients may be able to write all the same.
+    pub(super) const fn is_uncertain(self) -> bool {
+        matches!(self, Self::Login | Self::OwnView | Self::Isolated)
+    }
+}
+
+impl Facts {
+    /// `None` if the primary works, or a failover can be expected.
+    pub(super) fn outage(&self) -> Option<Outage> {
+        if !self.writes.lacks_primary() {
+            return None;
+        }
+        if self.primary.refuses_login || self.activity == Activity::Refused {
+            return Some(Outage::Login);
+        }
+        let down_for = self.primary.down_since.map_or(0, |since| self.now.saturating_sub(since));
+        let has_answers = down_for >= ANSWERED_AFTER;
+        let is_agreed = self.daemons_agreeing() >= self.quorum;
+        let is_silent = matches!(self.writes, Writes::Down { .. });
+        if is_silent
+            && self.is_reached_by_others()
+            && has_answers
+            && (!is_agreed || down_for >= OVERDUE_AFTER)
+        {
+            return Some(Outage::OwnView);
+        }
+        let knows_others = self.daemons.len() > 1 && !self.replicas.is_empty();
+        if self.primary.down && knows_others && self.daemons_up() == 1 && self.nodes_up().is_empty() {
+            return Some(Outage::Isolated);
+        }
+        let is_chosen = matches!(
+            self.activity,
+            Activity::Promoting { .. } | Activity::Reconfiguring { .. } | Activity::Adopting { .. }
+        );
+        let lacks_replica = self.fit().next().is_none() || self.all_fit_refuse();
+        // A primary that loads its data may be waited for.
+        let is_needed = self.primary.down || is_silent;
+        if is_needed && !is_chosen && (!self.has_quorum() || has_answers && !is_agreed && self.is_asking()) {
+            Some(Outage::NoQuorum)
+        } else if matches!(self.activity, Activity::NoReplica { .. })
+            || has_answers && lacks_replica && !is_chosen
+        {
+            Some(Outage::NoReplica)
+        } else {
+            (down_for >= OVERDUE_AFTER).then_some(Outage::Overdue)
+        }
+    }
+
+    const fn is_asking(&self) -> bool {
+        matches!(self.activity, Activity::Agreeing { .. })
+    }
+
+    /// Whether enough daemons are up for a failover, and nothing keeps them from coordinating it.
+    pub(super) fn has_quorum(&self) -> bool {
+        self.daemons_up() >= self.votes_needed() && self.problems.is_empty()
+    }
+
+    /// The daemons that are up, and for which the primary is down.
+    pub(super) fn daemons_agreeing(&self) -> usize {
+        self.daemons.iter().filter(|daemon| !daemon.down && daemon.reports_down).count()
+    }
+
+    /// The other daemons that are up, and for which the primary isn't down.
+    pub(super) fn dissenters(&self) -> impl Iterator<Item = &Daemon> {
+        self.daemons.iter().skip(1).filter(|daemon| !daemon.down && !daemon.reports_down)
+    }
+
+    /// The replicas that have received data from the primary since it stopped replying to this daemon.
+    pub(super) fn replicas_in_contact(&self) -> usize {
+        let since = self.primary.last_reply.map(|at| at + STILL_REACHED_AFTER).or(self.primary.down_since);
+        let linked = self.replicas.iter().filter(|replica| replica.linked && !replica.node.down);
+        linked.filter(|replica| replica.contact_at > since).count()
+    }
+
+    /// A daemon with a longer down-after doesn't report a dead primary yet, but then the replicas have lost their links.
+    fn is_reached_by_others(&self) -> bool {
+        let mut up = self.replicas.iter().filter(|replica| !replica.node.down).peekable();
+        let may_be_linked = up.peek().is_none() || up.any(|replica| replica.linked);
+        self.replicas_in_contact() > 0 || self.dissenters().next().is_some() && may_be_linked
+    }
+
+    /// What the others say about a primary that doesn't reply to this daemon.
+    pub(super) fn others_view(&self) -> String {
+        let (daemons, replicas) = (self.dissenters().count(), self.replicas_in_contact());
+        format!(
+            "{daemons} of {} other daemons don't report it as down, and {replicas} of {} replicas receive data from it",
+            self.daemons.len().saturating_sub(1),
+            self.replicas.len()
+        )
+    }
+
+    /// Why there is no quorum, without a full stop.
+    pub(super) fn why_no_quorum(&self) -> String {
+        let (up, needed, known) = (self.daemons_up(), self.votes_needed(), self.daemons.len());
+        // Without the API server no member counts as alive, so it comes first.
+        if let Some(problem) = self.api_problem().or_else(|| self.problems.first().filter(|_| up >= needed)) {
+            return problem.clone();
+        }
+        if up >= needed {
+            let agree = self.daemons_agreeing();
+            let others = addresses(self.dissenters());
+            return format!(
+                "The primary is down for {agree} of {known} daemons, but not for {others}; {} must agree",
+                self.quorum
+            );
+        }
+        match self.missing_daemons() {
+            missing if missing.is_empty() => {
+                format!("{needed} daemons must agree, but only {known} are known")
+            }
+            missing => {
+                format!("{up} of {known} daemons are up; {needed} are needed. No reply from {missing}")
+            }
+        }
+    }
+
+    pub(super) fn api_problem(&self) -> Option<&String> {
+        self.problems.iter().find(|problem| problem.contains("API server"))
+    }
+
+    /// The addresses of the daemons that are down.
+    pub(super) fn missing_daemons(&self) -> String {
+        addresses(self.daemons.iter().filter(|daemon| daemon.down))
+    }
+}
+
+fn addresses<'d>(daemons: impl Iterator<Item = &'d Daemon>) -> String {
+    daemons.map(|daemon| daemon.address.as_str()).collect::<Vec<_>>().join(", ")
+}

@@ -1,0 +1,78 @@
+//! Situations in which the daemon's intention differs from what happens.
+
+use std::time::Duration;
+
+use super::{console, paste, remedy, says, values};
+use crate::support::group::NAME;
+use crate::support::{Group, Program, Spec, eventually};
+
+#[test]
+fn refused_writes_and_a_broken_replication_are_reported() {
+    // The replicas stay fit for ten times this period.
+    let mut group = Spec { down_after: Duration::from_secs(30), ..Spec::default() }.start();
+    group.set_period("info-period", 300);
+    let primary = group.primary_port();
+    says(&group, ["yes", "watching; a failover would work", "do nothing"]);
+    let (status, text) = console(&group, &format!("explain {NAME} --without host:10.9.9.9"));
+    assert!(
+        status == 2 && text.contains("10.9.9.9") && text.contains(&format!("node:127.0.0.1:{primary}")),
+        "{text}"
+    );
+
+    group.node(primary).set("maxmemory", "1");
+    says(&group, [&format!("no: 127.0.0.1:{primary} has reached its maxmemory"), "", "raise maxmemory"]);
+    assert_eq!(console(&group, "doctor").0, 1);
+    group.node(primary).set("maxmemory", "0");
+
+    // INFO doesn't say how many replicas are needed, so only refused writes show this.
+    group.node(primary).set("min-replicas-to-write", "3");
+    eventually("the refused writes are noticed", || {
+        assert!(group.node(primary).call(&["SET", "key", "value"]).text().starts_with("NOREPLICAS"));
+        console(&group, "status").1.contains("NOREPLICAS")
+    });
+    group.node(primary).set("min-replicas-to-write", "0");
+
+    group.node(primary).call(&["ACL", "SETUSER", "default", "-psync", "-sync"]);
+    group.node(primary).call(&["CLIENT", "KILL", "TYPE", "replica"]);
+    group.node(primary).call(&["SET", "key", &"x".repeat(3_000_000)]);
+    says(&group, ["yes", "watching; a failover would lose", "repair the replication"]);
+    eventually("the size of the loss is named", || console(&group, "doctor").1.contains("3.0 MB"));
+
+    group.node(primary).set("min-replicas-to-write", "1");
+    says(&group, [&format!("no: 127.0.0.1:{primary} has 0 replicas in sync"), "", "bring a replica back"]);
+    paste(&group, &remedy(&group, "Allow writes without replicas"));
+    assert_eq!(group.node(primary).call(&["SET", "key", "value"]).text(), "OK");
+}
+
+#[test]
+fn a_primary_that_is_missing_after_a_failover_is_named() {
+    let mut group = Group::start();
+    let old = group.primary_port();
+    group.node(old).kill();
+    group.wait_for_switch_from(old);
+    says(&group, ["yes", "watching", &format!("start 127.0.0.1:{old} again")]);
+    assert!(console(&group, "status").1.contains("look at mymaster"));
+}
+
+#[test]
+fn the_restart_of_a_primary_without_files_is_not_advised_and_sentinel_gets_its_own_remedy() {
+    for program in [Program::subject(), Program::genuine()] {
+        let (node_lines, programs) = (vec!["replica-priority 0".to_owned()], vec![program; 3]);
+        let mut group =
+            Spec { node_lines, programs, failover_timeout: Duration::from_secs(600), ..Spec::default() }
+                .start();
+        let old = group.primary_port();
+        group.node(old).write_replicated("key", "kept", 2);
+        group.node(old).kill();
+        let restart = remedy(&group, "Save a replica's data before you start");
+        assert!(
+            restart["loses"] == true && restart["loss"].to_string().contains("erase all data"),
+            "{restart}"
+        );
+        let allow = remedy(&group, "Allow");
+        assert_eq!(values(&group, &format!("explain {NAME}"))["remedies"][0]["short"], allow["short"]);
+        paste(&group, &allow);
+        let new = group.wait_for_switch_from(old);
+        assert_eq!(group.node(new).call(&["GET", "key"]).text(), "kept");
+    }
+}
