@@ -12,6 +12,7 @@ fn refused_writes_and_a_broken_replication_are_reported() {
     let mut group = Spec { down_after: Duration::from_secs(30), ..Spec::default() }.start();
     group.set_period("info-period", 300);
     let primary = group.primary_port();
+    group.node(primary).write_replicated("first", "value", 2);
     says(&group, ["yes", "watching; a failover would work", "do nothing"]);
     let (status, text) = console(&group, &format!("explain {NAME} --without host:10.9.9.9"));
     assert!(
@@ -52,6 +53,16 @@ fn a_primary_that_is_missing_after_a_failover_is_named() {
     group.wait_for_switch_from(old);
     says(&group, ["yes", "watching", &format!("start 127.0.0.1:{old} again")]);
     assert!(console(&group, "status").1.contains("look at mymaster"));
+}
+
+#[test]
+fn an_escape_sequence_from_a_sentinel_stays_off_the_terminal() {
+    let head = vec![r#"sentinel monitor "e\x1b[31m" 127.0.0.1 1 2"#.to_owned()];
+    let group = Spec { head, replicas: 0, programs: vec![Program::genuine()], ..Spec::default() }.start();
+    for command in ["status", "doctor", "status other"] {
+        let (_, text) = console(&group, command);
+        assert!(text.contains(r"e\u{1b}[31m") && !text.contains('\x1b'), "{text}");
+    }
 }
 
 #[test]
