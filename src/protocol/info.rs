@@ -58,6 +58,8 @@ pub(crate) struct Info<'a> {
     pub(crate) appends: bool,
     /// It writes its append-only file anew, or will as soon as it can.
     pub(crate) rewrites: bool,
+    /// Its last write to that file has failed, so it refuses writes.
+    pub(crate) has_failed_write: bool,
     /// Primaries: how many replicas count for `min-replicas-to-write`. `None` if that is 0.
     pub(crate) good_replicas: Option<usize>,
     /// How many writes it has refused with NOREPLICAS.
@@ -143,6 +145,7 @@ impl<'a> Info<'a> {
                 "aof_enabled" => info.appends = value != "0",
                 "aof_rewrite_in_progress" | "aof_rewrite_scheduled" => info.rewrites |= value != "0",
                 "rdb_last_load_keys_loaded" => info.persistent = value != "0",
+                "aof_last_write_status" => info.has_failed_write = value == "err",
                 "min_slaves_good_slaves" => info.good_replicas = value.parse().ok(),
                 "errorstat_NOREPLICAS" => {
                     info.refused_for_replicas = value.trim_start_matches("count=").parse().unwrap_or(0);

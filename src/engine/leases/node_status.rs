@@ -24,7 +24,8 @@ pub(crate) fn parse(reply: &Reply) -> Option<NodeStatus> {
         replication_id: info.replication_id.to_owned(),
         earlier_id: info.previous_id.to_owned(),
         offset: info.offset(),
-        busy: loading || info.synchronizes,
+        // A node with a full disk would be replaced again at once.
+        busy: loading || info.synchronizes || info.has_failed_write,
         loading,
         linked: info.link_up,
         was_linked: role == Role::Primary || info.link_up || info.link_down_seconds.is_some(),

@@ -62,7 +62,16 @@ async fn ask_one(inquiry: &Inquiry) -> (Client, Answer) {
     client.passwords = inquiry.passwords.iter().cloned().map(Into::into).collect();
     let answer = match report(&mut client, inquiry).await {
         Ok(report) => Answer { report: Some(report), ..Answer::default() },
-        Err(error) => Answer { failure: Some(failure(error)), ..Answer::default() },
+        Err(error) => {
+            // At `maxclients` a server sends an error and closes the connection, which may come first.
+            let closes_connections = match &error {
+                Error::Silent(error) => {
+                    [ErrorKind::BrokenPipe, ErrorKind::ConnectionReset].contains(&error.kind())
+                }
+                Error::Refused(text) => text.contains("max number of clients"),
+            };
+            Answer { failure: Some(failure(error)), closes_connections, ..Answer::default() }
+        }
     };
     (client, answer)
 }

@@ -9,8 +9,20 @@ use k8s_openapi::api::core::v1::Container;
 
 use super::model::{Observed, Problem, Step, id};
 use super::{data, live, objects, volumes};
-use crate::operator::render::ADOPTED;
+use crate::operator::render::{self, ADOPTED};
 use crate::operator::types::{Adopted, PLAIN_PORT, RedisGroup};
+
+/// The directives whose loss clients would notice most, and their defaults.
+pub(super) const COMPARED: [(&str, &str); 8] = [
+    (data::DATABASES, "16"),
+    ("maxmemory", "0"),
+    ("maxmemory-policy", "noeviction"),
+    ("notify-keyspace-events", ""),
+    ("appendfsync", "everysec"),
+    ("min-replicas-to-write", "0"),
+    ("timeout", "0"),
+    ("proto-max-bulk-len", "536870912"),
+];
 
 /// What the takeover needs next.
 #[derive(Clone, Debug, PartialEq)]
@@ -49,6 +61,36 @@ pub(super) fn source_image<'s>(group: &RedisGroup, seen: &'s Observed) -> Option
         (has_port, is_known(&container.name), parts.any(is_known))
     };
     containers.iter().rev().max_by_key(signs)?.image.as_deref()
+}
+
+/// Refuses a group without `spec.source` whose volumes are those of a StatefulSet that it took over: it would get new,
+/// empty ones.
+pub(super) fn check_source(group: &RedisGroup, seen: &Observed) -> Result<(), Problem> {
+    if group.spec.source.is_some() || seen.set.is_some() || seen.recorded(group, ADOPTED).is_none() {
+        return Ok(());
+    }
+    let message = "An earlier RedisGroup of this name took over a StatefulSet, whose volumes have the data. Create the group \
+                   again with its spec.source, or delete those claims to start empty";
+    Err(Problem::stalled("SourceUnsuitable", message.to_owned()))
+}
+
+/// The directives and users of the running servers that the group lacks.
+pub(super) fn left_behind(group: &RedisGroup, seen: &Observed) -> Vec<String> {
+    let Some(report) = data::primary(seen).or_else(|| Some(seen.servers.reports().next()?.1)) else {
+        return Vec::new();
+    };
+    let own = render::settings(&group.spec);
+    let directives = COMPARED.iter().filter_map(|(name, usual)| {
+        let value = report.setting(name).filter(|value| value != usual)?;
+        own.get(*name).is_none_or(|own| own == usual).then(|| format!("'{name}: {value}'"))
+    });
+    let is_kept = |name: &&str| {
+        *name == "default"
+            || name.starts_with("vedette")
+            || group.spec.users.iter().any(|user| user.name == *name)
+    };
+    let users = report.users.iter().filter_map(|line| line.split(' ').nth(1)).filter(|name| !is_kept(name));
+    directives.chain(users.map(|name| format!("the user '{name}'"))).collect()
 }
 
 /// Decides what the takeover needs next.
@@ -91,12 +133,18 @@ pub(super) fn takeover(group: &RedisGroup, seen: &Observed) -> Takeover {
         return Takeover::Wait(Problem::stalled("WaitingForCutover", message));
     }
     if !group.may_change() {
+        let left = left_behind(group, seen).join(", ");
+        let warning = if left.is_empty() {
+            left
+        } else {
+            format!(". The takeover drops what spec.config and spec.users lack: {left}")
+        };
         return problem(
             "WaitingForCutover",
             format!(
                 "The vedettes observe the instances of '{set_name}', and nothing changes. To take them over, first remove \
                  the group from its Sentinels, if it has any, and then run \
-                 'kubectl annotate redisgroup {name} vedette.dev/cutover=yes'"
+                 'kubectl annotate redisgroup {name} vedette.dev/cutover=yes'{warning}"
             ),
         );
     }

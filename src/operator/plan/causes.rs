@@ -80,11 +80,12 @@ fn unschedulable(pod: &str, why: &str, claim: Option<&PersistentVolumeClaim>) ->
     let is_about_volume = why.to_ascii_lowercase().contains("volume");
     let Some(claim) = claim.filter(|_| is_about_volume) else {
         let message = format!(
-            "Pod '{pod}' can't be scheduled: {why}. Add nodes, reduce spec.resources.requests, or relax spec.placement"
+            "Pod '{pod}' can't be scheduled: {why}. Add nodes, reduce spec.resources.requests, or relax spec.placement and spec.template"
         );
         return Problem::stalled("Unschedulable", message);
     };
-    let (name, is_pending) = (volumes::name(claim), volumes::phase(claim) == "Pending");
+    let (name, is_pending) =
+        (volumes::name(claim), volumes::phase(claim) == "Pending" || why.contains("unbound"));
     let advice = if is_pending {
         format!("If this takes long, see 'kubectl describe pvc {name}' and 'kubectl get storageclass'")
     } else {
@@ -99,6 +100,10 @@ fn unschedulable(pod: &str, why: &str, claim: Option<&PersistentVolumeClaim>) ->
 }
 
 fn waiting(pod: &Pod, container: &ContainerStatus, seen: &Observed) -> Option<Problem> {
+    let end = container.state.as_ref()?.terminated.as_ref();
+    if container.restart_count > 0 && end.is_some_and(|end| end.exit_code != 0) && !pods::is_leaving(pod) {
+        return Some(Problem::stalled("InstanceFails", crash(pod, container, seen)));
+    }
     let state = container.state.as_ref()?.waiting.as_ref()?;
     let (name, own, image) = (pods::name(pod), &container.name, &container.image);
     let why = state.message.as_deref().unwrap_or("no reason is given");
@@ -124,8 +129,11 @@ fn crash(pod: &Pod, container: &ContainerStatus, seen: &Observed) -> String {
     let end = container.last_state.as_ref().and_then(|state| state.terminated.as_ref());
     let log = end.and_then(|end| end.message.as_deref()).unwrap_or_default();
     if end.is_some_and(|end| end.reason.as_deref() == Some("OOMKilled")) {
+        return format!("The container '{own}' of Pod '{name}' runs out of memory. Raise its memory limit");
+    }
+    if log.contains("Permission denied") {
         return format!(
-            "The container '{own}' of Pod '{name}' runs out of memory. Raise spec.resources.limits.memory"
+            "The server in Pod '{name}' may not use its files. Set securityContext.runAsUser in spec.template to their owner"
         );
     }
     if log.contains("Can't handle RDB format version") {

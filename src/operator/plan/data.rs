@@ -16,12 +16,15 @@ use crate::config::value::memory;
 use crate::operator::render::{
     self, APPENDONLY, INSTANCES, MAX_LAG, MAXMEMORY, MIN_REPLICAS, SERVER_IMAGE, directives,
 };
-use crate::operator::types::{ALLOW_EVICTION, RedisGroup};
+use crate::operator::types::{ALLOW_EVICTION, Quantity, RedisGroup};
 use crate::types::lease::PRIMARY as RECORDED_PRIMARY;
 use crate::types::objects::AWAIT_PRIMARY;
 
 /// A number of replicas that no primary has. One that needs so many refuses all writes.
 const NO_WRITES: &str = "1000000";
+/// The directive with the number of databases, and its default.
+pub(super) const DATABASES: &str = "databases";
+const DEFAULT_DATABASES: u64 = 16;
 /// The directives that name the append-only file, and their defaults.
 pub(super) const FILE_NAMES: [(&str, &str); 2] =
     [("appenddirname", "appendonlydir"), ("appendfilename", "appendonly.aof")];
@@ -45,16 +48,56 @@ fn is_lower(new: u64, old: Option<u64>) -> bool {
     old.is_none_or(|old| new < old)
 }
 
+/// Reports a change to fewer databases. A server that loads its append-only file would write what belongs to a missing
+/// database into another one, even if all those keys were deleted since. Without a file, it would not synchronize.
+pub(super) fn too_few_databases(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
+    let number = |text: Option<&str>| text.and_then(|text| text.parse::<u64>().ok());
+    let needed = if group.spec.storage.is_some() {
+        let running = seen.servers.reports().filter_map(|(_, report)| number(report.setting(DATABASES)));
+        running
+            .chain(
+                seen.record(group)
+                    .map(|record| number(render::recorded(record, DATABASES)).unwrap_or(DEFAULT_DATABASES)),
+            )
+            .max()
+    } else {
+        primary(seen).map(|report| report.used_databases)
+    };
+    let wanted = number(wanted(group, DATABASES).as_deref()).unwrap_or(DEFAULT_DATABASES);
+    let needed = needed.filter(|needed| *needed > wanted)?;
+    let message = format!(
+        "The instances would have {wanted} databases, but their data or files may use {needed}. They stay as they are. Set \
+         '{DATABASES}: {needed}' in spec.config; databases without keys cost nothing"
+    );
+    Some(Problem::stalled("TooFewDatabases", message))
+}
+
+/// The memory limit of new servers in bytes, and its field.
+fn memory_limit(group: &RedisGroup) -> Option<(&'static str, u64)> {
+    let in_template = || {
+        let mut containers = group.spec.template.as_ref()?["spec"]["containers"].as_array()?.iter();
+        let limit =
+            &containers.find(|container| container["name"] == pods::SERVER)?["resources"]["limits"]["memory"];
+        Some((
+            "the memory limit in spec.template",
+            serde_json::from_value::<Quantity>(limit.clone()).ok()?.units()?,
+        ))
+    };
+    in_template().or_else(|| {
+        Some(("spec.resources.limits.memory", group.spec.resources.limits.get("memory")?.units()?))
+    })
+}
+
 /// Reports a change that leaves the data less memory than they need. The server would evict keys, or refuse writes.
 pub(super) fn too_little_memory(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
     let (report, pod) = primary(seen).zip(seen.primary_pod()).filter(|_| !group.says_yes(ALLOW_EVICTION))?;
     let shrinks = |new: Option<u64>, old| new.filter(|new| is_lower(*new, old) && *new < report.data_bytes);
-    let limit = group.spec.resources.limits.get("memory").and_then(|limit| limit.units());
+    let (field, limit) = memory_limit(group).unzip();
     let by_directive = shrinks(bytes(wanted(group, MAXMEMORY).as_deref()), bytes(report.setting(MAXMEMORY)));
     let (what, size) = match (by_directive, shrinks(limit, pods::memory_limit(pod))) {
         (Some(size), _) if group.spec.config.contains_key(MAXMEMORY) => ("maxmemory of spec.config", size),
         (Some(size), _) => ("maxmemory, which is 75 % of spec.resources.limits.memory,", size),
-        (None, size) => ("spec.resources.limits.memory", size?),
+        (None, size) => (field?, size?),
     };
     let message = format!(
         "The data need {} MiB, but {what} would be {} MiB. The instances stay as they are. Raise the value, or delete \
@@ -218,11 +261,22 @@ pub(super) fn is_drained(seen: &Observed) -> bool {
         && linked.all(|(_, replica)| replica.offset >= primary.offset)
 }
 
-/// Whether the primary has fewer replicas than it needs for writes.
+/// Reports the first server that can't write its append-only file.
+pub(super) fn full_volume(seen: &Observed) -> Option<Problem> {
+    let (pod, _) = seen.servers.reports().find(|(_, report)| report.has_failed_write)?;
+    let message = format!(
+        "Pod '{pod}' can't write to its volume, which is probably full, and refuses writes. Increase spec.storage.size. \
+         'kubectl logs {pod} -c redis' has the error"
+    );
+    Some(Problem::stalled("VolumeFull", message))
+}
+
+/// Whether the primary has fewer replicas than it needs for writes, or a full volume.
 pub(super) fn refuses_writes(seen: &Observed) -> bool {
     let needed = |report: &Report| report.setting(MIN_REPLICAS)?.parse::<usize>().ok();
     primary(seen).is_some_and(|report| {
-        report.good_replicas.zip(needed(report)).is_some_and(|(good, needed)| good < needed)
+        report.has_failed_write
+            || report.good_replicas.zip(needed(report)).is_some_and(|(good, needed)| good < needed)
     })
 }
 

@@ -37,6 +37,7 @@ pub(super) fn plan(
     fleet_password: &str,
     replicas: i32,
 ) -> Result<Outcome, Problem> {
+    adoption::check_source(group, seen)?;
     let certificates = match certificates::certificates(group, seen) {
         Ok(certificates) => certificates,
         // Without the certificate, nothing is created but the request for it.
@@ -60,8 +61,10 @@ pub(super) fn plan(
 
     let missing = passwords::missing(group, seen);
     let has_invalid_user = missing.is_some() || live::has_invalid_user(seen);
-    if let Some(problem) =
-        live::refused(group, seen).or(missing).or_else(|| data::too_little_memory(group, seen))
+    if let Some(problem) = live::refused(group, seen)
+        .or(missing)
+        .or_else(|| data::too_little_memory(group, seen))
+        .or_else(|| data::too_few_databases(group, seen))
     {
         // No instance may start with the refused value. The other objects must follow the running instances.
         let held_back: &[&str] = if has_invalid_user {
@@ -85,6 +88,7 @@ pub(super) fn plan(
             let expired = certificates.and_then(|certificates| certificates.expired(seen.now));
             let problem = expired
                 .or_else(|| certificates::member_without_certificate(group, seen))
+                .or_else(|| data::full_volume(seen))
                 .or_else(|| formats::problem(group, seen))
                 .or_else(|| live::unreachable(group, seen));
             return Ok(Outcome { steps, problem, frees_instances: true, again });

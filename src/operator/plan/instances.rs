@@ -122,10 +122,15 @@ impl Instances {
         let Some(primary) = self.primary.filter(|primary| self.is_ready(*primary)) else {
             return Next::Wait(Waiting::Primary);
         };
-        let mut unlinked = self.pods.iter().filter(|pod| pod.ordinal < needed && !pod.is_in_sync);
-        if let Some(pod) = unlinked.next() {
+        if let Some(pod) = self.pods.iter().find(|pod| pod.ordinal < needed && !pod.is_in_sync) {
             // An outdated replica may need the update to get a link. It can go if all others are in sync.
-            let can_go = !pod.is_updated && pod.ordinal != primary && unlinked.next().is_none() && !shrinks;
+            let is_fine = |ordinal| {
+                self.is_ready(ordinal)
+                    && self.pods.iter().any(|other| other.ordinal == ordinal && other.is_in_sync)
+            };
+            let can_go = !pod.is_updated
+                && pod.ordinal != primary
+                && (0..self.replicas).all(|other| other == pod.ordinal || is_fine(other));
             return if can_go { Next::Evict(pod.ordinal) } else { Next::Wait(Waiting::Link(pod.ordinal)) };
         }
         let replica = self.outdated().filter(|pod| pod.ordinal != primary).max_by_key(|pod| pod.ordinal);

@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::Pod;
 use super::certificates::{self, Certificates};
 use super::model::{Observed, Problem};
 use super::servers::{Command, Failure, Report};
-use super::{data, formats, passwords, pods};
+use super::{adoption, data, formats, passwords, pods};
 use crate::operator::render::{
     self, APPENDONLY, AUTH_CLIENTS, MAX_LAG, MAXMEMORY, MIN_REPLICAS, OPERATOR_USER, directives,
 };
@@ -71,7 +71,8 @@ pub(in crate::operator) fn inquiries(group: &RedisGroup, seen: &Observed) -> Opt
         let known = [passwords.default_user.current.clone()]
             .into_iter()
             .chain(passwords::source_password(group, seen));
-        let paths = data::FILE_NAMES.iter().map(|(name, _)| *name).chain(["dir"]).map(str::to_owned);
+        let compared = data::FILE_NAMES.iter().chain(&adoption::COMPARED).map(|(name, _)| *name);
+        let paths = compared.chain(["dir", LOGIN[1]]).map(str::to_owned);
         let foreign = Inquiry { user: None, passwords: known.collect(), directives: paths.collect(), ..own };
         pods::is_ready(pod).then_some(foreign)
     };
@@ -88,7 +89,7 @@ pub(super) fn commands(group: &RedisGroup, seen: &Observed) -> BTreeMap<String, 
     let for_pod = |pod: &Pod| {
         let report = seen.servers.report(pods::name(pod))?;
         let commands = if pods::is_foreign(pod) {
-            for_foreign(group, seen, report)
+            for_foreign(group, seen, report, &fleet)
         } else {
             let mut settings = settings_for(group, seen, pod, report);
             let user =
@@ -126,7 +127,7 @@ fn for_own(
 
 /// An instance that another program created gets the users of the vedettes, the operator and new replicas. After the
 /// cutover it also writes the file that its successor loads.
-fn for_foreign(group: &RedisGroup, seen: &Observed, report: &Report) -> Vec<Command> {
+fn for_foreign(group: &RedisGroup, seen: &Observed, report: &Report, fleet_password: &str) -> Vec<Command> {
     if lacks_password(group, report) {
         return Vec::new();
     }
@@ -136,6 +137,11 @@ fn for_foreign(group: &RedisGroup, seen: &Observed, report: &Report) -> Vec<Comm
         Some(Command::SetUser(name.to_owned(), format!("reset {rules}")))
     };
     let mut commands: Vec<Command> = file.unwrap_or_default().lines().skip(1).filter_map(user).collect();
+    // A server that never was a replica has no login for one, and needs it when it hands over its role.
+    if group.may_change() && group.spec.auth.enabled && report.setting(LOGIN[1]) == Some("") {
+        let login = LOGIN.into_iter().zip(["vedette", fleet_password]);
+        commands.extend(login.map(|(name, value)| Command::Set(name.to_owned(), value.to_owned())));
+    }
     if group.may_change() && data::wants_append_only(group) && !report.has_complete_file {
         commands.push(Command::Set(APPENDONLY.to_owned(), "yes".to_owned()));
     }
@@ -231,6 +237,10 @@ pub(super) fn unreachable(group: &RedisGroup, seen: &Observed) -> Option<Problem
     seen.pods.iter().find_map(|pod| {
         let (name, answer) = (pods::name(pod), seen.servers.answers.get(pods::name(pod))?);
         let message = match &answer.failure {
+            Some(Failure::Silent(why) | Failure::Refused(why)) if answer.closes_connections => format!(
+                "Pod '{name}' closes each new connection: {why}. It has probably reached maxclients. Stop the client that \
+                 opens them, or raise the value in spec.config and run 'kubectl delete pod {name}'"
+            ),
             // A server that is starting doesn't answer yet.
             Some(Failure::Silent(_)) if !pods::is_ready(pod) => return None,
             Some(Failure::Silent(why)) => {

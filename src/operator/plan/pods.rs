@@ -10,7 +10,7 @@ use crate::operator::types::{Quantity, RedisGroup};
 use crate::types::objects::LEAVING;
 
 /// The name of the server's container in the Pods that the operator defines.
-const SERVER: &str = "redis";
+pub(super) const SERVER: &str = "redis";
 
 pub(super) fn name(pod: &Pod) -> &str {
     pod.metadata.name.as_deref().unwrap_or_default()

@@ -52,6 +52,10 @@ pub(in crate::operator) struct Report {
     pub(super) has_complete_file: bool,
     /// Whether its last attempt to write that file anew has failed.
     pub(super) has_failed_rewrite: bool,
+    /// Whether its last write to that file has failed.
+    pub(super) has_failed_write: bool,
+    /// The highest number of a database with keys, plus one.
+    pub(super) used_databases: u64,
     /// Its users, each as a line of an ACL file.
     pub(in crate::operator) users: Vec<String>,
     /// The values of the directives that it was asked for, and knows.
@@ -69,6 +73,7 @@ impl Report {
         let all: BTreeMap<&str, &str> = fields(text.as_bytes()).collect();
         let number = |name| all.get(name).and_then(|value| value.parse::<u64>().ok()).unwrap_or_default();
         let online = info.replicas.iter().filter(|replica| replica.online);
+        let databases = all.keys().filter_map(|name| name.strip_prefix("db")?.parse::<u64>().ok());
         Self {
             product: Server::parse(text.as_bytes()).version.unwrap_or_default(),
             version: info.version.unwrap_or_default(),
@@ -82,6 +87,8 @@ impl Report {
             data_bytes: info.memory.counted(),
             has_complete_file: info.appends && !info.rewrites,
             has_failed_rewrite: all.get("aof_last_bgrewrite_status") == Some(&"err"),
+            has_failed_write: info.has_failed_write,
+            used_databases: databases.max().map_or(0, |highest| highest.saturating_add(1)),
             ..Self::default()
         }
     }
@@ -105,6 +112,8 @@ pub(in crate::operator) enum Failure {
 pub(in crate::operator) struct Answer {
     pub(in crate::operator) report: Option<Report>,
     pub(in crate::operator) failure: Option<Failure>,
+    /// Whether it accepts a connection, and closes it at once.
+    pub(in crate::operator) closes_connections: bool,
     /// The errors with which it answered commands, by [`Command::subject`].
     pub(in crate::operator) errors: BTreeMap<String, String>,
 }

@@ -76,7 +76,9 @@ pub(super) fn steps(group: &RedisGroup, seen: &Observed, next: Next) -> Vec<Step
             let growth = volumes::growth(group, own(group, seen), &seen.claims);
             if growth.is_empty() { spread::of_instances(group, seen) } else { growth }
         }
-        Next::Scale(_) | Next::Wait(_) => Vec::new(),
+        // A full volume keeps its instance from becoming ready.
+        Next::Wait(_) => volumes::claim_growth(group, &seen.claims),
+        Next::Scale(_) => Vec::new(),
     }
 }
 

@@ -182,11 +182,19 @@ pub(super) fn conditions(group: &RedisGroup, seen: &Observed, problem: Option<Pr
         Some(pod) if seen.servers.is_silent(pods::name(pod)) => {
             condition("Available", "Unknown", "PrimarySilent", "The primary doesn't answer the operator")
         }
+        Some(pod) if seen.servers.report(pods::name(pod)).is_some_and(|report| !report.is_primary) => {
+            condition(
+                "Available",
+                "False",
+                "NoPrimary",
+                "The Service leads to an instance that is not a primary",
+            )
+        }
         Some(_) if data::refuses_writes(seen) => condition(
             "Available",
             "False",
             "WritesRefused",
-            "The primary has too few replicas in sync, or is stopping",
+            "The primary has too few replicas in sync, has a full volume, or is stopping",
         ),
         Some(_) => {
             condition("Available", "True", "PrimaryReady", "The Service leads to a primary that is ready")

@@ -56,18 +56,22 @@ pub(super) fn growth(
     set: Option<&StatefulSet>,
     claims: &[PersistentVolumeClaim],
 ) -> Vec<Step> {
-    let (Some(storage), Some(set)) = (&group.spec.storage, set) else { return Vec::new() };
-    let units = |size: Option<Quantity>| size?.units();
-    let (Some(wanted), Some(known)) = (storage.size.units(), units(size(set))) else { return Vec::new() };
-    // Claims from an earlier StatefulSet may be too small. The API server enlarges only bound claims.
-    let bound = claims.iter().filter(|claim| phase(claim) == "Bound");
-    let small = bound.filter(|claim| units(requested(claim)).is_some_and(|known| known < wanted));
-    let steps: Vec<Step> =
-        small.map(|claim| Step::Grow(claim_id(group, claim), storage.size.clone())).collect();
-    if !steps.is_empty() || wanted <= known {
-        return steps;
-    }
-    vec![replacement(group, set)]
+    let Some(set) = set else { return Vec::new() };
+    let steps = claim_growth(group, claims);
+    if steps.is_empty() && is_too_small(group, size(set)) { vec![replacement(group, set)] } else { steps }
+}
+
+fn is_too_small(group: &RedisGroup, size: Option<Quantity>) -> bool {
+    let wanted = group.spec.storage.as_ref().and_then(|storage| storage.size.units());
+    size.and_then(|size| size.units()).zip(wanted).is_some_and(|(known, wanted)| known < wanted)
+}
+
+/// The steps that give each claim the size of the spec. The API server enlarges only bound claims.
+pub(super) fn claim_growth(group: &RedisGroup, claims: &[PersistentVolumeClaim]) -> Vec<Step> {
+    let Some(storage) = &group.spec.storage else { return Vec::new() };
+    let small =
+        claims.iter().filter(|claim| phase(claim) == "Bound" && is_too_small(group, requested(claim)));
+    small.map(|claim| Step::Grow(claim_id(group, claim), storage.size.clone())).collect()
 }
 
 /// The step that deletes the StatefulSet without its Pods.

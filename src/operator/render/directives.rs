@@ -44,6 +44,8 @@ const NEEDED_COMMANDS: [&str; 23] = [
     "subscribe",
     "sync",
 ];
+/// Smallest `maxclients`.
+const LEAST_CLIENTS: u64 = 20;
 /// Longest value, in bytes.
 const LONGEST: usize = 4096;
 
@@ -87,6 +89,15 @@ pub(in crate::operator) fn mistake(name: &str, value: &str) -> Option<String> {
     }
     if value.len() > LONGEST {
         return Some(format!("the value is longer than {LONGEST} bytes"));
+    }
+    let number = argument(value).parse::<u64>().ok();
+    if ["replica-priority", "slave-priority"].contains(&name) && number == Some(0) {
+        return Some("it applies to all instances, so none could become the primary".to_owned());
+    }
+    if name == "maxclients" && number.is_some_and(|number| number < LEAST_CLIENTS) {
+        return Some(format!(
+            "the vedettes, the replicas and the probes need connections, so it must be at least {LEAST_CLIENTS}"
+        ));
     }
     if AT_START.contains(&name) {
         return lines(name, value).iter().find_map(|line| mistake_in_line(name, line));

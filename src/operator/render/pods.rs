@@ -251,6 +251,9 @@ fn render(group: &RedisGroup, settings: &Settings, image: &str, restart_for: &st
             "volumes": volumes,
         },
     });
+    for (field, id) in group.adopted.iter().flat_map(|adopted| &adopted.ids) {
+        template["spec"]["securityContext"][field] = (*id).into();
+    }
     leave_ids_open(&mut template["spec"], settings);
     let mut more = json!({"spec": {}});
     // A ResourceQuota for CPU limits needs one in each container. Of an init container only the excess counts.

@@ -5,6 +5,7 @@
 
 mod cluster;
 mod data;
+mod hazards;
 mod node;
 mod problems;
 mod server;

@@ -16,7 +16,7 @@ use crate::operator::settings::Settings;
 use crate::operator::types::{Adopted, Condition, RedisGroup};
 
 /// Three instances with volumes at rest, and the names of the primary and of a replica.
-fn at_rest() -> (RedisGroup, Observed, [String; 2]) {
+pub(super) fn at_rest() -> (RedisGroup, Observed, [String; 2]) {
     let mut cluster = Cluster::new(true);
     settle(&mut cluster, &[any::<Index>().new_tree(&mut TestRunner::deterministic()).unwrap().current()]);
     let primary = cluster.primary().unwrap();
@@ -24,25 +24,25 @@ fn at_rest() -> (RedisGroup, Observed, [String; 2]) {
     (group, seen, [primary, (primary + 1) % 3].map(|ordinal| format!("cache-{ordinal}")))
 }
 
-fn report<'s>(seen: &'s mut Observed, pod: &str) -> &'s mut Report {
+pub(super) fn report<'s>(seen: &'s mut Observed, pod: &str) -> &'s mut Report {
     seen.servers.answers.get_mut(pod).unwrap().report.as_mut().unwrap()
 }
 
-fn commands(group: &RedisGroup, seen: &Observed, to: &str) -> Vec<Command> {
+pub(super) fn commands(group: &RedisGroup, seen: &Observed, to: &str) -> Vec<Command> {
     crate::operator::plan::commands(group, seen).remove(to).unwrap_or_default()
 }
 
-fn outcome(group: &RedisGroup, seen: &Observed) -> Plan {
+pub(super) fn outcome(group: &RedisGroup, seen: &Observed) -> Plan {
     plan(group, seen, &settings())
 }
 
 #[track_caller]
-fn condition(group: &RedisGroup, seen: &Observed, kind: &str) -> Condition {
+pub(super) fn condition(group: &RedisGroup, seen: &Observed, kind: &str) -> Condition {
     let status = outcome(group, seen).status;
     status.condition(kind).unwrap_or_else(|| panic!("{status:?}")).clone()
 }
 
-fn sets(commands: &[Command], wanted: &str) -> Option<String> {
+pub(super) fn sets(commands: &[Command], wanted: &str) -> Option<String> {
     commands.iter().find_map(|command| match command {
         Command::Set(name, value) if name == wanted => Some(value.clone()),
         _ => None,
@@ -106,7 +106,7 @@ fn a_refusal_while_the_server_loads_is_not_reported() {
 }
 
 /// Replaces the status of a Pod, whose server doesn't run.
-fn with_status(seen: &mut Observed, pod: &str, status: &Value) {
+pub(super) fn with_status(seen: &mut Observed, pod: &str, status: &Value) {
     seen.servers.answers.remove(pod);
     let pod = seen.pods.iter_mut().find(|known| known.metadata.name.as_deref() == Some(pod)).unwrap();
     pod.status = Some(typed(status));
