@@ -112,6 +112,11 @@ pub(crate) trait Coordination: std::fmt::Debug {
         Vec::new()
     }
 
+    /// Why [`Self::history`] may lack failovers.
+    fn history_problem(&self, _group: GroupId) -> Option<String> {
+        None
+    }
+
     /// SENTINEL FAILOVER. The error is the reply's text.
     fn start_failover(
         &mut self,

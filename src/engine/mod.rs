@@ -364,6 +364,10 @@ impl Machine for Engine {
         self.state.find(group).map_or_else(Vec::new, |id| self.coordination.history(id))
     }
 
+    fn history_problem(&self, group: &str) -> Option<String> {
+        self.coordination.history_problem(self.state.find(group)?)
+    }
+
     fn explain(&mut self, groups: &[String], now: Time) -> Vec<Explanation> {
         explain::explain(&mut self.state, &*self.coordination, groups, now)
     }

@@ -41,6 +41,10 @@ pub trait Machine {
     fn history(&self, _group: &str) -> Vec<FailoverRecord> {
         Vec::new()
     }
+    /// Why [`Self::history`] may lack failovers.
+    fn history_problem(&self, _group: &str) -> Option<String> {
+        None
+    }
     /// Explains groups at time `now`, and skips unknown names. It changes nothing. It needs `&mut self` only because
     /// the engine's decision functions take a mutable context.
     fn explain(&mut self, _groups: &[String], _now: Time) -> Vec<Explanation> {

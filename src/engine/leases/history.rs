@@ -15,6 +15,18 @@ pub(super) fn records(fleet: &Leases, group: GroupId) -> Vec<FailoverRecord> {
     replaced.filter_map(|past| record(&observed.lease, past)).collect()
 }
 
+/// Why [`records`] may lack failovers.
+pub(super) fn problem(fleet: &Leases, group: GroupId) -> Option<String> {
+    let leased = fleet.groups.get(&group)?;
+    match &leased.unreadable {
+        Some(problem) => Some(format!("the group's Lease can't be read: {problem}")),
+        None if leased.machine.is_unseen() => {
+            Some("the API server hasn't sent the group's Lease yet".to_owned())
+        }
+        None => None,
+    }
+}
+
 fn record(lease: &GroupLease, past: &Past) -> Option<FailoverRecord> {
     let mut steps = Vec::new();
     let mut from_ms = 0;
@@ -45,7 +57,7 @@ fn record(lease: &GroupLease, past: &Past) -> Option<FailoverRecord> {
         },
         requested: None,
         result: Some(result.to_owned()),
-        leader: String::new(),
+        leader: past.led_by().unwrap_or_default().to_owned(),
         from: past.from.clone(),
         to: Some(past.to.clone()).filter(|_| past.outcome == Outcome::Done),
         started_at: past.began_at()?,

@@ -179,6 +179,10 @@ impl Coordination for Leases {
         history::records(self, group)
     }
 
+    fn history_problem(&self, group: GroupId) -> Option<String> {
+        history::problem(self, group)
+    }
+
     fn start_failover(
         &mut self,
         state: &mut State,

@@ -140,7 +140,9 @@ pub(crate) const SWITCHOVER: &str = "switchover";
 /// The recorded reason for a failover that an administrator forced.
 pub(crate) const FORCED: &str = "operator";
 /// The key of [`Past::began_at`].
-pub(crate) const BEGAN_AT: &str = "beganAt";
+const BEGAN_AT: &str = "beganAt";
+/// The key of [`Past::led_by`].
+const LED_BY: &str = "ledBy";
 /// The key of [`Failover::postponements`].
 const RESTED: &str = "rested";
 
@@ -204,6 +206,16 @@ impl Failover {
 }
 
 impl Past {
+    /// The keys and values for [`Self::began_at`] and [`Self::led_by`].
+    pub(crate) fn origin(began_at: u64, member: &str) -> [(String, Value); 2] {
+        [(BEGAN_AT.to_owned(), began_at.into()), (LED_BY.to_owned(), member.into())]
+    }
+
+    /// The id of the member that finished the work. `None` if it isn't recorded.
+    pub(crate) fn led_by(&self) -> Option<&str> {
+        self.rest.get(LED_BY)?.as_str()
+    }
+
     /// When the work began, in milliseconds since 1970, UTC. `None` if it isn't recorded.
     pub(crate) fn began_at(&self) -> Option<u64> {
         self.rest.get(BEGAN_AT)?.as_u64()

@@ -160,6 +160,11 @@ impl FailoverMachine {
         }
     }
 
+    /// Whether it is still unknown if the Lease exists.
+    pub(crate) const fn is_unseen(&self) -> bool {
+        matches!(self.view, View::Unknown)
+    }
+
     /// The last seen version of the Lease; `None` if there is no Lease, or none was seen yet.
     #[must_use]
     pub fn seen(&self) -> Option<&Version> {

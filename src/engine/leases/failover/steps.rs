@@ -14,7 +14,7 @@ use super::instance::Instance;
 use super::lease::{GroupLease, HISTORY_LENGTH, Primary};
 use super::lineage::ReplicaAction;
 use super::messages::{Command, Listed, NodeStatus, Output, Role, Service, Shown};
-use super::progress::{BEGAN_AT, Fence, MOST_TRIED, Outcome, Past, Step};
+use super::progress::{Fence, MOST_TRIED, Outcome, Past, Step};
 use super::rules::Rule;
 use super::service::{Basis, Phase, RETRY_INTERVAL, wanted};
 use super::state::{FailoverMachine, View};
@@ -481,7 +481,7 @@ fn close(machine: &mut FailoverMachine, outcome: Outcome, now: Time, out: &mut V
         let mut rest = failover.rest;
         if machine.config.began_at > 0 {
             let began_at = machine.config.began_at.saturating_add(hold.claimed_at.as_millis());
-            rest.insert(BEGAN_AT.to_owned(), began_at.into());
+            rest.extend(Past::origin(began_at, machine.config.member.as_str()));
         }
         lease.history.push(Past {
             epoch: failover.epoch,
