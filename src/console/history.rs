@@ -1,32 +1,54 @@
 //! `vedette history`: the failovers that a daemon has seen, and the phases of one.
 
-use super::args::{HistoryArgs, Output};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+
+use super::args::{ConnectArgs, HistoryArgs, Output};
 use super::source::Source;
 use super::table::{Terminal, date, day};
 use super::{Exit, Failure};
-use crate::types::explanation::{grouped, millis, size, span};
-use crate::types::history::{FailoverRecord, Reason};
+use crate::agent::options::address;
+use crate::types::explanation::{Explanation, grouped, millis, size, span};
+use crate::types::history::{CHECK, FailoverRecord, Reason};
+
+/// Limit for the number of other daemons that are asked for their records.
+const MOST_DAEMONS: usize = 32;
+/// Timeout for the records of another daemon. Its address may be valid only inside of a cluster.
+const LEADER_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub(super) async fn run(args: &HistoryArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let mut source = Source::new(&args.connect)?;
     let group = args.group.as_deref();
+    // Asked first: a history that is complete by now has all its records in the next reply.
+    let explained = source.explain(group).await;
     let Some(mut records) = source.history(group).await? else {
         let text = "this Sentinel keeps no history; its log has the events +switch-master and +failover-end";
         return Err(Failure::Refused(text.to_owned()));
     };
-    if let Some(group) = group.filter(|_| records.is_empty()) {
-        // An unknown group is an error, and not an empty list.
-        source.explain_one(group).await?;
-    }
-    if let Some(epoch) = args.epoch {
-        records.retain(|record| record.epoch == epoch);
-        if records.is_empty() {
+    let explanations = match explained {
+        // An unknown group is an error, and not an empty list. A removed group still has its records.
+        Err(failure) if records.is_empty() => return Err(failure),
+        explained => explained.unwrap_or_default(),
+    };
+    let mut findings = explanations.iter().flat_map(|explanation| &explanation.checkup.findings);
+    let incomplete = findings.find(|finding| finding.check == CHECK);
+    let incomplete =
+        incomplete.map(|finding| Failure::Refused(format!("{} {}", finding.why, finding.remedy)));
+    records.retain(|record| args.epoch.is_none_or(|epoch| record.epoch == epoch));
+    if records.is_empty() {
+        if let Some(failure) = incomplete {
+            return Err(failure);
+        }
+        if let (Some(group), Some(epoch)) = (group, args.epoch) {
             return Err(Failure::Usage(format!(
-                "no failover of '{}' has epoch {epoch}",
-                group.unwrap_or_default()
+                "no failover of '{group}' has epoch {epoch} on {}",
+                source.at
             )));
         }
     }
+    ask_leaders(&mut records, &explanations, args).await;
     match args.output {
         Output::Json => terminal.json(&records)?,
         Output::Text if args.epoch.is_some() => {
@@ -36,7 +58,41 @@ pub(super) async fn run(args: &HistoryArgs, terminal: &mut Terminal) -> Result<E
         }
         Output::Text => list(&records, group.is_none(), terminal)?,
     }
-    Ok(Exit::Done)
+    incomplete.filter(|_| args.epoch.is_none()).map_or(Ok(Exit::Done), Err)
+}
+
+/// Replaces the records of failovers that other daemons led by the records of those daemons. A record stays if its
+/// leader doesn't answer.
+async fn ask_leaders(records: &mut [FailoverRecord], explanations: &[Explanation], args: &HistoryArgs) {
+    let foreign = records.iter().filter(|record| record.is_led_by_another());
+    let groups: BTreeSet<&str> = foreign.map(|record| record.group.as_str()).collect();
+    let concerned = explanations.iter().filter(|one| groups.contains(one.facts.group.as_str()));
+    let others = concerned.flat_map(|one| one.facts.daemons.iter().skip(1)).filter(|daemon| !daemon.down);
+    let others: BTreeSet<&str> = others.map(|daemon| daemon.address.as_str()).collect();
+    let answers = join_all(others.into_iter().take(MOST_DAEMONS).map(|at| led_by(at, args))).await;
+    let led: Vec<FailoverRecord> = answers.into_iter().flatten().flatten().collect();
+    for record in records.iter_mut().filter(|record| record.is_led_by_another()) {
+        if let Some(better) = led.iter().find(|other| is_same_switch(record, other)) {
+            record.clone_from(better);
+        }
+    }
+}
+
+/// The failovers that the daemon at this address led. `None` if it doesn't answer.
+async fn led_by(at: &str, args: &HistoryArgs) -> Option<Vec<FailoverRecord>> {
+    let connect = ConnectArgs { at: Some(address(at).ok()?), ..args.connect.clone() };
+    let mut source = Source::new(&connect).ok()?;
+    let answer = tokio::time::timeout(LEADER_TIMEOUT, source.history(args.group.as_deref())).await;
+    let led = answer.ok()?.ok()??.into_iter().filter(|record| record.leader == FailoverRecord::OWN);
+    Some(led.map(|record| FailoverRecord { leader: at.to_owned(), ..record }).collect())
+}
+
+/// Whether `led` is the leader's record of the promotion in `seen`. The leader may still reconfigure replicas. A
+/// daemon that was down learns of a failover much later.
+fn is_same_switch(seen: &FailoverRecord, led: &FailoverRecord) -> bool {
+    let has_same_primary = (&seen.group, seen.epoch, &seen.to) == (&led.group, led.epoch, &led.to);
+    (led.is_switched() && led.is_same(seen))
+        || (has_same_primary && (led.is_switched() || led.result.is_none()))
 }
 
 /// The day and length of a failover, for the list of groups.
@@ -100,6 +156,13 @@ fn list(records: &[FailoverRecord], with_group: bool, terminal: &mut Terminal) -
     let rows: Vec<_> =
         std::iter::once(head.map(str::to_owned).to_vec()).chain(records.iter().map(row)).collect();
     terminal.columns(&rows, &[4])?;
+    let unknown =
+        records.iter().filter(|record| record.reason == Reason::Unknown && !record.leader.is_empty());
+    let daemons = Vec::from_iter(unknown.map(|record| record.leader.as_str()).collect::<BTreeSet<_>>());
+    if !daemons.is_empty() {
+        terminal
+            .paragraph("", &format!("For the unknown reasons, ask {} with --at.", daemons.join(" and ")))?;
+    }
     Ok(())
 }
 
@@ -114,9 +177,18 @@ fn phases(record: &FailoverRecord, terminal: &mut Terminal) -> Result<(), Failur
     let behind =
         record.behind.map_or_else(String::new, |behind| format!(", replica {} behind", size(behind)));
     terminal.line(&format!("{result}{without}{behind}"))?;
+    if record.reason == Reason::Unknown {
+        let daemon = if record.leader.is_empty() { "Another daemon" } else { &record.leader };
+        let text =
+            format!("{daemon} announced the new primary. Ask it for the reason and the phases, with --at.");
+        return Ok(terminal.paragraph("", &text)?);
+    }
     let why = record.requested.as_ref().map_or("", |requested| requested.why.as_str());
     let who = asked(record).unwrap_or_else(|| cause(record).to_owned());
     terminal.paragraph("", &[who.as_str(), why].join(if why.is_empty() { "" } else { ": " }))?;
+    if !record.leader.is_empty() {
+        terminal.paragraph("", &format!("led by {}", record.leader))?;
+    }
     terminal.line("")?;
     let tenths = |us: u64| format!("{}.{}", grouped(us / 1000), us % 1000 / 100);
     let head = ["  PHASE", "AT MS", "TOOK MS", "DETAIL"].map(str::to_owned).to_vec();

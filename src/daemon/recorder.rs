@@ -197,6 +197,14 @@ impl Recorder {
         {
             self.begin(name, with_port(host, port), Reason::Unknown, circumstances.now, circumstances.wall);
         }
+        let epoch = || (circumstances.facts)().map(|facts| facts.epoch);
+        // A vote names the leader only if that election won. An own attempt has lost, too.
+        if let (Some(running), ["sentinel", _, host, port, ..]) = (self.running.get_mut(name), words)
+            && (["", FailoverRecord::OWN].contains(&running.record.leader.as_str())
+                || epoch().is_some_and(|epoch| epoch != running.record.epoch))
+        {
+            running.record.leader = with_port(host, port);
+        }
     }
 
     fn begin(&mut self, name: &str, from: String, reason: Reason, began_at: Time, started_at: u64) {

@@ -71,12 +71,20 @@ impl Database {
         }
     }
 
+    /// As [`Self::shown`], but reads no file, so that the event loop can call it.
+    pub(super) fn named(&self) -> String {
+        match &self.place {
+            HistoryPlace::Sqlite(path) | HistoryPlace::UrlFile(path) => path.display().to_string(),
+            HistoryPlace::Server(url) => url.to_string(),
+        }
+    }
+
     /// Reads the last failovers, the oldest first. Of several daemons that saw one, the row with the most phases
-    /// counts: it is from the daemon that led. The second value is the number of rows that can't be read, because a
-    /// newer version wrote them. Blocks.
+    /// counts: it is from the daemon that led. The second value is the number of rows that can't be read, because they
+    /// are damaged or a newer version wrote them. Blocks.
     pub(super) fn load(&self) -> Result<(Vec<FailoverRecord>, usize), Error> {
         if let HistoryPlace::Sqlite(path) = &self.place
-            && !path.exists()
+            && !path.try_exists()?
         {
             return Ok((Vec::new(), 0));
         }

@@ -69,6 +69,8 @@ struct Waiting {
     /// Records that are being written.
     in_work: usize,
     dropped: u64,
+    /// Why failovers of earlier processes may be missing.
+    problem: Option<String>,
 }
 
 impl History {
@@ -81,6 +83,7 @@ impl History {
         let history = Self(Arc::default());
         let queue = history.0.clone();
         let database = Database::new(place, me)?;
+        queue.lock().problem = Some(format!("the history '{}' is still being read", database.named()));
         let work = move || keep(&database, &queue, &news);
         std::thread::Builder::new().name("history".to_owned()).stack_size(STACK).spawn(work)?;
         Ok((history, receiver))
@@ -100,6 +103,11 @@ impl History {
     pub fn waiting(&self) -> usize {
         let waiting = self.0.lock();
         waiting.records.len() + waiting.in_work
+    }
+
+    /// Why failovers of earlier processes may be missing. `None` after all of them were read.
+    pub(crate) fn problem(&self) -> Option<String> {
+        self.0.lock().problem.clone()
     }
 }
 
@@ -183,15 +191,20 @@ fn keep(database: &Database, queue: &Queue, news: &mpsc::Sender<News>) {
 /// Reads the records of earlier processes, once, and then saves the records that wait.
 fn work(database: &Database, queue: &Queue, is_loaded: &mut bool, tell: &dyn Fn(News)) -> Result<(), Error> {
     if !*is_loaded {
-        let (records, unreadable) = database.load()?;
+        let (records, unreadable) = database.load().inspect_err(|error| {
+            let text = format!("the history '{}' can't be read: {error}", database.shown());
+            queue.lock().problem = Some(text);
+        })?;
         *is_loaded = true;
         if !records.is_empty() {
             tell(News::Loaded(records));
         }
-        if unreadable > 0 {
+        let problem = (unreadable > 0).then(|| {
             let place = database.shown();
-            let text =
-                format!("{unreadable} failovers in the history '{place}' can't be read by this version");
+            format!("{unreadable} failovers in the history '{place}' are damaged, or can't be read by this version")
+        });
+        queue.lock().problem.clone_from(&problem);
+        if let Some(text) = problem {
             tell(News::Problem(text));
         }
     }

@@ -2,7 +2,34 @@
 
 use serde::{Deserialize, Serialize};
 
+#[cfg(feature = "daemon")]
+use super::explanation::{Finding, Severity};
 use super::explanation::{Requested, millis};
+
+/// The name of doctor's check whether past failovers can be read.
+#[cfg(feature = "daemon")]
+pub(crate) const CHECK: &str = "history";
+
+/// The finding for a history that may lack failovers. `problem` is the reason, without a full stop.
+#[cfg(feature = "daemon")]
+pub(crate) fn finding(group: &str, problem: &str) -> Finding {
+    Finding {
+        group: group.to_owned(),
+        check: CHECK.to_owned(),
+        severity: Severity::Advice,
+        title: "Past failovers may be missing".to_owned(),
+        why: incomplete(problem),
+        remedy: "Ask another daemon for them. Repair the history, or move a damaged file away.".to_owned(),
+        command: String::new(),
+        short: "Repair the history".to_owned(),
+    }
+}
+
+/// The sentence for a history that may lack failovers.
+#[cfg(feature = "daemon")]
+pub(crate) fn incomplete(problem: &str) -> String {
+    format!("Earlier failovers are unknown, because {problem}.")
+}
 
 /// Describes the event `+odown`. Its payload ends with the number of agreeing daemons and the quorum: `#quorum
 /// 2/3`.
@@ -27,7 +54,8 @@ pub struct FailoverRecord {
     pub requested: Option<Requested>,
     /// How it ended, as in the metric `vedette_failovers_total`. Absent while it runs.
     pub result: Option<String>,
-    /// The address of the daemon that led, or its id. Empty while it is unknown.
+    /// The address of the daemon that led, or its id. Empty while it is unknown. If this daemon gave no vote, it is
+    /// the daemon that announced the new primary: that daemon led, or its own record names the next one to ask.
     pub leader: String,
     /// The old primary.
     pub from: String,
@@ -68,6 +96,35 @@ impl FailoverRecord {
     #[must_use]
     pub fn is_switched(&self) -> bool {
         matches!(self.result.as_deref(), Some("switched" | "switched_late"))
+    }
+
+    /// Whether another daemon promoted a replica. That daemon's record has more details.
+    #[cfg(feature = "daemon")]
+    pub(crate) fn is_led_by_another(&self) -> bool {
+        self.is_switched() && self.leader != Self::OWN
+    }
+
+    /// This record of a member that didn't lead, with the leader and the leader's phases from the group's Lease.
+    #[cfg(feature = "daemon")]
+    pub(crate) fn completed_by(&self, leased: &Self) -> Self {
+        let claimed_us = leased.started_at.saturating_sub(self.started_at).saturating_mul(1000);
+        let before_claim = |step: &FailoverStep| {
+            let room = claimed_us.saturating_sub(step.at_us);
+            let at_us = step.at_us.min(claimed_us);
+            FailoverStep { at_us, took_us: step.took_us.map(|took| took.min(room)), ..step.clone() }
+        };
+        let after_claim = |step: &FailoverStep| FailoverStep {
+            at_us: step.at_us.saturating_add(claimed_us),
+            ..step.clone()
+        };
+        let own = self.steps.iter().filter(|step| step.phase <= StepName::Agree).map(before_claim);
+        Self {
+            reason: leased.reason,
+            leader: leased.leader.clone(),
+            took_us: leased.took_us.map(|took| took.saturating_add(claimed_us)).max(self.took_us),
+            steps: own.chain(leased.steps.iter().map(after_claim)).collect(),
+            ..self.clone()
+        }
     }
 
     /// What happened, in a line.

@@ -18,7 +18,7 @@ use crate::protocol::resp::Reply;
 use crate::server::Backend;
 use crate::types::action::{Event, Level, Observation, Phase};
 use crate::types::explanation::Explanation;
-use crate::types::history::FailoverRecord;
+use crate::types::history::{self, FailoverRecord};
 use crate::types::ids::ClientId;
 use crate::types::input::Input;
 use crate::types::outside::OutsideAddresses;
@@ -97,7 +97,22 @@ impl Driver {
         if let Some(notifier) = self.admin.notifier.get() {
             explanations.iter_mut().for_each(|one| notifier.check(&one.facts.group, &mut one.checkup));
         }
+        for one in &mut explanations {
+            let problem = self.history_problem(Some(&one.facts.group));
+            one.checkup.findings.extend(problem.map(|problem| history::finding(&one.facts.group, &problem)));
+        }
         explanations
+    }
+
+    /// Why the history of one group, or of any group, may lack failovers.
+    pub(crate) fn history_problem(&self, group: Option<&str>) -> Option<String> {
+        let machine = self.machine.borrow();
+        self.admin.store.get().and_then(History::problem).or_else(|| match group {
+            Some(group) => machine.history_problem(group),
+            None => machine.group_names().iter().find_map(|name| {
+                machine.history_problem(name).map(|problem| format!("{problem} (group '{name}')"))
+            }),
+        })
     }
 
     /// Converts the explanation of each group.
@@ -130,8 +145,30 @@ impl Driver {
         // A failed attempt has no epoch of its own, so it can't be matched with this process's record of it.
         leased.retain(|record| record.is_switched() || record.started_at < self.admin.began_at);
         let mut records = recorder.records(group);
+        for record in records.iter_mut().filter(|record| record.is_led_by_another()) {
+            if let Some(same) = leased.iter().find(|other| other.is_switched() && other.is_same(record)) {
+                *record = Arc::new(record.completed_by(same));
+            }
+        }
         records.extend(leased.into_iter().filter(|record| !recorder.knows(record)).map(Arc::new));
+        self.name_leaders(group, &mut records);
         records
+    }
+
+    /// Leases and databases name the leader by its id. People need its address.
+    fn name_leaders(&self, group: &str, records: &mut [Arc<FailoverRecord>]) {
+        let is_id = |leader: &str| !["", FailoverRecord::OWN].contains(&leader) && !leader.contains(':');
+        if !records.iter().any(|record| is_id(&record.leader)) {
+            return;
+        }
+        let Some(explanation) = self.explain(&[group.to_owned()]).pop() else { return };
+        for record in records {
+            let mut daemons = explanation.facts.daemons.iter().enumerate();
+            if let Some((index, daemon)) = daemons.find(|(_, daemon)| daemon.id == record.leader) {
+                let name = if index == 0 { FailoverRecord::OWN } else { &daemon.address };
+                name.clone_into(&mut Arc::make_mut(record).leader);
+            }
+        }
     }
 
     /// Keeps the failovers in a database from now on. Must be called at most once, on a

@@ -91,6 +91,43 @@ fn a_follower_knows_the_leader_and_the_new_primary() {
 }
 
 #[test]
+fn a_daemon_without_a_vote_names_the_daemon_that_announced_the_new_primary() {
+    let update = (1020, "+config-update-from", "sentinel abc 10.0.0.9 26379 @ m 10.0.0.1 6379");
+    let vote = [(1000, "+sdown", PRIMARY), (1010, "+vote-for-leader", "def 4")];
+    for (before, leader) in [(0, "10.0.0.9:26379"), (1, "10.0.0.9:26379"), (2, "def")] {
+        let mut recorder = Recorder::default();
+        play(&mut recorder, &vote[..before]);
+        play(&mut recorder, &[update, (1030, "+switch-master", SWITCH)]);
+        let record = recorder.records("m").remove(0);
+        assert_eq!((record.leader.as_str(), record.from.as_str()), (leader, "10.0.0.1:6379"));
+    }
+}
+
+#[test]
+fn the_phases_from_a_lease_follow_the_own_ones() {
+    let mut recorder = Recorder::default();
+    play(&mut recorder, &[(1000, "+sdown", PRIMARY), (1030, "+switch-master", SWITCH)]);
+    let own = recorder.records("m").remove(0);
+    let promote =
+        FailoverStep { phase: StepName::Promote, at_us: 2000, took_us: Some(40_000), detail: String::new() };
+    let leased = FailoverRecord {
+        started_at: own.started_at + 10,
+        leader: "abc".to_owned(),
+        took_us: Some(42_000),
+        steps: vec![promote],
+        ..(*own).clone()
+    };
+    let whole = own.completed_by(&leased);
+    let steps: Vec<_> =
+        whole.steps.iter().map(|step| (step.phase.name(), step.at_us, step.took_us)).collect();
+    assert_eq!(
+        steps,
+        [("detect", 0, Some(0)), ("agree", 0, Some(10_000)), ("promote", 12_000, Some(40_000))]
+    );
+    assert_eq!((whole.leader.as_str(), whole.took_us), ("abc", Some(52_000)));
+}
+
+#[test]
 fn no_record_keeps_running_after_the_outage() {
     let endings: [&[&str]; 3] =
         [&["-monitor"], &["+reset-master"], &["-sdown", "-failover-abort-not-elected"]];

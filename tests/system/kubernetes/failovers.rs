@@ -4,7 +4,7 @@ use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::api::DeleteParams;
 use rustix::process::Signal;
-use vedette::types::history::FailoverRecord;
+use vedette::types::history::{FailoverRecord, StepName};
 
 use crate::k8s::Member;
 use crate::k8s::world::{GROUP, World, by_force};
@@ -40,7 +40,14 @@ fn a_primary_whose_container_is_killed_is_replaced() {
     for member in &world.members {
         poll("the failover is in the history", || {
             let records = history(member);
-            let is_known = records.iter().any(|record| record.from.contains(':') && record.is_switched());
+            // The members that didn't lead have the leader and its phases from the Lease.
+            let is_whole = |record: &FailoverRecord| {
+                let has_leader = record.leader == FailoverRecord::OWN || record.leader.contains(':');
+                has_leader && record.steps.iter().any(|step| step.phase == StepName::Promote)
+            };
+            let is_known = records
+                .iter()
+                .any(|record| record.from.contains(':') && record.is_switched() && is_whole(record));
             if is_known && records.len() == 1 { Ok(()) } else { Err(records) }
         });
     }
@@ -49,6 +56,20 @@ fn a_primary_whose_container_is_killed_is_replaced() {
     poll("the Lease has the failover", || match &history(&world.members[0])[..] {
         [record] if (&record.from, record.to.as_ref()) == (&first, Some(&second)) => Ok(()),
         records => Err(format!("{records:?}")),
+    });
+
+    // A member that can't read the Lease doesn't take its history for empty.
+    let explained = |member: &Member| member.command(&["SENTINEL", "EXPLAIN", GROUP]).unwrap().text();
+    assert!(!explained(&world.members[0]).contains("Past failovers may be missing"));
+    let lease = world.group_lease().unwrap().metadata;
+    world.admin().apply(serde_json::json!({
+        "apiVersion": "coordination.k8s.io/v1",
+        "kind": "Lease",
+        "metadata": {"name": lease.name, "namespace": lease.namespace, "annotations": {"vedette.dev/history": "[{"}},
+    }));
+    eventually("the history is reported as damaged", || {
+        explained(&world.members[0])
+            .contains("Earlier failovers are unknown, because the group's Lease can't be read")
     });
 }
 
