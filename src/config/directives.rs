@@ -1,7 +1,7 @@
 //! The `vedette NAME ...` lines: directives that Sentinel doesn't have.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -27,6 +27,8 @@ pub struct Directives {
     pub admin_hosts: Vec<String>,
     /// `admin-token-file`: the file with the tokens that allow actions on the web page. `None` disables actions.
     pub admin_tokens: Option<PathBuf>,
+    /// `admin-token-from`: addresses from which tokens are accepted, besides loopback.
+    pub(crate) admin_token_sources: Vec<IpAddr>,
     /// `history`.
     pub history: KeepHistory,
     /// `notify-file`: the receivers of the message after a failover.
@@ -134,6 +136,13 @@ impl Directives {
             }
             ("admin-host", [name]) => self.admin_hosts.push((*name).to_owned()),
             ("admin-token-file", [path]) if !path.is_empty() => self.admin_tokens = Some(PathBuf::from(path)),
+            ("admin-token-from", words) => {
+                let source = if let [word] = words { word.parse::<IpAddr>().ok() } else { None };
+                let source = source.filter(|ip| !ip.is_unspecified()).ok_or_else(|| {
+                    format!("vedette {name} takes the IP address of one host, not '{}'", words.join(" "))
+                })?;
+                self.admin_token_sources.push(source.to_canonical());
+            }
             ("history", [place]) => {
                 self.history = if place.eq_ignore_ascii_case("off") {
                     KeepHistory::Off
