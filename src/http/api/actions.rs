@@ -45,24 +45,22 @@ pub(in crate::http) struct Access {
     pub(in crate::http) hosts: Vec<String>,
     /// `vedette admin-token-file`. Without it, all actions are refused.
     pub(in crate::http) tokens: Option<PathBuf>,
+    /// `vedette admin-token-from`: addresses from which tokens are accepted, besides loopback.
+    pub(in crate::http) token_sources: Vec<IpAddr>,
     failures: Mutex<BTreeMap<IpAddr, Vec<Instant>>>,
 }
 
 impl Access {
     pub(in crate::http) fn new(hosts: Vec<String>, tokens: Option<PathBuf>) -> Self {
-        Self { hosts, tokens, failures: Mutex::default() }
+        Self { hosts, tokens, ..Self::default() }
     }
 
     /// The name that belongs to the token of a request.
-    async fn actor(&self, peer: IpAddr, headers: &HeaderMap) -> Result<String, Problem> {
+    pub(super) async fn actor(&self, peer: IpAddr, headers: &HeaderMap) -> Result<String, Problem> {
         let Some(path) = self.tokens.clone() else {
             return Err(Problem::locked("this daemon has no 'vedette admin-token-file'"));
         };
-        if !peer.to_canonical().is_loopback() {
-            let detail =
-                "actions are only accepted from this host: use an SSH tunnel or kubectl port-forward";
-            return Err(Problem::locked(detail));
-        }
+        super::token::check_source(peer, &self.token_sources)?;
         if self.failed(peer, false) >= MOST_FAILURES {
             return Err(Problem::too_many("wait a minute before the next attempt"));
         }
