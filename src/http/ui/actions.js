@@ -1,6 +1,7 @@
 // Actions. The token stays in the memory of this page, and only for a quarter of an hour.
 
 import { h, mark, size } from "./dom.js";
+import { checkToken } from "./store.js";
 
 const TOKEN_LIFETIME = 15 * 60 * 1000;
 let token = null;
@@ -40,7 +41,9 @@ export function unlock() {
   const note = local ? "It stays in this page’s memory for 15 minutes."
     : "Actions are only accepted from the daemon’s own host. Use an SSH tunnel or kubectl port-forward, and open this page on localhost.";
   dialog("Unlock actions", [h("p", { class: "muted" }, note), h("label", { for: "token" }, "Token from the file in ‘vedette admin-token-file’"), input], "Unlock", async () => {
-    [token, until] = [input.value, Date.now() + TOKEN_LIFETIME];
+    const problem = await checkToken(input.value.trim());
+    if (problem) return problem;
+    [token, until] = [input.value.trim(), Date.now() + TOKEN_LIFETIME];
     setTimeout(show, TOKEN_LIFETIME + 100);
     show();
   });
