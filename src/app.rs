@@ -179,6 +179,7 @@ async fn serve(config: Config, log: &Telemetry, host: &dyn Host) -> Result<u8, S
     tokio::task::spawn_local(secrets.clone().watch(Rc::downgrade(&driver)));
     if let Some(admin) = admin {
         admin
+            .with_token_sources(config.own.admin_token_sources.clone())
             .serve(&driver, config.own.admin_hosts.clone(), config.own.admin_tokens.clone())
             .map_err(StartError::new)?;
     }

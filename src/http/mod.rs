@@ -8,7 +8,7 @@ mod listener;
 mod routes;
 mod ui;
 
-use std::net::{SocketAddr, TcpListener};
+use std::net::{IpAddr, SocketAddr, TcpListener};
 use std::path::PathBuf;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -40,6 +40,8 @@ pub struct Error {
 pub struct Bound {
     listener: TcpListener,
     addr: SocketAddr,
+    /// Addresses from which tokens are accepted, besides loopback.
+    token_sources: Vec<IpAddr>,
 }
 
 /// A query to the event loop.
@@ -58,6 +60,8 @@ enum Query {
     Changed(oneshot::Sender<Vec<String>>),
     /// The failovers of one group or of all.
     History(Option<String>, oneshot::Sender<Vec<Arc<FailoverRecord>>>),
+    /// Why the history of one group, or of any, may lack failovers.
+    HistoryProblem(Option<String>, oneshot::Sender<Option<String>>),
     /// Execute a command.
     Command {
         /// The command's words.
@@ -83,7 +87,12 @@ impl Bound {
         let listener = TcpListener::bind(&found[..]).map_err(fail)?;
         listener.set_nonblocking(true).map_err(fail)?;
         let addr = listener.local_addr().map_err(fail)?;
-        Ok(Self { listener, addr })
+        Ok(Self { listener, addr, token_sources: Vec::new() })
+    }
+
+    /// Also accepts tokens from these addresses.
+    pub(crate) fn with_token_sources(self, token_sources: Vec<IpAddr>) -> Self {
+        Self { token_sources, ..self }
     }
 
     /// The address of the port.
@@ -113,7 +122,8 @@ impl Bound {
         tokens: Option<PathBuf>,
     ) -> Result<(), Error> {
         let (ask, mut asked) = mpsc::channel(WAITING);
-        let (hub, access) = (Hub::new(driver.events()), Access::new(hosts, tokens));
+        let (hub, mut access) = (Hub::new(driver.events()), Access::new(hosts, tokens));
+        access.token_sources.clone_from(&self.token_sources);
         let state = routes::State::new(ask, driver.metrics().exposition(), hub, access);
         self.serve_routes(routes::router(state))?;
         let driver = Rc::downgrade(driver);
@@ -135,6 +145,9 @@ impl Bound {
                                 () = answer.closed() => {}
                             }
                         });
+                    }
+                    Query::HistoryProblem(group, answer) => {
+                        drop(answer.send(driver.history_problem(group.as_deref())));
                     }
                     Query::Command { args, actor, answer } => {
                         let words: Vec<_> = args.iter().map(|word| String::from_utf8_lossy(word)).collect();

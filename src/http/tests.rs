@@ -50,6 +50,7 @@ impl Port {
             Query::Explain(_, answer) => answer.send(Vec::new()).unwrap(),
             Query::Names(answer) | Query::Changed(answer) => answer.send(Vec::new()).unwrap(),
             Query::History(_, answer) => answer.send(Vec::new()).unwrap(),
+            Query::HistoryProblem(_, answer) => answer.send(None).unwrap(),
             Query::Command { answer, .. } => answer.send(Reply::OK).unwrap(),
         }
     }

@@ -5,6 +5,7 @@ mod actions;
 pub(super) mod guard;
 mod problem;
 mod stream;
+mod token;
 
 use std::sync::Arc;
 
@@ -27,7 +28,7 @@ use super::Query;
 use super::routes::State;
 use crate::daemon::PER_TURN;
 use crate::types::explanation::{Aftermath, Explanation, Finding, Fleet, Lost, Moment, Row, Status};
-use crate::types::history::FailoverRecord;
+use crate::types::history::{FailoverRecord, incomplete};
 
 /// The largest timestamp in a parameter: the OpenAPI document declares it as `int64`.
 const LATEST: u64 = i64::MAX.unsigned_abs();
@@ -56,6 +57,8 @@ pub(super) fn router() -> Router<State> {
         .routes(routes!(findings))
         .routes(routes!(failovers))
         .routes(routes!(failover))
+        .routes(routes!(history_state))
+        .routes(routes!(token::check))
         .routes(routes!(stream::events))
         .split_for_parts();
     let token = SecurityScheme::Http(Http::new(HttpAuthScheme::Bearer));
@@ -115,8 +118,19 @@ impl State {
         Ok(())
     }
 
-    async fn history(&self, group: Option<String>) -> Result<Vec<Arc<FailoverRecord>>, Problem> {
-        self.ask(|answer| Query::History(group, answer)).await.map_err(Problem::from)
+    /// The failovers that `is_wanted` accepts. An empty list is an error if the history may lack some.
+    async fn history(
+        &self,
+        group: Option<String>,
+        is_wanted: impl Fn(&FailoverRecord) -> bool,
+    ) -> Result<Vec<Arc<FailoverRecord>>, Problem> {
+        let problem = self.ask(|answer| Query::HistoryProblem(group.clone(), answer)).await?;
+        let mut records = self.ask(|answer| Query::History(group, answer)).await?;
+        records.retain(|record| is_wanted(record));
+        match problem.filter(|_| records.is_empty()) {
+            Some(problem) => Err(Problem::unavailable(&incomplete(&problem))),
+            None => Ok(records),
+        }
     }
 }
 
@@ -179,7 +193,7 @@ async fn fleet(Shared(state): Shared<State>) -> Result<Response, Problem> {
     path = "/api/v1/groups",
     params(
         ("state" = Option<Status>, Query, description = "Only groups with this status"),
-        ("q" = Option<String>, Query, description = "Only groups whose name or primary contains this"),
+        ("q" = Option<String>, Query, description = "Only groups whose name, or the address of a data node, contains this"),
         ("limit" = Option<u64>, Query, description = "Most groups in the answer", minimum = 1, maximum = 1000),
         ("cursor" = Option<String>, Query, description = "The `cursor` of the page before"),
     ),
@@ -191,9 +205,11 @@ async fn groups(Shared(state): Shared<State>, RawQuery(query): RawQuery) -> Resu
     let wanted = parameters.get("state").map(status).transpose()?;
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);
     let text = parameters.get("q").unwrap_or_default();
-    let is_wanted = |row: &Row| {
-        wanted.is_none_or(|wanted| row.status == wanted)
-            && (row.group.contains(text) || row.primary.contains(text))
+    let is_wanted = |one: &&Explanation| {
+        let facts = &one.facts;
+        let replicas = facts.replicas.iter().map(|replica| &replica.node.address);
+        let mut texts = [&facts.group, &facts.primary.address].into_iter().chain(replicas);
+        wanted.is_none_or(|wanted| one.status == wanted) && texts.any(|known| known.contains(text))
     };
     // The cursor is the name of the last group in the previous response.
     let mut names = state.ask(Query::Names).await?;
@@ -203,7 +219,7 @@ async fn groups(Shared(state): Shared<State>, RawQuery(query): RawQuery) -> Resu
     for some in names.chunks(PER_TURN) {
         let explanations = state.explain(some).await?;
         now = explanations.last().map_or(now, |last| last.facts.now);
-        groups.extend(explanations.iter().map(Explanation::row).filter(is_wanted));
+        groups.extend(explanations.iter().filter(is_wanted).map(Explanation::row));
         if groups.len() > limit {
             break;
         }
@@ -291,12 +307,25 @@ async fn findings(Shared(state): Shared<State>) -> Result<Response, Problem> {
 async fn failovers(Shared(state): Shared<State>, RawQuery(query): RawQuery) -> Result<Response, Problem> {
     let parameters = Parameters::of(query);
     let since = parameters.number("since", LATEST)?;
-    let mut records = state.history(parameters.get("group").map(str::to_owned)).await?;
-    if let Some(result) = parameters.get("result") {
-        records.retain(|record| record.result.as_deref() == Some(result));
-    }
-    records.retain(|record| since.is_none_or(|since| record.started_at >= since));
-    Ok(json(&records))
+    let is_wanted = |record: &FailoverRecord| {
+        parameters.get("result").is_none_or(|result| record.result.as_deref() == Some(result))
+            && since.is_none_or(|since| record.started_at >= since)
+    };
+    Ok(json(&state.history(parameters.get("group").map(str::to_owned), is_wanted).await?))
+}
+
+/// Whether this daemon has read its history.
+#[derive(Serialize, ToSchema)]
+struct HistoryState {
+    /// Why earlier failovers may be missing, as a sentence. Null if all were read.
+    problem: Option<String>,
+}
+
+/// Whether the list of failovers is complete
+#[utoipa::path(get, path = "/api/v1/history", responses((status = 200, description = "The state of the history", body = HistoryState), Problem))]
+async fn history_state(Shared(state): Shared<State>) -> Result<Response, Problem> {
+    let problem = state.ask(|answer| Query::HistoryProblem(None, answer)).await?;
+    Ok(json(&HistoryState { problem: problem.as_deref().map(incomplete) }))
 }
 
 /// One failover with its phases
@@ -312,7 +341,7 @@ async fn failover(
 ) -> Result<Response, Problem> {
     let number: u64 =
         epoch.parse().map_err(|_| Problem::invalid(&format!("the epoch must be a number, not '{epoch}'")))?;
-    let found = state.history(Some(name.clone())).await?.into_iter().find(|record| record.epoch == number);
+    let found = state.history(Some(name.clone()), |record| record.epoch == number).await?.into_iter().next();
     found
         .map(|record| json(&record))
         .ok_or_else(|| Problem::not_found(&format!("no failover of '{name}' has epoch {number}")))

@@ -43,7 +43,7 @@ pub(in crate::http) struct Hub {
 }
 
 struct Table {
-    rows: BTreeMap<String, Row>,
+    rows: BTreeMap<String, Listed>,
     now: Moment,
     /// The number of the last event.
     revision: u64,
@@ -53,19 +53,37 @@ struct Table {
     is_running: bool,
 }
 
+/// A row, and what else the search of the web page needs.
+#[derive(Clone, PartialEq, Serialize)]
+struct Listed {
+    #[serde(flatten)]
+    row: Row,
+    replica_addresses: Vec<String>,
+}
+
+impl Listed {
+    fn new(explanation: &Explanation) -> Self {
+        let replicas = explanation.facts.replicas.iter();
+        let mut replica_addresses: Vec<_> = replicas.map(|replica| replica.node.address.clone()).collect();
+        // The order of promotion changes with the offsets. That must not cause an event.
+        replica_addresses.sort();
+        Self { row: explanation.row(), replica_addresses }
+    }
+}
+
 #[derive(Serialize)]
 struct Everything<'a> {
     now: Moment,
     version: &'static str,
     fleet: Fleet,
-    rows: &'a [Row],
+    rows: &'a [Listed],
 }
 
 #[derive(Serialize)]
 struct Change<'a> {
     now: Moment,
     fleet: &'a Fleet,
-    rows: &'a [Row],
+    rows: &'a [Listed],
     gone: &'a [String],
 }
 
@@ -90,15 +108,15 @@ impl Hub {
             state
                 .each_group(|explanation| {
                     now = explanation.facts.now;
-                    rows.insert(explanation.facts.group.clone(), explanation.row());
+                    rows.insert(explanation.facts.group.clone(), Listed::new(&explanation));
                 })
                 .await?;
             (table.rows, table.now) = (rows, now);
             table.is_running = true;
             tokio::spawn(self.clone().run(state.clone()));
         }
-        let rows: Vec<Row> = table.rows.values().cloned().collect();
-        let (now, fleet) = (table.now, Fleet::new(&rows));
+        let rows: Vec<Listed> = table.rows.values().cloned().collect();
+        let (now, fleet) = (table.now, table.fleet());
         let everything = Everything { now, version: env!("CARGO_PKG_VERSION"), fleet, rows: &rows };
         Ok((event("snapshot", table.revision, &everything), table.subscribers.subscribe()))
     }
@@ -123,6 +141,10 @@ impl Hub {
 }
 
 impl Table {
+    fn fleet(&self) -> Fleet {
+        Fleet::new(&self.rows.values().map(|listed| listed.row.clone()).collect::<Vec<_>>())
+    }
+
     async fn update(&mut self, state: &State, has_event: bool) -> Result<(), Problem> {
         let mut changed = Vec::new();
         if has_event {
@@ -144,9 +166,8 @@ impl Table {
         gone.iter().for_each(|name| drop(self.rows.remove(name)));
         self.compare(explanations, &mut changed);
         if !changed.is_empty() || !gone.is_empty() {
-            let rows: Vec<Row> = self.rows.values().cloned().collect();
             self.revision += 1;
-            let change = Change { now: self.now, fleet: &Fleet::new(&rows), rows: &changed, gone: &gone };
+            let change = Change { now: self.now, fleet: &self.fleet(), rows: &changed, gone: &gone };
             // Sending fails if the last web page was closed meanwhile.
             let _ = self.subscribers.send(event("change", self.revision, &change));
         }
@@ -154,13 +175,13 @@ impl Table {
     }
 
     /// Adds the rows that differ from the known ones to `changed`.
-    fn compare(&mut self, explanations: Vec<Explanation>, changed: &mut Vec<Row>) {
+    fn compare(&mut self, explanations: Vec<Explanation>, changed: &mut Vec<Listed>) {
         for explanation in explanations {
             self.now = explanation.facts.now;
-            let row = explanation.row();
-            if self.rows.get(&row.group) != Some(&row) {
-                self.rows.insert(row.group.clone(), row.clone());
-                changed.push(row);
+            let listed = Listed::new(&explanation);
+            if self.rows.get(&listed.row.group) != Some(&listed) {
+                self.rows.insert(listed.row.group.clone(), listed.clone());
+                changed.push(listed);
             }
         }
     }

@@ -11,7 +11,8 @@ export function list(main) {
   const draw = () => {
     if (!state.fleet) return;
     body.replaceChildren(answers(QUESTIONS, [state.fleet.can_write, state.fleet.doing, state.fleet.advice]), heading("All groups", "as this daemon saw them"),
-      state.failovers.length ? failoverTable(state.failovers, true) : h("p", { class: "empty" }, "There was no failover."));
+      ...(state.historyProblem ? [h("p", { class: "empty", role: "status" }, state.historyProblem)] : []),
+      ...(state.failovers.length ? [failoverTable(state.failovers, true)] : state.historyProblem ? [] : [h("p", { class: "empty" }, "This daemon has seen no failover.")]));
   };
   draw();
   return watch(draw);
@@ -26,7 +27,8 @@ function summary(record) {
   const untimed = switched ? plain("plain", `Afterwards to ${record.to}`, "This daemon didn't measure the pause.")
     : requested ? plain("plain", `Yes, to ${record.from}`, "The primary didn't change.") : plain("failure", "No", "There was no new primary.");
   if (record.reason === "unknown") {
-    return [untimed, plain("plain", `Replaced ${record.from}`, "Another daemon led."), plain("plain", "Nothing", "The daemon that led has the reason and the phases.")];
+    return [untimed, plain("plain", `Replaced ${record.from}`, `${record.leader || "Another daemon"} announced it.`),
+      plain("plain", `Ask ${record.leader || "the daemon that led"}`, "Its page has the reason and the phases. ‘vedette history’ fetches them, too.")];
   }
   const could = without === null ? untimed
     : plain("plain", requested ? `Yes; writes waited ${millis(without)}` : `Not for ${millis(without)}`, `${requested ? "Since then" : "After that"} to ${record.to}.`);
@@ -52,7 +54,8 @@ function reports(record) {
 function asText(record) {
   const head = `${record.group}, ${clock(record.started_at)}: ${record.from} -> ${record.to || "no replica"}\n`
     + `${(record.result || "still runs").replaceAll("_", " ")}${record.without_primary_us === null ? "" : `, ${millis(record.without_primary_us)} without a primary`}\n`
-    + `${record.requested?.by ? `by ${record.requested.by}` : record.reason.replace("_", " ")}${record.requested?.why ? `: ${record.requested.why}` : ""}\n\n`;
+    + `${record.requested?.by ? `by ${record.requested.by}` : record.reason.replace("_", " ")}${record.requested?.why ? `: ${record.requested.why}` : ""}\n`
+    + `${record.leader ? `${record.reason === "unknown" ? "announced" : "led"} by ${record.leader}\n` : ""}\n`;
   return head + record.steps.map((step) => `  ${step.phase.padEnd(12)}${tenths(step.at_us).padStart(10)}${(step.took_us === null ? "..." : tenths(step.took_us)).padStart(10)}  ${step.detail}\n`).join("");
 }
 
@@ -69,7 +72,8 @@ export function one(main, name, epoch) {
       await navigator.clipboard.writeText(asText(record));
       copied.textContent = "Copied";
     } }, "Copy as text");
-    const facts = [["Old and new primary", `${record.from} → ${record.to || "none"}`], ["Led by", record.leader || "unknown"],
+    const facts = [["Old and new primary", `${record.from} → ${record.to || "none"}`], [record.reason === "unknown" ? "Announced by" : "Led by", record.leader || "unknown"],
+      ...(record.leader && record.leader !== "this daemon" ? [["Full record", `on the page of ${record.leader}, or by ‘vedette history’`]] : []),
       ...(record.requested ? [["Requested by", [record.requested.by || "unknown", record.requested.why].filter(Boolean).join(": ")]] : [])];
     main.replaceChildren(
       h("p", { class: "crumbs" }, h("a", { href: "/failovers" }, "Failovers"), " / ", h("a", { href: path("groups", name) }, name), ` / ${epoch}`),

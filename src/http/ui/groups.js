@@ -33,12 +33,14 @@ function nodes(row) {
 
 function lastFailover(group) {
   const record = state.last.get(group);
-  if (!record) return "–";
+  if (!record) return state.historyProblem ? "unknown" : "–";
   if (!record.result) return "runs";
   if (record.result !== "switched") return record.result === "no_good_replica" ? "refused" : record.result.replaceAll("_", " ");
+  const when = Date.now() - record.started_at < 60000 ? "now" : day(record.started_at);
+  if (record.without_primary_us === null) return when;
   const long = record.without_primary_us >= 1e6;
   const took = long ? `${(record.without_primary_us / 1e6).toFixed(1)} s` : millis(record.without_primary_us);
-  return `${Date.now() - record.started_at < 60000 ? "now" : day(record.started_at)}, ${took}`;
+  return `${when}, ${took}`;
 }
 
 /** The note of a row. After a failover it names the old primary. */
@@ -78,7 +80,7 @@ export default function (main, search) {
   function choose() {
     const wanted = search.value.trim().toLowerCase();
     const rows = [...state.rows.values()].filter((row) =>
-      (!filter || row.status === filter) && (!wanted || row.group.toLowerCase().includes(wanted) || row.primary.includes(wanted)));
+      (!filter || row.status === filter) && [row.group, row.primary, ...row.replica_addresses].some((known) => known.toLowerCase().includes(wanted)));
     const place = (row) => (ORDER.indexOf(row.status) + ORDER.length + 1) % (ORDER.length + 1);
     rows.sort((a, b) => place(a) - place(b) || (a.group < b.group ? -1 : 1));
     items = [];

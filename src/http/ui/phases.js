@@ -4,6 +4,8 @@ import { h, number, svg, tenths } from "./dom.js";
 
 const PHASES = ["detect", "agree", "elect", "select", "promote", "reconfigure"];
 const TITLES = { detect: "Detect", agree: "Agree", elect: "Elect", select: "Select", promote: "Promote", reconfigure: "Reconfigure" };
+/** The share of the track, in percent, that holds a usual label. */
+const ENOUGH_ROOM = 30;
 
 /** Four to eight round steps between two times, in milliseconds. */
 function ticks(from, to) {
@@ -24,19 +26,27 @@ export function phases(record) {
   const magnified = !runs && detected > whole / 3;
   const from = magnified ? Math.floor(detected) : 0;
   const to = Math.max(from + 1, runs ? whole * 1.25 : whole * 1.002);
-  const percent = (ms) => `${Math.min(100, Math.max(0, ((ms - from) / (to - from)) * 100))}%`;
+  const share = (ms) => Math.min(100, Math.max(0, ((ms - from) / (to - from)) * 100));
+  const percent = (ms) => `${share(ms)}%`;
 
+  /** A bar and its label. The label takes the largest room: right of the bar, left of it, or on it. */
   const bar = (start, end, kind, words) => {
     const element = h("div", { class: `bar ${kind}` });
     element.style.left = percent(start);
     element.style.width = `max(2px, calc(${percent(end)} - ${percent(start)}))`;
-    const label = words && h("span", { class: "bar-label" }, words);
-    if (label) {
-      // The label is to the right of the bar, or to its left if there is no room.
-      const late = (end - from) / (to - from) > 0.62;
-      if (late) label.style.right = `calc(100% - ${percent(start)} + 8px)`;
-      else label.style.left = `calc(${percent(end)} + 8px)`;
+    if (!words) return [element, null];
+    // The room right of the line "now" belongs to that line's label.
+    const [left, inside, right] = [share(start), share(end) - share(start), (runs ? share(whole) : 100) - share(end)];
+    const label = h("span", { class: "bar-label", title: words }, words);
+    const room = Math.max(left, right) >= ENOUGH_ROOM ? Math.max(left, right) : Math.max(left, inside, right);
+    if (room === right) label.style.left = `calc(${percent(end)} + 8px)`;
+    else if (room === left) label.style.right = `calc(100% - ${percent(start)} + 8px)`;
+    else if (kind === "gap") return [element, null];
+    else {
+      element.classList.add("labelled");
+      label.style.left = `calc(${percent(start)} + 8px)`;
     }
+    label.style.maxWidth = `calc(${room}% - 16px)`;
     return [element, label];
   };
   const line = (title, note, content, at, took, kind) =>
@@ -50,7 +60,7 @@ export function phases(record) {
   if (!planned) {
     const words = runs && record.without_primary_us === null ? null : `${record.to || "the new primary"} takes writes`;
     const [gap, label] = bar(from, without, "gap", words);
-    gap.append("no primary");
+    gap.append("no primary", words && !label ? h("span", {}, `, then ${words}`) : "");
     rows.push(line("Clients", null, [gap, label], "0.0", number(Math.round(without * 10) / 10), "bad"));
   }
   for (const phase of PHASES) {
@@ -67,7 +77,8 @@ export function phases(record) {
     rows.push(line(TITLES[phase], null, bar(start, end, open ? "open" : "", step.detail), tenths(step.at_us),
       open ? `${number(Math.round(end - start))} …` : tenths(step.took_us), open ? "acting" : ""));
   }
-  const axis = h("span", { class: "track axis", "aria-hidden": "true" }, ticks(from, to).map((at, index) => {
+  // A number at the right end would reach into the next column.
+  const axis = h("span", { class: "track axis", "aria-hidden": "true" }, ticks(from, to).filter((at) => share(at) < 92).map((at, index) => {
     const mark = h("i", {}, number(at) + (index ? "" : " ms"));
     mark.style.left = percent(at);
     return mark;
