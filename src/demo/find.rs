@@ -14,6 +14,8 @@ pub(super) struct Programs {
     pub(super) sentinel: PathBuf,
     /// Whether `sentinel` is this program, so that vedette's own directives can be used.
     pub(super) own: bool,
+    /// How a shell starts this program, for the hints.
+    pub(super) own_name: String,
     /// Command line client for the hints, if one is installed.
     pub(super) client: Option<PathBuf>,
 }
@@ -31,8 +33,19 @@ impl Programs {
             Some(given) => (named(given, &folders)?, false),
             None => (env::current_exe().map_err(|source| Error::OwnPath { source })?, true),
         };
-        Ok(Self { server, sentinel, own, client: first(&["redis-cli", "valkey-cli"], &folders) })
+        let own_name = own_name(&folders).unwrap_or_else(|| "vedette".to_owned());
+        Ok(Self { server, sentinel, own, own_name, client: first(&["redis-cli", "valkey-cli"], &folders) })
     }
+}
+
+/// The path of this program if `vedette` isn't on the PATH, as after `make demo`.
+fn own_name(folders: &[PathBuf]) -> Option<String> {
+    /// A longer path would be cut at the end of the line.
+    const LONGEST: usize = 45;
+    let path = env::current_exe().ok().filter(|_| first(&["vedette"], folders).is_none())?;
+    let below = path.strip_prefix(env::current_dir().ok()?).map(|below| Path::new(".").join(below));
+    let quoted = shlex::try_quote(below.as_ref().unwrap_or(&path).to_str()?).ok()?.into_owned();
+    (quoted.len() <= LONGEST).then_some(quoted)
 }
 
 /// The path of the first of `names` that is an executable file in any of `folders`.

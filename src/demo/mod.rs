@@ -103,6 +103,9 @@ async fn run_all(processes: &mut Processes, args: &DemoArgs, shown: &Cell<bool>)
     session.print(
         &head.and(Tone::Dim, format!(": {} and {}", programs.server.display(), programs.sentinel.display())),
     );
+    if let Some(admin) = session.map.daemons[0].admin {
+        session.print(&Line::of(format!("Watch it in a browser: http://127.0.0.1:{admin}/")));
+    }
     steps::run_steps(&mut session).await?;
     shown.set(true);
     if args.once { Ok(()) } else { steps::stay_up(&mut session).await }

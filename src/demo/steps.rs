@@ -227,6 +227,11 @@ fn hints(session: &Session<'_>) -> Vec<Line> {
                 .and(Tone::Dim, "(redis-cli is not on the PATH: it comes with redis-tools or valkey-tools)"),
         );
     }
+    let status = format!("{} status --at 127.0.0.1:{}", session.processes.programs().own_name, first.port);
+    lines.push(Line::default().to(4).and(Tone::Plain, status));
+    if let Some(admin) = first.admin {
+        lines.push(command(format!("http://127.0.0.1:{admin}/"), "the page, in a browser"));
+    }
     lines.push(command(format!("{cli} -p {} sentinel masters", first.port), "what v1 knows"));
     lines.push(command(format!("{cli} -p {} sentinel failover {GROUP}", second.port), "the primary moves"));
     lines.push(command(format!("{cli} -p {} psubscribe '*'", first.port), "every event"));

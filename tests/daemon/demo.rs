@@ -148,12 +148,20 @@ fn a_signal_during_the_demo_stops_all_its_processes() {
 #[test]
 fn it_runs_until_a_signal_ends_it() {
     let mut demo = Demo::start(&[]);
-    demo.wait_until("the demo prints its hints", |demo| demo.text().contains("It stays up until Ctrl-C"));
+    demo.wait_until("the demo prints its hints", |demo| demo.text().contains("is restarted after 5 s"));
     let port = demo.text().split("psubscribe").next().and_then(|text| {
         let line = text.lines().last()?;
         line.split_whitespace().nth(2)?.parse::<u16>().ok()
     });
     std::net::TcpStream::connect(("127.0.0.1", port.unwrap())).unwrap();
+    let text = demo.text();
+    let after = |start: &str| text.split(start).nth(1).unwrap().split(['/', '\n']).next().unwrap();
+    let page =
+        Command::new("curl").args(["-sS", "--noproxy", "*", after("browser: http://")]).output().unwrap();
+    assert!(String::from_utf8_lossy(&page.stdout).contains("<title>vedette</title>"), "{page:?}");
+    let mut status = Command::new(env!("CARGO_BIN_EXE_vedette"));
+    let status = status.args(["status", "--at", after(" status --at ")]).output().unwrap();
+    assert!(status.stdout.starts_with(b"Clients can write"), "{status:?}");
     kill_process(Pid::from_child(&demo.child), Signal::INT).unwrap();
     assert_eq!(demo.end(), Some(0), "{}", demo.transcript());
     demo.assert_nothing_left();
