@@ -10,6 +10,7 @@ use crate::agent::{BootArgs, LeaveArgs, ReadyArgs};
 use crate::config::{Sources, grammar};
 use crate::console;
 use crate::demo::DemoArgs;
+use crate::init::InitArgs;
 use crate::operator::OperatorArgs;
 use crate::protocol::identity::Identity;
 
@@ -39,7 +40,7 @@ pub enum Invocation {
 #[command(args_conflicts_with_subcommands = true, subcommand_precedence_over_arg = true)]
 #[command(
     override_usage = "vedette FILE [--DIRECTIVE VALUE...]... [-]\n       vedette status|watch|explain|doctor|history|switchover|reset [OPTIONS]\n       \
-                            vedette demo|boot|ready|leave|operator|repair|man|completions [OPTIONS]\n       \
+                            vedette init|demo|boot|ready|leave|operator|repair|man|completions [OPTIONS]\n       \
                             vedette -v|--version\n       vedette -h|--help"
 )]
 #[command(after_help = "Every directive of the configuration file can also be given as an option, such as\n\
@@ -67,6 +68,12 @@ pub enum Tool {
     /// The commands that ask a daemon.
     #[command(flatten)]
     Console(console::Command),
+    /// Write the configuration file for a running group, and print the next commands
+    ///
+    /// It asks the servers for their roles and settings, and changes nothing there. If daemons monitor the group
+    /// already, the file gets their name for the group and their settings. It never overwrites a file. Exit status:
+    /// 0 if the file was written, 1 if not.
+    Init(Box<InitArgs>),
     /// Show a failover on real processes.
     Demo(DemoArgs),
     /// Prepare a data node's Pod: Redis then starts without a role, and the vedettes assign one
@@ -117,7 +124,8 @@ pub enum Tool {
 }
 
 impl Tool {
-    const NAMES: [&str; 8] = ["demo", "boot", "ready", "leave", "operator", "repair", "man", "completions"];
+    const NAMES: [&str; 9] =
+        ["init", "demo", "boot", "ready", "leave", "operator", "repair", "man", "completions"];
 }
 
 /// Parses a command line that begins with the program's name. `identity` is the value of the environment
@@ -196,7 +204,7 @@ pub fn first_file_hint(args: &[OsString], sources: &Sources) -> Option<String> {
         "\nThe configuration file '{}' doesn't exist. One line is enough for a first one: a name for the \
          group, the address and port of its primary, and the quorum, which is the number of daemons that \
          must agree that the primary is down:\n\n    sentinel monitor mymaster 127.0.0.1 6379 2\n\n\
-         config/sentinel.conf in vedette's source is a sample with comments.\n",
+         'vedette init PRIMARY' writes a complete file for a running group.\n",
         file.display()
     ))
 }

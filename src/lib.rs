@@ -46,6 +46,8 @@ pub mod history;
 #[cfg(feature = "daemon")]
 pub mod http;
 #[cfg(feature = "daemon")]
+pub mod init;
+#[cfg(feature = "daemon")]
 pub mod kubernetes;
 #[cfg(feature = "daemon")]
 pub mod link;

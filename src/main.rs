@@ -12,7 +12,7 @@ use vedette::config::{Loaded, Sources, load};
 use vedette::process::{EXIT_REFUSED, ProcessHost, Supervisor, background};
 use vedette::telemetry::Telemetry;
 use vedette::types::action::Level;
-use vedette::{agent, app, console, demo, operator};
+use vedette::{agent, app, console, demo, init, operator};
 
 fn main() -> ExitCode {
     let args: Vec<OsString> = env::args_os().collect();
@@ -87,6 +87,10 @@ fn run_tool(tool: &Tool) -> ExitCode {
             print_error(&message.map(|message| format!("vedette: {message}\n")).unwrap_or_default());
             return ExitCode::from(exit as u8);
         }
+        Tool::Init(args) => match init::run(args) {
+            Ok(report) => text = report.into_bytes(),
+            Err(error) => return fail("init", &error.into()),
+        },
         Tool::Demo(args) => return demo::run(args),
         Tool::Boot(args) => match agent::boot(args) {
             Ok(message) => text = message.into_bytes(),

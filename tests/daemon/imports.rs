@@ -22,7 +22,7 @@ const FOLDERS: &[&[&str]] = &[
     &["daemon"],
     &["http", "agent"],
     &["operator"],
-    &["app", "console", "demo", "sim", "fuzz"],
+    &["app", "console", "demo", "init", "sim", "fuzz"],
     &["cli"],
 ];
 /// The layers inside the engine. A part may import only parts in the rows above its own.

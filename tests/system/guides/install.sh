@@ -3,22 +3,23 @@ grep ' 0 lost' "$printed"
 run 'make install'
 redis-sentinel --version | grep vedette
 
-# The page's configuration, on the first of three machines.
+# The first of three machines. The others have a daemon already.
 group
 daemon 26380 vedette
 daemon 26381 vedette
-mkdir /etc/vedette
-grep '^sentinel monitor' "$SOURCE/$GUIDE" >/etc/vedette/sentinel.conf
-run 'vedette /etc/vedette/sentinel.conf' &
+run 'vedette init' &
 ready
-run ckquorum
-grep 'OK 3 usable' "$printed"
+until vedette status; do sleep 0.1; done
+run 'vedette doctor'
+grep 'Clients can write *yes' "$printed"
+curl -fsS http://127.0.0.1:9355/ | grep '<title>'
+grep -c '^admin ' sentinel.conf.tokens
 redis-cli -p 26379 shutdown
-rm -r /etc/vedette
+wait $!
 
 run useradd
-sed -i '/^sentinel monitor/s/127.0.0.1/10.0.0.1/' /etc/vedette/sentinel.conf
 run 'systemctl enable'
+grep -x '    systemctl enable --now vedette' "$printed"
 ready
 systemctl stop vedette
 

@@ -1,0 +1,225 @@
+//! Connections to data nodes and daemons, with the passwords and certificates of the arguments.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::io::ErrorKind;
+use std::net::IpAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use rustls::ClientConfig;
+
+use super::{Error, InitArgs};
+use crate::agent::options::passwords;
+use crate::link::client::{self, Client};
+use crate::link::tls::{TlsFiles, client_config};
+use crate::protocol::info::fields;
+use crate::protocol::resp::Reply;
+use crate::types::text::{cut, with_port};
+
+/// Timeout for connecting and logging in, and for each reply.
+const TIMEOUT: Duration = Duration::from_secs(5);
+/// Longest error reply that is repeated, in bytes.
+const LONGEST_REPLY: usize = 200;
+
+/// The address of a data node or daemon.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Place {
+    pub(super) host: String,
+    pub(super) port: u16,
+}
+
+impl Place {
+    pub(super) fn is_name(&self) -> bool {
+        self.host.parse::<IpAddr>().is_err()
+    }
+
+    /// Whether the address means another machine on each machine.
+    pub(super) fn is_local(&self) -> bool {
+        let ip = self.host.parse::<IpAddr>().map(|ip| ip.to_canonical());
+        ip.map_or(self.host == "localhost", |ip| ip.is_loopback() || ip.is_unspecified())
+    }
+
+    /// This address as `reporter` means it: its loopback is its own machine.
+    pub(super) fn as_seen_by(self, reporter: &Self) -> Self {
+        if self.is_local() && !reporter.is_local() {
+            Self { host: reporter.host.clone(), ..self }
+        } else {
+            self
+        }
+    }
+}
+
+impl fmt::Display for Place {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(&with_port(&self.host, self.port))
+    }
+}
+
+/// A data node that has answered.
+pub(super) struct Node {
+    pub(super) place: Place,
+    /// Its connection. `passwords` has the password that it accepted, or none if it needs none.
+    pub(super) client: Client,
+    info: BTreeMap<String, String>,
+}
+
+impl Node {
+    /// A field of INFO. Empty if it is missing.
+    pub(super) fn info(&self, field: &str) -> &str {
+        self.info.get(field).map_or("", String::as_str)
+    }
+
+    pub(super) fn is_same(&self, other: &Self) -> bool {
+        self.info("run_id") == other.info("run_id")
+    }
+
+    /// The primary that it replicates from, as its own configuration names it.
+    pub(super) fn follows(&self) -> Option<Place> {
+        let port = self.info("master_port").parse().ok().filter(|_| self.info("role") != "master")?;
+        Some(Place { host: self.info("master_host").to_owned(), port })
+    }
+
+    /// The addresses that its replicas announce.
+    pub(super) fn replicas(&self) -> Vec<Place> {
+        let lines = (0..).map_while(|number| self.info.get(&format!("slave{number}")));
+        let place = |line: &String| {
+            let value = |key: &str| line.split(',').find_map(|pair| pair.strip_prefix(key));
+            Some(Place { host: value("ip=")?.to_owned(), port: value("port=")?.parse().ok()? })
+        };
+        lines.filter_map(place).collect()
+    }
+}
+
+pub(super) struct Connector {
+    user: Option<String>,
+    node_passwords: Vec<Bytes>,
+    /// The password of the daemons.
+    pub(super) daemon_password: Option<Bytes>,
+    tls: Option<Arc<ClientConfig>>,
+}
+
+impl Connector {
+    pub(super) fn new(args: &InitArgs) -> Result<Self, Error> {
+        let read = |path: &String| match passwords(path) {
+            Ok(found) if found.is_empty() => Err(Error(format!("the file '{path}' is empty"))),
+            found => found.map_err(|error| Error(error.to_string())),
+        };
+        let variable = std::env::var("REDISCLI_AUTH").ok().filter(|text| !text.is_empty());
+        let node_passwords = match &args.pass_file {
+            Some(path) => read(path)?,
+            None => variable.map(Bytes::from).into_iter().collect(),
+        };
+        if let Some(user) = args.user.as_ref().filter(|_| node_passwords.is_empty()) {
+            return Err(Error(format!("the user '{user}' needs a password: add --pass-file FILE")));
+        }
+        args.fleet_key_file.as_ref().map(read).transpose()?;
+        let daemon_passwords = args.sentinel_pass_file.as_ref().map(read).transpose()?;
+        let path = |path: &Option<String>| path.as_ref().map(PathBuf::from);
+        let files = TlsFiles {
+            cert_file: path(&args.cert),
+            key_file: path(&args.key),
+            ca_cert_file: path(&args.cacert),
+            ..TlsFiles::default()
+        };
+        let tls = args.cacert.as_ref().map(|_| client_config(&files)).transpose();
+        Ok(Self {
+            user: args.user.clone(),
+            node_passwords,
+            daemon_password: daemon_passwords.into_iter().flatten().next(),
+            tls: tls.map_err(|error| Error(error.to_string()))?,
+        })
+    }
+
+    pub(super) const fn uses_tls(&self) -> bool {
+        self.tls.is_some()
+    }
+
+    /// A client without a login.
+    pub(super) fn client(&self, place: &Place) -> Client {
+        let mut client = Client::new(&place.host, place.port, TIMEOUT);
+        client.tls.clone_from(&self.tls);
+        client
+    }
+
+    /// Logs in to a data node, and reads its INFO. A password is only sent if the node or `--user` requires one.
+    pub(super) async fn node(&self, place: &Place) -> Result<Node, Error> {
+        let without = self.user.is_none().then_some(None);
+        let mut refusal = String::new();
+        for password in without.into_iter().chain(self.node_passwords.iter().map(Some)) {
+            let mut client = self.client(place);
+            client.user.clone_from(&self.user);
+            client.passwords.extend(password.cloned());
+            match client.ask(&["INFO"]).await {
+                Ok(reply) => return node(place, client, &reply),
+                Err(client::Error::Refused(text)) if is_about_login(&text) => refusal = text,
+                Err(error) => return Err(self.failure(place, &error)),
+            }
+        }
+        Err(Error(if self.node_passwords.is_empty() {
+            format!("{place} requires a password: add --pass-file FILE, or set REDISCLI_AUTH")
+        } else if refusal.starts_with("NOPERM") {
+            format!(
+                "{place} doesn't allow this user to run INFO. config/acl.conf lists the rights that it needs"
+            )
+        } else {
+            format!("{place} refuses the password: check --user, and --pass-file or REDISCLI_AUTH")
+        }))
+    }
+
+    /// Says what to do about an error other than a refused login.
+    pub(super) fn failure(&self, place: &Place, error: &client::Error) -> Error {
+        Error(match error {
+            client::Error::Refused(text) if text.starts_with("DENIED") => format!(
+                "{place} is in protected mode, and accepts only clients on its own machine. Give it a password, or \
+                 set 'protected-mode no'"
+            ),
+            // A server repeats the arguments of a command that it doesn't know, such as a renamed AUTH.
+            client::Error::Refused(text) if text.contains("unknown command") => {
+                format!(
+                    "{place} doesn't know AUTH or INFO. With renamed commands, start from config/sentinel.conf"
+                )
+            }
+            client::Error::Refused(text) => format!("{place} refuses: {}", cut(text, LONGEST_REPLY)),
+            client::Error::Silent(error) => {
+                let closed = [ErrorKind::ConnectionReset, ErrorKind::UnexpectedEof].contains(&error.kind());
+                let hint = match (self.tls.is_some(), closed) {
+                    (false, true) => "If it uses TLS, add --cacert, --cert and --key",
+                    (true, _) => "Check that it runs, uses TLS on this port, and accepts the certificate",
+                    (false, false) => {
+                        "Check that it runs, and that its 'bind' and the firewall allow this address"
+                    }
+                };
+                format!("{place} doesn't answer: {error}. {hint}")
+            }
+        })
+    }
+}
+
+/// Whether an error reply refuses the password, or a request without one.
+pub(super) fn is_about_login(text: &str) -> bool {
+    ["NOAUTH", "WRONGPASS", "NOPERM", "ERR invalid password"].iter().any(|start| text.starts_with(start))
+}
+
+fn node(place: &Place, client: Client, reply: &Reply) -> Result<Node, Error> {
+    let text = reply.text().unwrap_or_default();
+    let info = fields(text.as_bytes()).map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
+    let node = Node { place: place.clone(), client, info };
+    let has_mode = |mode| [node.info("redis_mode"), node.info("server_mode")].contains(&mode);
+    if has_mode("sentinel") {
+        return Err(Error(format!("{place} is a Sentinel or a vedette. Name the primary that it monitors")));
+    }
+    if has_mode("cluster") || node.info("cluster_enabled") == "1" {
+        return Err(Error(format!(
+            "{place} is in cluster mode. A cluster fails over by itself, without vedette"
+        )));
+    }
+    if node.info("role").is_empty() || node.info("run_id").is_empty() {
+        return Err(Error(format!(
+            "{place} is no Redis or Valkey server: its INFO has no role or no run_id"
+        )));
+    }
+    Ok(node)
+}
