@@ -4,6 +4,7 @@
 mod acl;
 mod addressing;
 mod attack;
+mod compose;
 mod console;
 pub(crate) mod disk;
 mod doctor;
@@ -11,7 +12,9 @@ mod failover;
 mod fastdown;
 mod groups;
 mod history;
+mod history_views;
 mod hostile;
+mod init;
 mod metrics;
 mod migration;
 mod monitoring;
