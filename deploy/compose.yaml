@@ -18,7 +18,8 @@ x-server: &server
   entrypoint: [sh, -ec]
   command:
     - |
-      test -e redis.conf || printf '%s\n' 'protected-mode no' 'appendonly yes' 'min-replicas-to-write 1' "$$FIRST_ROLE" >redis.conf
+      test -e redis.conf || printf '%s\n' 'protected-mode no' 'appendonly yes' 'min-replicas-to-write 1' \
+        'repl-diskless-sync-delay 0' "$$FIRST_ROLE" >redis.conf
       exec redis-server redis.conf
   healthcheck:
     test: [CMD, redis-cli, ping]

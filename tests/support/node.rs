@@ -211,7 +211,11 @@ impl Node {
     /// A logged-in connection.
     pub(crate) fn connect(&self) -> io::Result<Client> {
         let client = match (&self.place, &self.certs) {
-            (Some(host), _) => host.connect(self.port())?,
+            (Some(host), Some(certs)) => {
+                let (certs, port): (&Certs, _) = (certs, self.port());
+                host.run(|| Client::connect_tls(host.address(), port, certs))?
+            }
+            (Some(host), None) => host.connect(self.port())?,
             (None, Some(certs)) => Client::connect_tls(&self.host, self.port(), certs)?,
             (None, None) => Client::connect(&self.host, self.port())?,
         };

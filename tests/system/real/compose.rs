@@ -70,6 +70,10 @@ fn the_group_fails_over_and_its_page_acts_through_the_mapped_port() {
         containers.insert(name.as_str(), container);
     }
     let wait_until_healthy = |daemon: &Container| {
+        eventually("the daemon has seen both replicas linked", || {
+            let replicas = daemon.machine.run("redis-cli -p 26379 sentinel replicas mymaster").1;
+            replicas.matches("master-link-status\nok").count() == 2
+        });
         poll("doctor has no finding", || match daemon.machine.run("vedette doctor") {
             (0, text) if text.contains(" 0 fail, 0 advice") => Ok(()),
             other => Err(other),
@@ -100,7 +104,7 @@ fn the_group_fails_over_and_its_page_acts_through_the_mapped_port() {
     });
     containers[new]
         .machine
-        .ok("test \"$(printf 'set key value\\nwait 2 0\\n' | redis-cli | tail -n 1)\" = 2");
+        .ok("test \"$(printf 'set key value\\nwait 2 60000\\n' | redis-cli | tail -n 1)\" = 2");
     ["vedette-1", "vedette-2", "vedette-3"].iter().for_each(|name| {
         let primary = containers[new].address();
         let ask = "redis-cli -p 26379 sentinel get-master-addr-by-name mymaster";
