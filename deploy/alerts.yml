@@ -21,6 +21,15 @@ groups:
           summary: "Group {{ $labels.master_name }} can't fail over: SENTINEL CKQUORUM names the reason"
           runbook_url: docs/alerts.md#vedettequorumlost
 
+      - alert: VedettePaused
+        expr: max by (master_name) (vedette_group_paused) == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Automatic failovers of {{ $labels.master_name }} are paused"
+          runbook_url: docs/alerts.md#vedettepaused
+
       - alert: VedetteFewReplicas
         expr: min by (master_name) (redis_sentinel_master_ok_slaves) == 0
         for: 5m

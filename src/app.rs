@@ -107,7 +107,9 @@ async fn serve(config: Config, log: &Telemetry, host: &dyn Host) -> Result<u8, S
     let configured = config.coordination.as_ref().and_then(|coordination| coordination.namespace.clone());
     let namespace =
         configured.or_else(|| access.as_ref().map(|access| access.namespace())).unwrap_or_default();
+    let began_at = Clock.since_1970().saturating_sub(Clock.now().as_millis());
     let node = Node {
+        began_at,
         port: announced_port(&config.general),
         requirepass: config.general.requirepass.clone(),
         fast_down_after: config.own.fast_down_after.clone(),
@@ -116,10 +118,10 @@ async fn serve(config: Config, log: &Telemetry, host: &dyn Host) -> Result<u8, S
         switchover_pause: config.own.switchover_pause.clone(),
         empty_replica_wait: config.own.empty_replica_wait.clone(),
         has_fleet_key: config.own.credential_files.iter().any(|file| file.target == Secret::FleetKey),
-        fleet: config.coordination.as_ref().map(|coordination| Fleet {
-            began_at: Clock.since_1970().saturating_sub(Clock.now().as_millis()),
-            ..coordination.fleet.clone()
-        }),
+        fleet: config
+            .coordination
+            .as_ref()
+            .map(|coordination| Fleet { began_at, ..coordination.fleet.clone() }),
         misread_numbers: config.misread_numbers.clone(),
         tls_files: config.general.tls.client_options(),
         namespace: namespace.clone(),

@@ -15,9 +15,10 @@ use super::refusal::{Cause, Refusal};
 use super::sentinel_lines::Queued;
 use super::system::System;
 use super::values::Values;
-use super::{Config, Identity, grammar, include, numbers, sentinel_lines, table};
+use super::{Config, Identity, grammar, include, numbers, pause_line, sentinel_lines, table};
 use crate::files::text::decode;
 use crate::types::action::Level;
+use crate::types::maintenance::SavedPause;
 use crate::types::text::cut;
 
 /// The sources that the command line specifies.
@@ -104,6 +105,8 @@ struct Reader<'a> {
     fallback: Identity,
     usage: Usage,
     no_effect: NoEffect,
+    /// By the names of the groups.
+    pauses: BTreeMap<String, SavedPause>,
 }
 
 /// The line that is being read.
@@ -141,6 +144,7 @@ impl<'a> Reader<'a> {
             fallback: sources.identity,
             usage: Usage::default(),
             no_effect: NoEffect::default(),
+            pauses: BTreeMap::new(),
         }
     }
 
@@ -179,6 +183,9 @@ impl<'a> Reader<'a> {
             let line = self.queue.get(failure.index).map(|queued| (queued.line, queued.text.clone()));
             Cause::Statement { line, message: failure.message }
         })?;
+        for group in &mut settings.groups {
+            group.pause = self.pauses.remove(group.name.as_str()).unwrap_or_default();
+        }
         let mut coordination = self.coordination()?;
         match (self.check_state_file(path.as_deref()), &mut coordination) {
             (Ok(()), _) => {}
@@ -234,6 +241,9 @@ impl<'a> Reader<'a> {
     fn read_text(&mut self, text: &[u8], depth: usize) -> Result<(), Cause> {
         for (index, raw) in grammar::lines(text).enumerate() {
             let line = Line { number: index + 1, text: grammar::trim(raw) };
+            if depth == 0 && pause_line::is_pause(line.text) {
+                self.read_pause(&line);
+            }
             if line.text.is_empty() || line.text[0] == b'#' {
                 continue;
             }
@@ -254,6 +264,18 @@ impl<'a> Reader<'a> {
             }
         }
         Ok(())
+    }
+
+    /// A damaged line doesn't prevent the start: the other daemons send the pause again.
+    fn read_pause(&mut self, line: &Line<'_>) {
+        if let Some((group, pause)) = pause_line::read(line.text) {
+            self.pauses.insert(group, pause);
+        } else {
+            let (number, start) = (line.number, pause_line::START);
+            let text =
+                format!("Line {number} is ignored: '{}' must be '{start}NAME SERIAL UNTIL'", line.shown());
+            self.notes.push((Level::Warning, text));
+        }
     }
 
     fn read_line(

@@ -13,6 +13,7 @@ mod limits;
 pub mod load;
 mod no_effect;
 mod numbers;
+mod pause_line;
 pub mod refusal;
 pub mod repair;
 pub mod rewrite;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::grammar::quote;
+use super::pause_line;
 use super::rewrite::{Draft, word};
 use crate::types::settings::{
     DEFAULT_DOWN_AFTER, DEFAULT_FAILOVER_TIMEOUT, DEFAULT_PARALLEL_SYNCS, GroupSettings, Settings,
@@ -80,6 +81,7 @@ pub(super) fn lines(draft: &mut Draft<'_>, settings: &Settings) {
     if let Some(pass) = &settings.sentinel_pass {
         emit(draft, "sentinel-pass", &word(pass));
     }
+    draft.blank_unused(pause_line::START);
     for directive in KEYS {
         draft.blank_unused(&key(directive));
     }
@@ -153,6 +155,9 @@ fn group_lines(draft: &mut Draft<'_>, group: &GroupSettings) {
     }
     for (old, new) in &group.renamed_commands {
         emit(draft, "rename-command", &format!("{name} {} {}", word(old), word(new)));
+    }
+    if group.pause.serial > 0 {
+        draft.emit(pause_line::START, pause_line::write(group.name.as_str(), group.pause), true);
     }
 }
 

@@ -13,6 +13,8 @@ use crate::types::explanation::STALE_AFTER;
 
 /// Timeout for connecting and logging in, and for each reply.
 const TIMEOUT: Duration = Duration::from_secs(3);
+/// The same for a command that waits for other daemons, the disk or the Kubernetes API server.
+const LONG_TIMEOUT: Duration = Duration::from_secs(8);
 /// The daemon on this host.
 const DEFAULT: &str = "127.0.0.1:26379";
 
@@ -147,8 +149,9 @@ pub struct SwitchoverArgs {
     /// Reason for the switchover, recorded in the log and the history.
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     pub reason: String,
-    /// Promote the replica even if it lacks writes or has priority 0. The writes that it lacks are lost.
-    #[arg(long, requires = "to")]
+    /// Go on even if writes are lost: the primary can't hold them back, or the replica in --to lacks writes or has
+    /// priority 0.
+    #[arg(long)]
     pub accept_loss: bool,
     /// Don't ask for confirmation.
     #[arg(short, long)]
@@ -190,9 +193,18 @@ impl ConnectArgs {
 
     /// A client of the daemon.
     pub(super) fn client(&self) -> Result<Client, Failure> {
+        self.client_within(TIMEOUT)
+    }
+
+    /// A client for commands that take longer.
+    pub(super) fn patient_client(&self) -> Result<Client, Failure> {
+        self.client_within(LONG_TIMEOUT)
+    }
+
+    fn client_within(&self, limit: Duration) -> Result<Client, Failure> {
         let (host, port) = self.address()?;
         let usage = |error: &dyn std::fmt::Display| Failure::Usage(error.to_string());
-        let mut client = Client::new(&host, port, TIMEOUT);
+        let mut client = Client::new(&host, port, limit);
         client.user.clone_from(&self.sentinel_user);
         client.passwords = match &self.sentinel_pass_file {
             Some(path) => passwords(path).map_err(|error| usage(&error))?,

@@ -1,15 +1,19 @@
 //! `vedette status`, `watch`, `explain`, `doctor`, `history`, `switchover` and `reset`: the commands for handling
-//! and preventing incidents. They speak Sentinel's protocol to one daemon, also to a genuine redis-sentinel or
-//! valkey-sentinel.
+//! and preventing incidents. `pause`, `resume`, `set`, `add` and `remove`: those for maintenance. They speak Sentinel's
+//! protocol, also to a genuine redis-sentinel or valkey-sentinel.
 
 mod args;
+mod change;
+mod change_args;
 mod cluster;
+mod confirm;
 mod daemons;
 mod doctor;
 mod explain;
 mod history;
 mod kubectl;
 mod nodes;
+mod pause;
 mod reset;
 mod sentinel;
 mod source;
@@ -24,6 +28,7 @@ pub use self::args::{
     ConnectArgs, DoctorArgs, ExplainArgs, HistoryArgs, Output, ResetArgs, StatusArgs, SwitchoverArgs,
     WatchArgs,
 };
+use self::change_args::{AddArgs, PauseArgs, RemoveArgs, ResumeArgs, SetArgs};
 pub use self::kubectl::run_as_plugin;
 use self::table::{Terminal, WIDTH, wrap};
 
@@ -63,10 +68,35 @@ pub enum Command {
     Switchover(SwitchoverArgs),
     /// Forget the replicas and daemons that are gone, on every daemon
     Reset(ResetArgs),
+    /// Stop automatic failovers of a group for some time, on all daemons
+    Pause(PauseArgs),
+    /// End the pause of a group, on all daemons
+    Resume(ResumeArgs),
+    /// Change a setting of a group on all daemons
+    ///
+    /// Exit status: 0 if all daemons have confirmed it, 1 if not.
+    Set(SetArgs),
+    /// Let all daemons monitor another group
+    Add(AddArgs),
+    /// Let all daemons stop monitoring a group; its data nodes keep running
+    Remove(RemoveArgs),
 }
 
 /// The names of the commands.
-pub const NAMES: [&str; 7] = ["status", "watch", "explain", "doctor", "history", "switchover", "reset"];
+pub const NAMES: [&str; 12] = [
+    "status",
+    "watch",
+    "explain",
+    "doctor",
+    "history",
+    "switchover",
+    "reset",
+    "pause",
+    "resume",
+    "set",
+    "add",
+    "remove",
+];
 
 /// Why a command ended early.
 #[derive(Debug, thiserror::Error)]
@@ -126,7 +156,17 @@ async fn execute(command: &Command) -> Result<Exit, Failure> {
         Command::History(args) => history::run(args, &mut terminal).await,
         Command::Switchover(args) => switchover::run(args, &mut terminal).await,
         Command::Reset(args) => reset::run(args, &mut terminal).await,
+        Command::Pause(args) => pause::pause(args, &mut terminal).await,
+        Command::Resume(args) => pause::resume(args, &mut terminal).await,
+        Command::Set(args) => change::set(args, &mut terminal).await,
+        Command::Add(args) => change::add(args, &mut terminal).await,
+        Command::Remove(args) => change::remove(args, &mut terminal).await,
     }
+}
+
+/// A text with parts from a daemon, without the characters that control a terminal.
+fn printable(text: &str) -> String {
+    text.replace(char::is_control, " ")
 }
 
 /// Limits the time of a whole command.

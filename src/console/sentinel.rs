@@ -227,6 +227,7 @@ fn facts(
         misread_numbers: Vec::new(),
         requested: None,
         missing_rights: Vec::new(),
+        paused: None,
         refusals: Vec::new(),
         access: Access::default(),
     }

@@ -1,16 +1,17 @@
 //! `vedette switchover`: moves the primary's role to the best replica, or to a chosen one.
 
-use std::io::{IsTerminal as _, Write as _};
 use std::time::Duration;
 
 use tokio::time::sleep;
 
 use super::args::SwitchoverArgs;
+use super::confirm::confirmed;
 use super::source::Source;
 use super::table::Terminal;
-use super::{Exit, Failure, within};
+use super::{Exit, Failure, printable, within};
 use crate::types::explanation::{Activity, Explanation, Facts, Writes, millis, size};
 use crate::types::history::FailoverRecord;
+use crate::types::maintenance::{NO_WRITE_PAUSE, is_unknown_subcommand};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -20,19 +21,46 @@ pub(super) async fn run(args: &SwitchoverArgs, terminal: &mut Terminal) -> Resul
     let facts = &explanation.facts;
     let from = facts.primary.address.clone();
     if let Some(to) = args.to.as_ref().filter(|_| source.is_genuine) {
-        return Err(Failure::Refused(by_hand(facts, to, args.accept_loss)));
+        return Err(Failure::Refused(by_hand(
+            facts,
+            to,
+            facts.check_choice(Some(to), false).is_err() && args.accept_loss,
+        )));
     }
-    check(facts, args)?;
-    announce(facts, args, source.is_genuine, terminal)?;
-    if !args.yes && !confirmed()? {
-        terminal.line("Nothing was changed.")?;
-        return Ok(Exit::Found);
+    let is_up = matches!(facts.writes, Writes::Yes { .. });
+    // The daemon is asked for the replica that the prompt names, also if another one is the best by then.
+    let best = facts.fit().next().filter(|_| !source.is_genuine).map(|best| best.node.address.as_str());
+    let to = args.to.as_deref().or(best);
+    check(facts, to, args)?;
+    let loss = if is_up { unheld_writes(&mut source, facts).await? } else { None };
+    if let Some(why) = loss.as_ref().filter(|_| !args.accept_loss) {
+        return Err(Failure::Refused(printable(&format!(
+            "{why}, so the last writes would be lost. Nothing was changed. --accept-loss switches over nevertheless"
+        ))));
+    }
+    announce(facts, to, loss.as_deref(), args, terminal)?;
+    if source.is_genuine && !args.reason.is_empty() {
+        terminal.line("This Sentinel keeps no history: the reason is not recorded.")?;
+    }
+    if !args.yes {
+        if !confirmed("Switch over?")? {
+            terminal.line("Nothing was changed.")?;
+            return Ok(Exit::Found);
+        }
+        let now = source.explain_one(&args.group).await?.facts;
+        if now.primary.address != from || matches!(now.writes, Writes::Yes { .. }) != is_up {
+            return Err(Failure::Refused(
+                "the primary has changed since the question: nothing was done".to_owned(),
+            ));
+        }
     }
     let before = source.history(Some(&args.group)).await?.and_then(|all| all.into_iter().next());
     let person = ["USER", "LOGNAME"].iter().find_map(|name| std::env::var(name).ok()).unwrap_or_default();
     let mut words = vec!["SENTINEL", "FAILOVER", &args.group];
-    words.extend(args.to.iter().flat_map(|to| ["TO", to]));
-    words.extend(args.accept_loss.then_some("ACCEPT-LOSS"));
+    if let Some(to) = to {
+        // With COORDINATED the daemon gives up rather than lose a write.
+        words.extend(["TO", to, if args.accept_loss { "ACCEPT-LOSS" } else { "COORDINATED" }]);
+    }
     if !source.is_genuine {
         words.extend(["BY", &person, "REASON", &args.reason]);
     }
@@ -40,13 +68,13 @@ pub(super) async fn run(args: &SwitchoverArgs, terminal: &mut Terminal) -> Resul
         return Err(Failure::Refused(format!("the daemon refuses: {text}")));
     }
     let what = format!("the switchover of '{}'", args.group);
-    within(args.timeout, &what, follow(&mut source, args, &from, before.as_ref(), terminal)).await
+    within(args.timeout, &what, follow(&mut source, &args.group, &from, to, before.as_ref(), terminal)).await
 }
 
 /// Rejects a switchover that can't succeed. The error suggests an alternative.
-fn check(facts: &Facts, args: &SwitchoverArgs) -> Result<(), Failure> {
+fn check(facts: &Facts, to: Option<&str>, args: &SwitchoverArgs) -> Result<(), Failure> {
     let group = &args.group;
-    if let Err(why) = facts.check_choice(args.to.as_deref(), args.accept_loss) {
+    if let Err(why) = facts.check_choice(to, args.accept_loss && to.is_some()) {
         let could_lose = args.to.is_some() && facts.check_choice(args.to.as_deref(), true).is_ok();
         let hint = if could_lose {
             "--accept-loss promotes it nevertheless".to_owned()
@@ -57,40 +85,54 @@ fn check(facts: &Facts, args: &SwitchoverArgs) -> Result<(), Failure> {
     }
     let is_in_order = matches!(facts.writes, Writes::Yes { .. }) && facts.activity == Activity::Watching;
     if !is_in_order && !args.accept_loss {
+        let is_stuck = facts.paused.is_some() && facts.activity == Activity::Watching;
+        let hint = if is_stuck { ". --accept-loss replaces a primary that is down" } else { "" };
         return Err(Failure::Refused(format!(
-            "'{group}' is not ready for a switchover: see 'vedette status {group}'"
+            "'{group}' is not ready for a switchover: see 'vedette status {group}'{hint}"
         )));
     }
     Ok(())
 }
 
-/// Says what will happen.
+/// Why the primary would accept writes during the switchover. `None` if no reason is known.
+async fn unheld_writes(source: &mut Source, facts: &Facts) -> Result<Option<String>, Failure> {
+    if source.is_genuine {
+        return Ok(Some("This Sentinel doesn't hold back writes".to_owned()));
+    }
+    Ok(match source.ask(&["SENTINEL", "CHECK-FAILOVER", &facts.group]).await? {
+        Ok(_) => None,
+        // An older daemon knows it only from an earlier switchover.
+        Err(text) if is_unknown_subcommand(&text) => {
+            let lacks = facts.missing_rights.iter().any(|right| right == "client|pause");
+            lacks
+                .then(|| "The daemon's user lacked the right +client|pause at the last switchover".to_owned())
+        }
+        Err(text) => text.strip_prefix(NO_WRITE_PAUSE).map(|why| why.trim().to_owned()),
+    })
+}
+
+/// Says what will happen. Without `to`, a genuine Sentinel chooses the replica.
 fn announce(
     facts: &Facts,
+    to: Option<&str>,
+    loss: Option<&str>,
     args: &SwitchoverArgs,
-    is_genuine: bool,
     terminal: &mut Terminal,
 ) -> Result<(), Failure> {
-    let from = &facts.primary.address;
-    let chosen = facts.replicas.iter().find(|replica| Some(&replica.node.address) == args.to.as_ref());
-    let next = chosen.or_else(|| facts.fit().next());
+    let next = facts.replicas.iter().find(|replica| Some(replica.node.address.as_str()) == to);
     let behind = next.and_then(|next| next.behind);
     let behind = behind.map_or_else(String::new, |behind| format!(" ({} behind)", size(behind)));
-    let at = next.map_or("", |next| next.node.address.as_str());
-    // The daemon asks the replicas again before it chooses. It may then choose another replica of equal rank.
-    let best = if args.to.is_some() { "" } else { "the best replica, now " };
-    terminal.line(&format!("{from} -> {best}{at}{behind}."))?;
-    if is_genuine {
-        terminal.line("This Sentinel doesn't hold back writes: the last ones can be lost.")?;
-        if !args.reason.is_empty() {
-            terminal.line("It keeps no history: the reason is not recorded.")?;
+    let to = to.unwrap_or("the replica that this Sentinel chooses");
+    terminal.line(&printable(&format!("{} -> {to}{behind}.", facts.primary.address)))?;
+    let text = match loss {
+        Some(why) => format!("{why}: the last writes can be lost."),
+        None if !matches!(facts.writes, Writes::Yes { .. }) => {
+            "The primary is down. The writes that the replica lacks are lost.".to_owned()
         }
-    } else if matches!(facts.writes, Writes::Yes { .. }) {
-        terminal.line("Writes wait 1 s at most. If the switchover needs longer, it is undone.")?;
-    } else {
-        terminal.line("The primary is down. The writes that this replica lacks are lost.")?;
-    }
-    Ok(())
+        None if args.accept_loss => "With --accept-loss the last writes can be lost.".to_owned(),
+        None => "Writes wait 1 s at most. If the switchover needs longer, it is undone.".to_owned(),
+    };
+    Ok(terminal.paragraph("", &printable(&text))?)
 }
 
 /// How to choose a replica if the Sentinel can't.
@@ -106,33 +148,21 @@ fn by_hand(facts: &Facts, to: &str, accept_loss: bool) -> String {
     }
     format!(
         "this Sentinel chooses the replica itself. Give {to} the lowest priority number, and run this command \
-         without --to: redis-cli -h {host} -p {port} config set replica-priority 1"
+         with --accept-loss and without --to: redis-cli -h {host} -p {port} config set replica-priority 1"
     )
-}
-
-/// Asks on the terminal. Fails if standard input is not a terminal.
-fn confirmed() -> Result<bool, Failure> {
-    if !std::io::stdin().is_terminal() {
-        return Err(Failure::Usage("standard input is not a terminal: add --yes".to_owned()));
-    }
-    let mut out = std::io::stdout();
-    out.write_all(b"Switch over? [y/N] ")?;
-    out.flush()?;
-    let mut answer = String::new();
-    std::io::stdin().read_line(&mut answer)?;
-    Ok(["y", "yes"].contains(&answer.trim().to_ascii_lowercase().as_str()))
 }
 
 /// Waits until another node is the primary, or the attempt has failed. `before` is the last failover before this
 /// attempt.
 async fn follow(
     source: &mut Source,
-    args: &SwitchoverArgs,
+    group: &str,
     from: &str,
+    to: Option<&str>,
     before: Option<&FailoverRecord>,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
-    let (group, mut began) = (args.group.as_str(), false);
+    let mut began = false;
     loop {
         // Read the history first, so that the explanation is at least as recent.
         let records = source.history(Some(group)).await?;
@@ -140,7 +170,7 @@ async fn follow(
         let moved = explanation.facts.primary.address != from;
         let runs = explanation.facts.activity.is_acting();
         if moved && !runs {
-            check_result(args.to.as_deref(), &explanation.facts.primary.address)?;
+            check_result(to, &explanation.facts.primary.address)?;
             return report(source, group, &explanation, terminal).await;
         }
         let is_new = |record: &FailoverRecord| before.is_none_or(|before| before.epoch != record.epoch);

@@ -135,6 +135,7 @@ impl Recorder {
             "-failover-abort-slave-timeout" => self.end(name, "replica_timeout", now),
             "-failover-abort-master-timeout" => self.end(name, "primary_timeout", now),
             "-failover-abort-master-refused" => self.end(name, "primary_refused", now),
+            "-failover-abort-paused" => self.end(name, "paused", now),
             _ => {}
         }
     }

@@ -3,7 +3,7 @@
 
 use super::coordination::Coordination;
 use super::monitor::role::ReportedRole;
-use super::monitor::{self, access, changes, fast_down, info, opinions, requests, role};
+use super::monitor::{self, access, changes, fast_down, info, opinions, pause, requests, role, rounds};
 use super::state::State;
 use super::state::context::Context;
 use super::state::group::Group;
@@ -116,9 +116,11 @@ fn answered(
         Tag::Ping | Tag::Info(_) | Tag::Role(_) | Tag::Subscribe | Tag::Change(_) | Tag::RoleAlone => {
             state.users(id)
         }
-        Tag::Publish(about) | Tag::IsDown(about, _) | Tag::Coordination(about, _) => {
-            state.user(id, *about).map(|which| (*about, which)).into_iter().collect()
-        }
+        Tag::Publish(about)
+        | Tag::IsDown(about, _)
+        | Tag::Coordination(about, _)
+        | Tag::Pause(about)
+        | Tag::Round(about, _) => state.user(id, *about).map(|which| (*about, which)).into_iter().collect(),
     };
     // Without the subscription a data node is only half monitored. After an error it shows as `disconnected`.
     if tag == Tag::Subscribe && matches!(reply, Reply::Error(_)) {
@@ -166,6 +168,14 @@ fn answered(
             Tag::Coordination(_, request) => {
                 coordination.on_reply(group, &which, request, reply, &mut cx);
                 false
+            }
+            Tag::Pause(_) => {
+                pause::on_reply(group, &which, reply, &mut cx);
+                false
+            }
+            Tag::Round(_, number) => {
+                rounds::on_reply(group, &which, number, reply, &mut cx);
+                true
             }
             Tag::Info(asked_at) => {
                 let reported = info::on_info_reply(group, &which, asked_at, reply, &mut cx);

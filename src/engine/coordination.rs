@@ -16,7 +16,7 @@ use crate::types::action::{Action, Actions};
 use crate::types::explanation::{Activity, KubernetesNames, Obstacle, WriteRefusal};
 use crate::types::history::FailoverRecord;
 use crate::types::ids::{ClientId, ConnId, GroupId};
-use crate::types::objects::{Answered, Seen};
+use crate::types::objects::{Answered, Seen, Service};
 use crate::types::outside::OutsideAddresses;
 use crate::types::time::Time;
 
@@ -130,8 +130,18 @@ pub(crate) trait Coordination: std::fmt::Debug {
     /// SENTINEL RESET: ends a failover that this daemon leads.
     fn end_failover(&mut self, _group: &mut Group, _cx: &mut Context<'_>) {}
 
-    /// SENTINEL SET for a group that a Service defines. Each setting is a directive with its value. Replies to
-    /// the client when the Service has them.
+    /// Whether Kubernetes objects hold the groups and their pauses, instead of each daemon's file.
+    fn is_on_kubernetes(&self) -> bool {
+        false
+    }
+
+    /// The Service that leads to a group's primary.
+    fn service(&self, _group: &Group) -> Option<&Service> {
+        None
+    }
+
+    /// SENTINEL SET for a group that a Service defines, or a pause. Each setting is a directive with its value. An
+    /// empty value removes it. Replies to the client when the Service has them.
     fn save_to_service(
         &mut self,
         _service: String,

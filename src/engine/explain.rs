@@ -84,6 +84,7 @@ fn facts(group: &Group, coordination: &dyn Coordination, cx: &Context<'_>) -> Fa
         requested: Some(&group.order.requested).filter(|asked| **asked != Requested::default()).cloned(),
         missing_rights: group.missing_rights.iter().map(|right| (*right).to_owned()).collect(),
         refusals: refusals(group, cx),
+        paused: super::monitor::pause::explain(group, cx),
         access: access(group, kubernetes, cx),
     }
 }

@@ -7,8 +7,9 @@ use super::state::context::{Context, Shared, half};
 use super::state::group::Group;
 use super::switchover::{Order, Wanted};
 use crate::protocol::info::Info;
+use crate::protocol::resp::Reply;
 use crate::protocol::role::Role;
-use crate::types::action::Level;
+use crate::types::action::{Level, Observation};
 use crate::types::time::Time;
 
 /// For this time after +OK, a second SENTINEL FAILOVER gets the error INPROG, however fast the first one was.
@@ -41,7 +42,7 @@ pub(crate) fn primary_may_answer(group: &Group, shared: &Shared, now: Time) -> b
 /// failover. The error is the text of the reply.
 pub(crate) fn check_request(
     group: &Group,
-    wanted: Wanted,
+    order: &Order,
     reachable: bool,
     running: bool,
     shared: &Shared,
@@ -51,9 +52,12 @@ pub(crate) fn check_request(
     if running || again {
         return Err("INPROG Failover already in progress");
     }
-    let planned = match wanted {
+    let planned = match order.wanted {
         Wanted::Coordinated if !reachable => return Err("NOGOODPRIMARY Primary is not reachable"),
         Wanted::Coordinated => true,
+        Wanted::Plain if order.accepts_loss && (group.refuses_write_pause || primary_is_too_old(group)) => {
+            false
+        }
         Wanted::Plain => reachable && !shared.node.plain_switchover,
     };
     if planned && primary_is_too_old(group) {
@@ -86,4 +90,26 @@ pub(crate) fn primary_is_too_old(group: &Group) -> bool {
 pub(crate) fn write_pause(group: &Group, cx: &Context<'_>) -> Duration {
     let wish = cx.shared.node.switchover_pause.get(&group.name).copied().unwrap_or(DEFAULT_PAUSE);
     wish.min(half(group.options.down_after)).max(Duration::from_millis(1))
+}
+
+/// Records whether the user has a right that a switchover needs. The log shows each missing right once.
+pub(crate) fn note_right(group: &mut Group, right: &'static str, reply: &Reply, cx: &mut Context<'_>) {
+    let missing = matches!(reply, Reply::Error(_)) && reply.text().is_some_and(is_permission_error);
+    let news = if missing { group.missing_rights.insert(right) } else { group.missing_rights.remove(right) };
+    if !news {
+        return;
+    }
+    cx.observe(Observation::Right { group: group.name.clone(), right, missing });
+    if missing {
+        let text = format!(
+            "This Sentinel's user at the instances of '{}' lacks the right +{right}, which a switchover \
+             needs",
+            group.name
+        );
+        cx.log(Level::Warning, Some(group), text);
+    }
+}
+
+pub(crate) fn is_permission_error(text: &str) -> bool {
+    text.starts_with("NOPERM")
 }

@@ -258,6 +258,8 @@ impl Engine {
         for which in group.instance_refs() {
             monitor::poll(group, &which, &mut cx);
         }
+        monitor::pause::expire(group, &mut cx);
+        commands::maintenance::advance(group, &mut *self.coordination, &mut cx);
         self.coordination.evaluate(group, &mut cx);
         cx.shared.timers.set(Key::Group(id), cx.wake);
     }
@@ -321,6 +323,7 @@ impl Machine for Engine {
             if group.primary.address.is_known() {
                 registry::announce_monitor(group, &mut cx);
             }
+            monitor::pause::announce_restored(group, &mut cx);
             cx.shared.marked.insert(group.id);
         }
         self.run_due(now, out);

@@ -88,6 +88,7 @@ fn group_view(state: &State, group: &Group, now: Time) -> GroupView {
         fast_down: group.fast.down(),
         failover_timeout_ms: millis(options.failover_timeout),
         parallel_syncs: options.parallel_syncs,
+        paused_for_ms: group.pause.left(now).map(millis),
         replicas: instances(&mut group.replicas.values()),
         sentinels: instances(&mut group.peers.values()),
     }

@@ -66,12 +66,20 @@ impl State {
 
     /// Sends a query to the event loop and waits for the answer.
     pub(super) async fn ask<T>(&self, query: impl FnOnce(oneshot::Sender<T>) -> Query) -> Result<T, Refusal> {
+        self.ask_within(TIMEOUT, query).await
+    }
+
+    pub(super) async fn ask_within<T>(
+        &self,
+        limit: Duration,
+        query: impl FnOnce(oneshot::Sender<T>) -> Query,
+    ) -> Result<T, Refusal> {
         let (answer, answered) = oneshot::channel();
         let exchange = async {
             self.ask.send(query(answer)).await.map_err(|_| Refusal::Stuck)?;
             answered.await.map_err(|_| Refusal::Stuck)
         };
-        tokio::time::timeout(TIMEOUT, exchange).await.unwrap_or(Err(Refusal::Stuck))
+        tokio::time::timeout(limit, exchange).await.unwrap_or(Err(Refusal::Stuck))
     }
 
     /// The state for a long response, and the permit to send it.

@@ -22,6 +22,7 @@ struct Families {
     down_after: GaugeVec,
     config_epoch: GaugeVec,
     last_ok: GaugeVec,
+    paused: GaugeVec,
 }
 
 pub(super) fn register(registry: &Registry, snapshot: &Snapshot, all_names: bool) -> Result<(), Error> {
@@ -119,6 +120,11 @@ impl Families {
                 "The group's down-after-milliseconds, in seconds.",
                 GROUP,
             )?,
+            paused: family(
+                "vedette_group_paused",
+                "1 while automatic failovers of the group are paused, otherwise 0.",
+                GROUP,
+            )?,
             config_epoch: family(
                 "redis_sentinel_master_config_epoch",
                 "Epoch of the group's configuration. It increases with each failover.",
@@ -151,6 +157,7 @@ impl Families {
             family.with_label_values(labels).set(group.down_after_ms as f64);
         }
         self.down_after.with_label_values(labels).set(group.down_after_ms as f64 / 1000.0);
+        self.paused.with_label_values(labels).set(f64::from(u8::from(group.paused_for_ms.is_some())));
         self.config_epoch.with_label_values(labels).set(group.config_epoch as f64);
         self.last_ok.with_label_values(labels).set(group.primary.last_ok_reply_ms as f64 / 1000.0);
     }

@@ -43,6 +43,7 @@ fn group() -> GroupView {
         fast_down: false,
         failover_timeout_ms: 180_000,
         parallel_syncs: 3,
+        paused_for_ms: None,
         replicas: vec![instance("a", "slave"), instance("b", "s_down,slave,disconnected")],
         sentinels: vec![instance("x", "sentinel"), instance("y", "s_down,sentinel")],
     }

@@ -8,6 +8,7 @@ pub mod ids;
 pub mod input;
 pub mod lease;
 pub mod machine;
+pub(crate) mod maintenance;
 pub(crate) mod misread;
 pub mod names;
 pub mod objects;

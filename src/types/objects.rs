@@ -23,6 +23,8 @@ pub(crate) const FALL_BACK: &str = "vedette.dev/fall-back-to-primary";
 /// The annotation of a Pod that is about to be replaced. If it is the primary, the fleet switches over, as for a
 /// Pod that is being deleted.
 pub const LEAVING: &str = "vedette.dev/leaving";
+/// The annotation of a Service, after `vedette.dev/`, with the end of a pause in seconds since 1970.
+pub(crate) const PAUSED_UNTIL: &str = "paused-until";
 /// The annotation of a group's Service with the CA certificates of its data nodes, as PEM. The connections to
 /// them then use TLS.
 pub const TLS_CA: &str = "vedette.dev/tls-ca";

@@ -8,6 +8,7 @@ use std::fmt;
 use std::time::Duration;
 
 use super::ids::{GroupName, RunId};
+use super::maintenance::SavedPause;
 use super::text::with_port;
 
 /// Sentinel's default for `down-after-milliseconds`.
@@ -85,6 +86,8 @@ pub struct GroupSettings {
     pub known_sentinels: Vec<KnownSentinel>,
     /// `rename-command`: a command's name, in any case, and the name to send instead. In the file's order.
     pub renamed_commands: Vec<(String, String)>,
+    /// The last pause or resume of automatic failovers.
+    pub pause: SavedPause,
 }
 
 impl GroupSettings {
@@ -108,6 +111,7 @@ impl GroupSettings {
             known_replicas: Vec::new(),
             known_sentinels: Vec::new(),
             renamed_commands: Vec::new(),
+            pause: SavedPause::default(),
         }
     }
 }
@@ -171,6 +175,8 @@ pub struct Node {
     pub tls_files: Option<BTreeMap<String, String>>,
     /// `vedette namespace`. Empty without Kubernetes.
     pub namespace: String,
+    /// The engine's time zero in milliseconds since 1970, UTC, for the end of a pause.
+    pub began_at: u64,
 }
 
 /// Settings for the coordination by Kubernetes Leases.

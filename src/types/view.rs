@@ -65,6 +65,8 @@ pub struct GroupView {
     pub failover_timeout_ms: u64,
     /// How many replicas are reconfigured at the same time.
     pub parallel_syncs: u32,
+    /// Milliseconds until the pause of automatic failovers ends; absent if the group isn't paused.
+    pub paused_for_ms: Option<u64>,
     /// Replicas, in the order of SENTINEL REPLICAS.
     pub replicas: Vec<InstanceView>,
     /// The other daemons, in the order of SENTINEL SENTINELS.

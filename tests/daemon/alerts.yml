@@ -16,6 +16,7 @@ tests:
       - {series: 'redis_sentinel_master_ok_sentinels{master_name="m",instance="1"}', values: '3x90'}
       - {series: 'redis_sentinel_master_config_epoch{master_name="m",instance="1"}', values: '4x10 5x80'}
       - {series: 'redis_connected_slave_lag_seconds{master_name="m",instance="a",slave_port="1"}', values: '0x9 30x2 1x79'}
+      - {series: 'vedette_group_paused{master_name="m",instance="1"}', values: '0x90'}
       - {series: 'redis_sentinel_tilt{instance="1"}', values: '0x90'}
       - {series: 'vedette_failovers_total{reason="down",result="switched",instance="1"}', values: '0x10 1x80'}
       - {series: 'vedette_failovers_total{reason="down",result="not_elected",instance="1"}', values: '0x90'}
@@ -124,3 +125,11 @@ tests:
       - {series: 'up{job="vedette",instance="1"}', values: '0x9'}
     promql_expr_test:
       - {eval_time: 2m, expr: *firing, exp_samples: [{labels: '{alertname="VedetteGone"}', value: 1}]}
+
+  - interval: 1m
+    input_series:
+      - {series: 'vedette_group_paused{master_name="m",instance="1"}', values: '1x4 0x4'}
+      - {series: 'vedette_group_paused{master_name="m",instance="2"}', values: '0x9'}
+    promql_expr_test:
+      - {eval_time: 2m, expr: *firing, exp_samples: [{labels: '{alertname="VedettePaused"}', value: 1}]}
+      - {eval_time: 6m, expr: *firing, exp_samples: []}

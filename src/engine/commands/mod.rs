@@ -9,6 +9,7 @@
 mod config;
 mod debug;
 mod forget;
+pub(crate) mod maintenance;
 mod monitor;
 mod outcome;
 mod query;
@@ -71,6 +72,12 @@ pub(crate) fn command(
             outcome::when_saved(client, Reply::OK, &mut cx)
         }
         "sentinel|set" => set::set(state, coordination, client, words, None, now, out),
+        "sentinel|pause"
+        | "sentinel|resume"
+        | "sentinel|pause-state"
+        | "sentinel|set-others"
+        | "sentinel|check-failover" => maintenance::command(state, coordination, client, words, now, out),
+        "sentinel|check-set" => maintenance::check_set(state, coordination, words).into(),
         "sentinel|config" => config::config(state, client, words, now, out),
         "sentinel|debug" => debug::debug(state, words).into(),
         "sentinel|simulate-failure" => debug::simulate_failure(state, words, now, out).into(),

@@ -98,8 +98,10 @@ pub(crate) fn annotate(
         out.push(Action::Reply { client, reply });
         return;
     };
-    let annotations =
-        directives.into_iter().map(|(directive, value)| (annotation(directive), Some(value))).collect();
+    let annotations = directives
+        .into_iter()
+        .map(|(directive, value)| (annotation(directive), Some(value).filter(|value| !value.is_empty())))
+        .collect();
     let version = service.version.clone();
     let request = Call::PatchService { name, version, selector: BTreeMap::new(), annotations };
     fleet.calls.call(Recipient::Client(client), request, LIMIT, out);
@@ -142,7 +144,7 @@ pub(crate) fn start_failover(
     let waits = order.accepts_loss && leased.machine.can_be_overridden();
     let running = leased.machine.has_request(now) || is_held && !waits;
     let reachable = manual::primary_may_answer(group, &state.shared, now);
-    let planned = manual::check_request(group, order.wanted, reachable, running, &state.shared, now)?;
+    let planned = manual::check_request(group, &order, reachable, running, &state.shared, now)?;
     let usable = |replica: &Instance| {
         let priority = replica.data().map_or(0, |data| data.priority);
         !replica.is_down()

@@ -239,7 +239,7 @@ fn about(service: &Service, place: &str, value: &str, problem: &str) -> String {
 }
 
 /// Reads a number from an annotation. `None` if it is missing or invalid.
-fn number(
+pub(super) fn number(
     service: &Service,
     directive: &str,
     least: u64,

@@ -33,6 +33,7 @@ mod objects;
 mod observe;
 mod opinions;
 mod outside;
+mod pause;
 mod report;
 mod roles;
 mod sentinels;
@@ -62,7 +63,7 @@ use crate::protocol::role::Role;
 use crate::types::action::{Action, Actions, Level};
 use crate::types::history::FailoverRecord;
 use crate::types::ids::{ClientId, ConnId, GroupId, PodUid};
-use crate::types::objects::{Answered, Kind, Seen};
+use crate::types::objects::{Answered, Kind, Seen, Service};
 use crate::types::outside::{OutsideAddresses, SWITCH};
 use crate::types::time::Time;
 
@@ -76,6 +77,7 @@ impl Coordination for Leases {
     }
 
     fn evaluate(&mut self, group: &mut Group, cx: &mut Context<'_>) {
+        pause::follow_service(self, group, cx);
         let run_id = self.groups.get(&group.id).and_then(|leased| leased.primary_run_id.clone());
         let is_in_tilt = cx.shared.tilt.active();
         if !is_in_tilt {
@@ -162,7 +164,8 @@ impl Coordination for Leases {
         let down = asked(question, groups, cx).is_some_and(|(group, down)| {
             let known = self.groups.get(&group.id).and_then(|leased| leased.primary_run_id.as_deref());
             let is_same_primary = known == question.run_id && question.epoch == group.config_epoch;
-            down && (is_same_primary || question.run_id.is_none())
+            // A member that has not seen the pause yet must not reach the quorum.
+            down && !group.pause.holds(cx.now) && (is_same_primary || question.run_id.is_none())
         });
         cx.reply(client, answer(down, None));
     }
@@ -192,6 +195,14 @@ impl Coordination for Leases {
         out: &mut Actions,
     ) -> Result<(), &'static str> {
         commands::start_failover(self, state, id, order, now, out)
+    }
+
+    fn is_on_kubernetes(&self) -> bool {
+        true
+    }
+
+    fn service(&self, group: &Group) -> Option<&Service> {
+        service::leading_service(self.groups.get(&group.id)?, &self.objects)
     }
 
     fn save_to_service(

@@ -42,12 +42,12 @@ pub(crate) fn tls_failed(
 }
 
 /// Whether an error is a refusal that an administrator must correct. ROLE and the steps of a switchover have
-/// alternatives, naming a connection is optional, and a refused change is reported for itself.
+/// alternatives, naming a connection is optional, and a refused change or round is reported for itself.
 pub(crate) fn is_refusal(text: &str, tag: &Tag) -> bool {
     let no_right = text.starts_with("NOPERM")
         && !text.contains("setname")
         && !tag.is_change()
-        && !matches!(tag, Tag::Role(_) | Tag::Coordination(_, Request::Switchover { .. }));
+        && !matches!(tag, Tag::Role(_) | Tag::Round(..) | Tag::Coordination(_, Request::Switchover { .. }));
     no_right || is_wrong_password(text)
 }
 

@@ -11,10 +11,12 @@ pub(crate) mod holdings;
 pub(crate) mod info;
 pub(crate) mod lineage;
 pub(crate) mod opinions;
+pub(crate) mod pause;
 pub(crate) mod reboot;
 pub(crate) mod requests;
 pub(crate) mod returned;
 pub(crate) mod role;
+pub(crate) mod rounds;
 
 use std::time::Duration;
 

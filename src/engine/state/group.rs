@@ -10,6 +10,7 @@ use super::failover::{Adoption, Failover, FailoverState};
 use super::fast_down::FastDown;
 use super::instance::{DataNode, Instance, InstanceRef, Kind};
 use super::instances::Instances;
+use super::maintenance::{Pause, Rounds};
 use super::newer_config::{Inquiry, Outvoted};
 use super::refusals::Refusals;
 use super::reply_cache::CachedReply;
@@ -106,6 +107,12 @@ pub(crate) struct Group {
     pub(crate) writes_held_until: Option<Time>,
     /// Rights that a planned switchover needs and that the user at the data nodes lacks.
     pub(crate) missing_rights: MissingRights,
+    /// The primary refused CLIENT PAUSE at the last SENTINEL CHECK-FAILOVER.
+    pub(crate) refuses_write_pause: bool,
+    /// The pause of automatic failovers.
+    pub(crate) pause: Pause,
+    /// Commands of clients that wait for the replies of other instances.
+    pub(crate) rounds: Rounds,
     pub(crate) refusals: Refusals,
     pub(crate) adoption: Option<Adoption>,
     /// Hellos name a newer configuration, which is being verified.

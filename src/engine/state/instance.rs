@@ -239,6 +239,9 @@ pub(crate) struct Peer {
     pub(crate) urgent: bool,
     /// The last vote that it reports.
     pub(crate) ballot: Ballot,
+    /// The serial number of the last pause or resume that it reports, and when it was last sent this daemon's.
+    pub(crate) pause_serial: u64,
+    pub(crate) pause_sent_at: Option<Time>,
     /// The configuration that it reports.
     pub(crate) config: PeerConfig,
     /// The different primary that it reports, and the time of its first such hello.
@@ -261,6 +264,8 @@ impl Peer {
             asked_at: None,
             urgent: false,
             ballot: Ballot::restored(0),
+            pause_serial: 0,
+            pause_sent_at: None,
             config: PeerConfig::default(),
             other_primary: None,
         }

@@ -42,6 +42,10 @@ pub(crate) enum Tag {
     Subscribe,
     /// A request of the coordination, about that group.
     Coordination(GroupId, Request),
+    /// SENTINEL PAUSE-STATE about that group.
+    Pause(GroupId),
+    /// The request of that group's round with this number.
+    Round(GroupId, u64),
 }
 
 impl Tag {

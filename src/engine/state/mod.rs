@@ -17,6 +17,7 @@ pub(crate) mod instances;
 pub(crate) mod introductions;
 pub(crate) mod jitter;
 pub(crate) mod links;
+pub(crate) mod maintenance;
 pub(crate) mod newer_config;
 pub(crate) mod owners;
 pub(crate) mod periods;

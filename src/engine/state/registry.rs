@@ -13,14 +13,17 @@ use super::group::{Group, Options};
 use super::instance::{DataNode, Displaced, Instance, InstanceRef, Kind};
 use super::instances::Instances;
 use super::links::LinkId;
+use super::maintenance::{Pause, Rounds};
 use super::owners::Owner;
 use super::refusals::Refusals;
 use super::switchover::MissingRights;
 use crate::engine::select::EMPTY_REPLICA_WAIT;
 use crate::engine::switchover::Order;
+use crate::protocol::resp::Reply;
 use crate::protocol::role::Role;
 use crate::types::action::{Actions, Level};
 use crate::types::ids::GroupId;
+use crate::types::maintenance::SavedPause;
 use crate::types::settings::{GroupSettings, HostPort, KnownSentinel, Settings};
 use crate::types::time::Time;
 
@@ -39,6 +42,7 @@ pub(crate) fn add_group(state: &mut State, settings: GroupSettings, now: Time) -
             config_epoch: 0,
             known_replicas: Vec::new(),
             known_sentinels: Vec::new(),
+            pause: SavedPause::default(),
             ..settings
         };
     }
@@ -90,6 +94,9 @@ pub(crate) fn add_group(state: &mut State, settings: GroupSettings, now: Time) -
         order: Order::default(),
         writes_held_until: None,
         missing_rights: MissingRights::new(),
+        refuses_write_pause: false,
+        pause: Pause::restored(settings.pause, state.shared.node.began_at, now),
+        rounds: Rounds::default(),
         refusals: Refusals::default(),
         adoption: None,
         inquiry: None,
@@ -139,6 +146,9 @@ pub(crate) fn remove(state: &mut State, id: GroupId, now: Time, out: &mut Action
     state.groups_changed = true;
     let (mut cx, _) = state.split(now, out);
     cx.event(Level::Warning, "-monitor", &group, &InstanceRef::Primary, "");
+    for round in group.rounds.open.values() {
+        cx.reply(round.client, Reply::NO_SUCH_GROUP);
+    }
     forget_replicas(&mut group, &mut cx);
     forget_peers(&mut group, &mut cx);
     cx.release(group.primary.link);
@@ -164,12 +174,12 @@ pub(crate) fn snapshot(state: &State) -> Settings {
             .groups
             .values()
             .filter(|group| group.service.is_none())
-            .map(|group| saved(group, shared.announce_hostnames, shared.names.enabled))
+            .map(|group| saved(group, shared.announce_hostnames, shared.names.enabled, shared.node.began_at))
             .collect(),
     }
 }
 
-fn saved(group: &Group, hostnames: bool, names: bool) -> GroupSettings {
+fn saved(group: &Group, hostnames: bool, names: bool, began_at: u64) -> GroupSettings {
     let failover = group.failover.as_ref();
     let committing = failover.filter(|failover| failover.committing.is_some());
     let chosen = committing.and_then(|failover| group.replicas.get(failover.promoted.as_deref()?));
@@ -217,6 +227,7 @@ fn saved(group: &Group, hostnames: bool, names: bool) -> GroupSettings {
         known_replicas,
         known_sentinels: known_sentinels.filter(|known| is_loadable(&known.addr)).collect(),
         renamed_commands: options.renamed.clone(),
+        pause: group.pause.saved(began_at),
     }
 }
 
@@ -320,6 +331,7 @@ pub(crate) fn reset(group: &mut Group, keep_peers: bool, cx: &mut Context<'_>) {
         group.discovery_until = Some(cx.now + cx.shared.periods.discovery());
     }
     group.writes_held_until = None;
+    group.refuses_write_pause = false;
     group.ballot.leader = None;
     group.attempt_at = None;
     group.failed_attempts = 0;

@@ -32,6 +32,7 @@ mod lineage;
 mod monitor;
 mod names;
 mod overrides;
+mod pause;
 mod refusals;
 mod roles;
 mod switchover;

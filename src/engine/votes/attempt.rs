@@ -10,7 +10,6 @@ use crate::engine::state::instance::InstanceRef;
 use crate::engine::state::links::{Request, Tag};
 use crate::engine::state::registry;
 use crate::engine::state::switchover::Ask;
-use crate::protocol::resp::Reply;
 use crate::protocol::role::Role;
 use crate::types::action::{Action, FailoverReason, FailoverResult, Level, Observation, Phase};
 
@@ -112,6 +111,15 @@ pub(crate) fn supersede(group: &mut Group, cx: &mut Context<'_>) {
     }
 }
 
+/// Ends an automatic attempt that has chosen no replica yet, if the group is paused. A later one is completed.
+pub(crate) fn end_if_paused(group: &mut Group, cx: &mut Context<'_>) {
+    let can_end = |failover: &Failover| !failover.forced && failover.promoted.is_none();
+    if group.pause.holds(cx.now) && group.failover.as_ref().is_some_and(can_end) {
+        cx.event(Level::Warning, "-failover-abort-paused", group, &InstanceRef::Primary, "");
+        abort(group, FailoverResult::Superseded, cx);
+    }
+}
+
 pub(crate) fn observe_end(failover: &Failover, result: FailoverResult, cx: &mut Context<'_>) {
     let reason = if failover.forced { FailoverReason::Manual } else { FailoverReason::Down };
     cx.observe(Observation::Failover { reason, result });
@@ -150,32 +158,10 @@ pub(crate) fn disconnect_clients(group: &mut Group, cx: &mut Context<'_>) {
     requests::publish_hello(group, &InstanceRef::Primary, cx);
 }
 
-/// Records whether the user has a right that a switchover needs. The log shows each missing right once.
-pub(crate) fn note_right(group: &mut Group, right: &'static str, reply: &Reply, cx: &mut Context<'_>) {
-    let missing = matches!(reply, Reply::Error(_)) && reply.text().is_some_and(is_permission_error);
-    let news = if missing { group.missing_rights.insert(right) } else { group.missing_rights.remove(right) };
-    if !news {
-        return;
-    }
-    cx.observe(Observation::Right { group: group.name.clone(), right, missing });
-    if missing {
-        let text = format!(
-            "This Sentinel's user at the instances of '{}' lacks the right +{right}, which a switchover \
-             needs",
-            group.name
-        );
-        cx.log(Level::Warning, Some(group), text);
-    }
-}
-
 /// Reports to the metrics for how long a planned switchover blocked writes before the promotion.
 pub(crate) fn observe_pause(failover: &Failover, cx: &mut Context<'_>) {
     if let Some(at) = failover.switchover.as_ref().and_then(|switchover| switchover.hand_over.blocked_at) {
         let took = cx.now.since(at);
         cx.observe(Observation::Phase { phase: Phase::Pause, took });
     }
-}
-
-pub(crate) fn is_permission_error(text: &str) -> bool {
-    text.starts_with("NOPERM")
 }

@@ -52,6 +52,9 @@ pub(crate) fn start_if_due(group: &mut Group, cx: &mut Context<'_>) {
     if group.failover.is_some() || group.odown_since.is_none() || attempt::is_adopting(group, cx) {
         return;
     }
+    if group.pause.holds(cx.now) {
+        return;
+    }
     // Without its own vote this daemon can't be elected.
     if cx.shared.no_vote_until.is_some_and(|until| !cx.due(until, "end of the pause in voting")) {
         return;
@@ -189,8 +192,8 @@ pub(crate) fn asked(question: &Question<'_>, client: ClientId, groups: &mut Grou
     // with the daemon's own id. That vote delays nothing: the next election has a later epoch.
     let is_known =
         group.peers.contains(run_id) || cx.shared.introductions.names(run_id) || run_id == cx.shared.my_id;
-    // If the fleet has a key, only signed requests get a vote.
-    if is_known && question.is_signed {
+    // If the fleet has a key, only signed requests get a vote. During a pause the candidate has missed the pause.
+    if is_known && question.is_signed && !group.pause.holds(cx.now) {
         vote(group, question.epoch, run_id, cx);
     }
     // After a restart only the epoch of the last vote is known.

@@ -20,7 +20,7 @@ mod turns;
 use self::switchover::steps;
 use super::coordination::{Coordination, Plan};
 use super::monitor::opinions::{self, Question};
-use super::monitor::{former, lineage};
+use super::monitor::{former, lineage, pause};
 use super::state::context::{Context, Saved};
 use super::state::failover::FailoverState;
 use super::state::group::Group;
@@ -48,12 +48,14 @@ impl Coordination for Votes {
 
     fn evaluate(&mut self, group: &mut Group, cx: &mut Context<'_>) {
         newer_config::verify(group, cx);
+        pause::share(group, cx);
         if cx.shared.tilt.active() {
             return opinions::ask_peers(group, None, cx);
         }
         misnamed::follow_reported_primary(group, cx);
         outvoted::check(group, cx);
         election::count_opinions(group, cx);
+        attempt::end_if_paused(group, cx);
         election::start_if_due(group, cx);
         // Each round enters a later state, so there are few rounds.
         while take_step(group, cx) {}

@@ -26,7 +26,8 @@ use crate::http::listener::Peer;
 use crate::http::routes::State;
 use crate::protocol::glob;
 use crate::protocol::resp::Reply;
-use crate::types::explanation::{Explanation, Facts, STALE_AFTER};
+use crate::types::explanation::{Facts, STALE_AFTER};
+use crate::types::maintenance::NO_WRITE_PAUSE;
 
 /// A token has at least this many characters.
 const SHORTEST_TOKEN: usize = 32;
@@ -37,6 +38,8 @@ const WINDOW: Duration = Duration::from_secs(60);
 const MOST_HOSTS: usize = 256;
 /// Longest file with tokens, in bytes.
 const LONGEST_FILE: usize = 64 * 1024;
+/// A command may wait twice for the other daemons, and then for the disk.
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// Who may use the web page and the API.
 #[derive(Debug, Default)]
@@ -128,12 +131,12 @@ fn read(path: &FilePath) -> Result<Vec<(String, String)>, String> {
 
 /// A request to act on a group. Its token is valid, and `If-Match` has the current config epoch.
 pub(super) struct Action<T> {
-    group: String,
+    pub(super) group: String,
     /// The person's name.
-    actor: String,
-    facts: Facts,
+    pub(super) actor: String,
+    pub(super) facts: Facts,
     /// The body.
-    wanted: T,
+    pub(super) wanted: T,
 }
 
 impl<T: Default + DeserializeOwned> FromRequest<State> for Action<T> {
@@ -181,10 +184,13 @@ fn parse<T: Default + DeserializeOwned>(body: &Bytes) -> Result<T, Problem> {
     serde_json::from_slice(body).map_err(|error| Problem::invalid(&format!("the body: {error}")))
 }
 
-async fn command(state: &State, actor: String, words: &[&str]) -> Result<Reply, Problem> {
+pub(super) async fn command(state: &State, actor: String, words: &[&str]) -> Result<Reply, Problem> {
     let args = words.iter().map(|word| Bytes::copy_from_slice(word.as_bytes())).collect();
-    let reply = state.ask(|answer| Query::Command { args, actor, answer }).await.map_err(Problem::from)?;
-    if let Reply::Error(text) = reply { Err(Problem::refused(&text)) } else { Ok(reply) }
+    let reply = state.ask_within(COMMAND_TIMEOUT, |answer| Query::Command { args, actor, answer }).await?;
+    let Reply::Error(text) = reply else { return Ok(reply) };
+    Err(text
+        .strip_prefix(NO_WRITE_PAUSE)
+        .map_or_else(|| Problem::refused(&text), |why| Problem::loses_writes(why.trim())))
 }
 
 /// A switchover
@@ -195,8 +201,11 @@ pub(super) struct SwitchoverRequest {
     to: Option<String>,
     /// The reason, which the history records.
     reason: String,
-    /// Also promote a replica that lacks writes or has priority 0. Needs `to`.
+    /// Also promote a replica that lacks writes or has priority 0, and go on if the primary doesn't hold back
+    /// writes. Needs `to`.
     accept_loss: bool,
+    /// Change nothing: only check whether the request would be accepted.
+    dry_run: bool,
 }
 
 /// Start a planned switchover
@@ -208,16 +217,29 @@ pub(super) struct SwitchoverRequest {
         ("If-Match" = String, Header, description = "The config epoch that the person saw, in quotes"),
     ),
     request_body(content = Option<SwitchoverRequest>, content_type = "application/json"),
-    responses((status = 202, description = "It has begun. Location names the group"), Problem),
+    responses(
+        (status = 202, description = "It has begun. Location names the group"),
+        (status = 204, description = "With `dry_run`: no obstacle was found"),
+        Problem
+    ),
     security(("token" = []))
 )]
 pub(super) async fn switch_over(
     Shared(state): Shared<State>,
     action: Action<SwitchoverRequest>,
 ) -> Result<Response, Problem> {
-    let Action { group, actor, facts, wanted: SwitchoverRequest { to, reason, accept_loss } } = action;
+    let Action { group, actor, facts, wanted: SwitchoverRequest { to, reason, accept_loss, dry_run } } =
+        action;
     if let Err(detail) = facts.check_choice(to.as_deref(), accept_loss) {
         return Err(Problem::no_good_replica(&facts, &detail));
+    }
+    let checked = command(&state, actor.clone(), &["SENTINEL", "CHECK-FAILOVER", &group]).await;
+    // Also with `accept_loss` the daemon needs the result: it decides whether writes are held back.
+    if !accept_loss {
+        checked?;
+    }
+    if dry_run {
+        return Ok(StatusCode::NO_CONTENT.into_response());
     }
     let mut words = vec!["SENTINEL", "FAILOVER", &group];
     // COORDINATED needs a working primary. With `accept_loss` the primary may be down.
@@ -268,56 +290,6 @@ pub(super) async fn reset(
     let reply = command(&state, actor, &["SENTINEL", "RESET", &pattern, "STALE", &seconds]).await?;
     let texts = reply.elements().unwrap_or_default().iter().filter_map(Reply::text);
     Ok(json(&Forgotten { forgotten: texts.map(str::to_owned).collect() }))
-}
-
-/// Settings of a group. Absent ones stay as they are.
-#[derive(Debug, Default, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields, default)]
-pub(super) struct Settings {
-    /// How many daemons must agree that the primary is down.
-    quorum: Option<u32>,
-    /// After this time without a reply the primary counts as down, in milliseconds.
-    down_after_ms: Option<u32>,
-    /// The time for a failover, in milliseconds.
-    failover_timeout_ms: Option<u32>,
-    /// How many replicas synchronize with a new primary at the same time.
-    parallel_syncs: Option<u32>,
-}
-
-/// Change settings of a group, on this daemon
-#[utoipa::path(
-    patch,
-    path = "/api/v1/groups/{name}/settings",
-    params(
-        ("name" = String, Path, description = "The group's name"),
-        ("If-Match" = String, Header, description = "The config epoch that the person saw, in quotes"),
-    ),
-    request_body(content = Settings, content_type = "application/json"),
-    responses((status = 200, description = "The group with the new settings", body = Explanation), Problem),
-    security(("token" = []))
-)]
-pub(super) async fn change_settings(
-    Shared(state): Shared<State>,
-    action: Action<Settings>,
-) -> Result<Response, Problem> {
-    let Action { group, actor, wanted, .. } = action;
-    let Settings { quorum, down_after_ms, failover_timeout_ms, parallel_syncs } = wanted;
-    let all = [
-        ("quorum", quorum),
-        ("down-after-milliseconds", down_after_ms),
-        ("failover-timeout", failover_timeout_ms),
-        ("parallel-syncs", parallel_syncs),
-    ];
-    let given: Vec<(&str, String)> =
-        all.iter().filter_map(|(option, value)| Some((*option, (*value)?.to_string()))).collect();
-    if given.is_empty() {
-        let options = "quorum, down_after_ms, failover_timeout_ms or parallel_syncs";
-        return Err(Problem::invalid(&format!("the body must set {options}")));
-    }
-    let mut words = vec!["SENTINEL", "SET", &group];
-    words.extend(given.iter().flat_map(|(option, value)| [*option, value.as_str()]));
-    command(&state, actor, &words).await?;
-    Ok(json(&state.explain_one(&group).await?))
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 
 mod actions;
 pub(super) mod guard;
+mod maintenance;
 mod problem;
 mod stream;
 mod token;
@@ -53,7 +54,9 @@ pub(super) fn router() -> Router<State> {
         .routes(routes!(explanation))
         .routes(routes!(actions::switch_over))
         .routes(routes!(actions::reset))
-        .routes(routes!(actions::change_settings))
+        .routes(routes!(maintenance::change_settings))
+        .routes(routes!(maintenance::pause))
+        .routes(routes!(maintenance::resume))
         .routes(routes!(findings))
         .routes(routes!(failovers))
         .routes(routes!(failover))

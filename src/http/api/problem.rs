@@ -93,6 +93,16 @@ impl Problem {
         Self { group: Some(facts.group.clone()), next_attempt_at, ..problem }
     }
 
+    /// The primary doesn't hold back writes, for this reason.
+    pub(super) fn loses_writes(why: &str) -> Self {
+        let detail = format!("{why}. The last writes before the switchover would be lost.");
+        Self::new(StatusCode::CONFLICT, "loses-writes", "The switchover needs accept_loss", &detail)
+    }
+
+    pub(super) fn high_quorum(detail: &str) -> Self {
+        Self::new(StatusCode::CONFLICT, "high-quorum", "No failover could begin", detail)
+    }
+
     pub(super) fn refused(detail: &str) -> Self {
         Self::new(StatusCode::CONFLICT, "refused", "The daemon refuses", detail)
     }

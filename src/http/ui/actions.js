@@ -49,20 +49,29 @@ export function unlock() {
   });
 }
 
-/** Sends an action. Returns what is wrong, or null. */
-async function send(group, method, what, body) {
-  const response = await fetch(`/api/v1/groups/${encodeURIComponent(group.group)}/${what}`, {
-    method, body: JSON.stringify(body),
-    headers: { authorization: `Bearer ${token}`, "if-match": `"${group.epoch}"`, "content-type": "application/json" },
-  });
-  if (response.ok) return null;
-  const problem = await response.json();
-  if (response.status === 401) {
-    token = null;
-    show();
+/** Sends an action. Returns the daemon's answer, with `problem` if it has failed. */
+async function request(group, method, what, body) {
+  try {
+    const response = await fetch(`/api/v1/groups/${encodeURIComponent(group.group)}/${what}`, {
+      method, body: JSON.stringify(body),
+      headers: { authorization: `Bearer ${token}`, "if-match": `"${group.epoch}"`, "content-type": "application/json" },
+    });
+    if (response.ok) return response.status === 200 ? await response.json() : {};
+    const problem = await response.json();
+    if (response.status === 401) {
+      token = null;
+      show();
+    }
+    return { ...problem, problem: `${problem.title}: ${problem.detail.replace(/^ERR /, "")}` };
+  } catch (error) {
+    return { problem: `The daemon did not answer, so the result is unknown: ${error.message}` };
   }
-  return `${problem.title}: ${problem.detail}`;
 }
+
+/** Sends an action. Returns what is wrong, or null. */
+const send = async (group, method, what, body) => (await request(group, method, what, body)).problem ?? null;
+
+const missed = (answer) => answer.missed.map((daemon) => `${daemon.address}: ${daemon.why}.`).join(" ");
 
 const line = (state, title, detail) => h("li", {}, mark(state, ""), h("div", {}, h("p", {}, title), h("p", { class: "muted small" }, detail)));
 const field = (id, label, input) => [h("label", { for: id }, label), input];
@@ -71,29 +80,54 @@ const behind = (replica) => (replica.behind === null ? "" : `, ${size(replica.be
 /** Replicas that the user can promote by accepting the loss of writes. */
 const LOSSY = ["priority_zero", "link_broken", "lacks_data"];
 
+/** A box that must be ticked before the dialog is accepted. */
+const consent = (id, words) => h("label", { for: id }, h("input", { id, type: "checkbox", required: true, class: "tick" }), ` ${words}`);
+
 /** What a switchover can promote, and whether that loses writes. */
 export function choices(group) {
   const fit = group.replicas.filter((replica) => !replica.obstacle);
-  if (fit.length || group.activity.state === "watching") return [fit, false];
+  const waits = Boolean(group.paused) && group.activity.state === "watching" && ["down", "not_primary"].includes(group.writes.state);
+  if (fit.length || (group.activity.state === "watching" && !waits)) return [fit, waits];
   return [group.replicas.filter((replica) => LOSSY.includes(replica.obstacle.reason)), true];
 }
 
-export function switchOver(group) {
-  const [replicas, loses] = choices(group);
+let checking = false;
+
+export async function switchOver(group) {
+  const [replicas, down] = choices(group);
   if (!unlocked()) return unlock();
-  if (!replicas.length || !(loses || group.activity.state === "watching")) return;
+  if (checking || !replicas.length || !(down || group.activity.state === "watching")) return;
+  // The dialog promises that no write is lost only if the primary has just agreed to hold them back.
+  checking = true;
+  const check = down ? {} : await request(group, "POST", "switchovers", { dry_run: true });
+  checking = false;
+  const unheld = check.type === "/api/v1/problems/loses-writes";
   const clients = group.primary.server.clients;
   const to = h("select", { id: "to" }, replicas.map((replica, index) =>
-    h("option", { value: index || loses ? replica.node.address : "" }, `${replica.node.address}${behind(replica)}${index || loses ? "" : " (the best)"}`)));
+    h("option", { value: replica.node.address }, `${replica.node.address}${behind(replica)}${index || down ? "" : " (the best)"}`)));
   const reason = h("input", { id: "reason", maxlength: 1000, autocomplete: "off" });
-  const notes = loses
-    ? [line("at_risk", "Writes are lost", "The primary is down, and this replica lacks what it wrote last.")]
-    : [line("ok", "No write is lost", "Writes wait for some milliseconds, never for more than 1 s. A switchover that needs longer is undone."),
-      line("advice", "Clients reconnect", clients === null ? "The old primary closes their connections." : `The old primary closes ${clients} connections.`)];
+  let loss = line("ok", "No write is lost", "Writes wait for some milliseconds, never for more than 1 s. A switchover that needs longer is undone.");
+  if (down) loss = line("at_risk", "Writes are lost", "The primary is down, and this replica lacks what it wrote last.");
+  else if (unheld) loss = line("at_risk", "Writes are lost", check.detail);
+  else if (check.problem) loss = line("at_risk", "The check has failed", check.problem);
+  const notes = [loss, !down && line("advice", "Clients reconnect", clients === null ? "The old primary closes their connections." : `The old primary closes ${clients} connections.`)];
   dialog(`Switch ${group.group} over?`, [
     h("p", {}, `${group.primary.address} is the primary.`), field("to", "New primary", to), h("ul", { class: "findings" }, notes),
-    field("reason", "Reason, kept in the history", reason)], "Switch over",
-  () => send(group, "POST", "switchovers", { to: to.value || null, reason: reason.value, accept_loss: loses }));
+    field("reason", "Reason, kept in the history", reason), unheld && consent("accept-loss", "I accept the loss of writes")], "Switch over",
+  () => send(group, "POST", "switchovers", { to: to.value, reason: reason.value, accept_loss: down || unheld }));
+}
+
+/** Pauses automatic failovers, or ends the pause. Doctor lists the daemons that have not confirmed a pause. */
+export function pauseOrResume(group) {
+  if (!unlocked()) return unlock();
+  if (group.paused) {
+    return dialog(`Resume ${group.group}?`, h("p", {}, "Automatic failovers are on again, on all daemons. If the primary is down, it is replaced now."),
+      "Resume", () => send(group, "POST", "resumptions", {}));
+  }
+  const minutes = h("input", { id: "minutes", type: "number", min: 1, max: 7 * 24 * 60, required: true, value: 30 });
+  dialog(`Pause ${group.group}?`, [h("p", {}, "No daemon replaces the primary during the pause, even if it is down. A switchover still works."),
+    field("minutes", "Length of the pause, in minutes", minutes)], "Pause",
+  () => send(group, "POST", "pauses", { seconds: Number(minutes.value) * 60 }));
 }
 
 const SETTINGS = [
@@ -104,10 +138,18 @@ const SETTINGS = [
 export function settings(group) {
   if (!unlocked()) return unlock();
   const inputs = SETTINGS.map(([name, label]) => [name, label, h("input", { id: name, type: "number", min: 1, required: true, value: group[name] })]);
-  dialog(`Settings of ${group.group}`, [h("p", { class: "muted" }, "They apply to the daemon of this page. Set the others to the same values."),
-    inputs.map(([name, label, input]) => field(name, label, input))], "Save", async () => {
+  const [quorum, warning] = [inputs[0][2], h("div")];
+  const high = () => Number(quorum.value) > group.daemons.length;
+  const warn = () => warning.replaceChildren(...(high() ? [consent("high-quorum", `I accept that no failover can begin: the number of daemons is ${group.daemons.length}`)] : []));
+  quorum.addEventListener("input", warn);
+  warn();
+  dialog(`Settings of ${group.group}`, [h("p", { class: "muted" }, "Changed values go to all daemons of the group. Without a change, all values do."),
+    inputs.map(([name, label, input]) => field(name, label, input)), warning], "Save", async () => {
+    // Unchanged values are sent to all daemons only if nothing was changed: this repeats a change that one has missed.
     const changed = inputs.filter(([name, , input]) => Number(input.value) !== group[name]);
-    return changed.length ? send(group, "PATCH", "settings", Object.fromEntries(changed.map(([name, , input]) => [name, Number(input.value)]))) : null;
+    const values = Object.fromEntries((changed.length ? changed : inputs).map(([name, , input]) => [name, Number(input.value)]));
+    const answer = await request(group, "PATCH", "settings", { ...values, accept_high_quorum: high() });
+    return answer.problem ?? (answer.missed.length ? `Saved, but not on all daemons. ${missed(answer)} Save again when they accept it.` : null);
   });
 }
 

@@ -3,7 +3,7 @@
 import { QUESTIONS, answers, clock, code, h, heading, mark, millis, number, path, size, span, wall } from "./dom.js";
 import { get, state, watch } from "./store.js";
 import { phases } from "./phases.js";
-import { choices, forget, settings, switchOver, unlocked } from "./actions.js";
+import { choices, forget, pauseOrResume, settings, switchOver, unlocked } from "./actions.js";
 import topology from "./topology.js";
 
 const host = (address) => (address || "–").replace(/:6379$/, "");
@@ -120,10 +120,12 @@ export default function (main, name) {
   const [top, chart, left, right] = [h("div"), h("div"), h("div", { class: "left" }), h("aside")];
   const act = h("button", { class: "button", type: "button" }, "Switch over …");
   const set = h("button", { class: "button", type: "button" }, "Settings …");
-  main.append(h("p", { class: "crumbs" }, h("a", { href: "/" }, "Groups")), h("div", { class: "title-line" }, h("h1", {}, name), h("div", { class: "actions" }, act, set)), top, chart, h("div", { class: "split" }, left, right));
+  const pause = h("button", { class: "button", type: "button" }, "Pause …");
+  main.append(h("p", { class: "crumbs" }, h("a", { href: "/" }, "Groups")), h("div", { class: "title-line" }, h("h1", {}, name), h("div", { class: "actions" }, act, pause, set)), top, chart, h("div", { class: "split" }, left, right));
   const lost = whatIf(name);
   let group = null;
   act.addEventListener("click", () => group && switchOver(group));
+  pause.addEventListener("click", () => group && pauseOrResume(group));
   set.addEventListener("click", () => group && settings(group));
 
   function draw() {
@@ -134,13 +136,16 @@ export default function (main, name) {
     const [candidates, loses] = choices(group);
     act.setAttribute("aria-disabled", String(!unlocked() || !candidates.length || !(loses || group.activity.state === "watching")));
     set.setAttribute("aria-disabled", String(!unlocked()));
-    chart.replaceChildren(...(running && !refused ? [heading(running.epoch ? `Failover ${running.epoch}` : "Failover", running.leader ? `running, led by ${running.leader}` : "running"), phases(running)] : []));
+    pause.setAttribute("aria-disabled", String(!unlocked()));
+    pause.textContent = group.paused ? "Resume …" : "Pause …";
+    const waits = group.paused && group.activity.state === "watching";
+    chart.replaceChildren(...(running && !refused && !waits ? [heading(running.epoch ? `Failover ${running.epoch}` : "Failover", running.leader ? `running, led by ${running.leader}` : "running"), phases(running)] : []));
     const past = records.filter((record) => record.result).slice(0, 10);
     left.replaceChildren(heading("Topology"), topology(group),
-      ...(refused && group.replicas.length ? [heading("Why no replica may be promoted"), obstacles(group)] : []),
+      ...(refused && group.replicas.length && group.replicas.every((replica) => replica.obstacle) ? [heading("Why no replica may be promoted"), obstacles(group)] : []),
       ...(past.length ? [heading("Failovers", "as this daemon saw them"), failoverTable(past)] : []));
     lost.offer(group);
-    right.replaceChildren(...[refused ? remedies(group) : order(group, lost.element), !refused && (group.daemons.some((daemon) => daemon.reports_down) ? evidence(group) : findings(group))].flat().filter(Boolean));
+    right.replaceChildren(...[refused ? remedies(group) : order(group, lost.element), !refused && (!waits && group.daemons.some((daemon) => daemon.reports_down) ? evidence(group) : findings(group))].flat().filter(Boolean));
     main.classList.toggle("refused", refused);
   }
 

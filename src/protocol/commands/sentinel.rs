@@ -15,7 +15,25 @@ const fn sentinel(full_name: &'static str, arity: i8) -> CommandSpec {
     row("sentinel", full_name, arity, Flags::ADMIN, Categories::SLOW_ADMIN)
 }
 
-const SUBCOMMANDS: [CommandSpec; 28] = [
+const SUBCOMMANDS: [CommandSpec; 34] = [
+    sentinel("sentinel|check-failover", 3)
+        .doc("8.0.0", "O(1)", "Check whether the primary would hold back writes for a switchover")
+        .arguments(&[text("master-name")])
+        .help(&[
+            "CHECK-FAILOVER <master-name>",
+            "    Ask the master whether it lets this Sentinel hold back writes. If not,",
+            "    the error begins with NOPAUSE.",
+        ])
+        .listed_by(Listing::Own, "sentinel|failover"),
+    sentinel("sentinel|check-set", 4)
+        .doc("8.0.0", "O(1)", "Check whether a change of a group would last")
+        .arguments(&[text("master-name"), text("option")])
+        .help(&[
+            "CHECK-SET <master-name> <option>|MONITOR|REMOVE",
+            "    Reply OK if each Sentinel needs the change, and ONCE if one is enough.",
+            "    An error names the place to change instead.",
+        ])
+        .listed_by(Listing::Own, "sentinel|master"),
     sentinel("sentinel|ckquorum", 3)
         .doc("2.8.4", "", "Check whether enough Sentinels are reachable for a failover")
         .arguments(&[text("master-name")])
@@ -138,6 +156,23 @@ const SUBCOMMANDS: [CommandSpec; 28] = [
     sentinel("sentinel|myid", 2)
         .doc("6.2.0", "O(1)", "Return this Sentinel's id")
         .help(&["MYID", "    Show the id of this Sentinel."]),
+    sentinel("sentinel|pause", 4)
+        .doc("8.0.0", "O(N), N Sentinels", "Pause automatic failovers of a group on all Sentinels")
+        .arguments(&[text("master-name"), integer("milliseconds")])
+        .help(&[
+            "PAUSE <master-name> <milliseconds>",
+            "    Start no automatic failover for this time, on all Sentinels. The reply",
+            "    lists those that have not confirmed it.",
+        ])
+        .listed_by(Listing::Own, "sentinel|set"),
+    sentinel("sentinel|pause-state", 5)
+        .doc("8.0.0", "O(1)", "Exchange the state of a pause with another Sentinel")
+        .arguments(&[text("master-name"), integer("serial"), text("milliseconds")])
+        .help(&[
+            "PAUSE-STATE <master-name> <serial> <milliseconds>",
+            "    Used by other Sentinels to pass on a pause or its end.",
+        ])
+        .listed_by(Listing::Own, "sentinel|is-master-down-by-addr"),
     sentinel("sentinel|pending-scripts", 2)
         .doc("2.8.4", "", "Show running and waiting scripts")
         .help(&["PENDING-SCRIPTS", "    List the running and the queued scripts."]),
@@ -165,6 +200,15 @@ const SUBCOMMANDS: [CommandSpec; 28] = [
             "    Forget the replicas, Sentinels and failovers of matching masters. With STALE,",
             "    only replicas and Sentinels that are down and silent for an hour.",
         ]),
+    sentinel("sentinel|resume", 3)
+        .doc("8.0.0", "O(N), N Sentinels", "End a pause of automatic failovers on all Sentinels")
+        .arguments(&[text("master-name")])
+        .help(&[
+            "RESUME <master-name>",
+            "    End a pause, on all Sentinels. The reply lists those that have not",
+            "    confirmed it.",
+        ])
+        .listed_by(Listing::Own, "sentinel|set"),
     sentinel("sentinel|sentinels", 3)
         .doc("2.8.4", "O(N), N Sentinels", "Show the other Sentinels of a group")
         .arguments(&[text("master-name")])
@@ -179,6 +223,16 @@ const SUBCOMMANDS: [CommandSpec; 28] = [
             "SET <master-name> <option> <value> [<option> <value> ...]",
             "    Change settings of a master.",
         ]),
+    sentinel("sentinel|set-others", -5)
+        .doc("8.0.0", "O(N), N Sentinels", "Change settings of a group on the other Sentinels")
+        .arguments(&[text("master-name"), block("option_value", &[text("option"), text("value")]).multiple()])
+        .help(&[
+            "SET-OTHERS <master-name> <option> <value> [<option> <value> ...]",
+            "    Send SET to the other Sentinels, for quorum, down-after-milliseconds,",
+            "    failover-timeout and parallel-syncs. The reply lists those that have",
+            "    not confirmed it.",
+        ])
+        .listed_by(Listing::Own, "sentinel|set"),
     sentinel("sentinel|simulate-failure", -3)
         .doc("3.2.0", "", "Crash at a selected step of the next failover")
         .arguments(&[one_of(

@@ -1,6 +1,7 @@
 //! Scenarios of a fleet on Kubernetes.
 
 mod overrides;
+mod pause;
 mod service;
 
 use std::time::Duration;

@@ -296,6 +296,9 @@ fn step(facts: &Facts) -> Answer {
 }
 
 fn watching(facts: &Facts) -> Answer {
+    if let Some((title, detail)) = super::pause::doing(facts) {
+        return answer(Tone::Warning, title.clone(), detail, title.continued());
+    }
     let (fit, replicas) = (facts.fit().count(), facts.replicas.len());
     let (up, known) = (facts.daemons_up(), facts.daemons.len());
     let detail = Text::new(format!("{fit} of {replicas} replicas are fit, {up} of {known} daemons are up."));

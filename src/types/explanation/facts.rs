@@ -72,6 +72,9 @@ pub struct Facts {
     /// What the commands of remedies need.
     #[serde(default)]
     pub access: Access,
+    /// The pause of automatic failovers. Absent if there is none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub paused: Option<crate::types::maintenance::Paused>,
 }
 
 /// Who requested a switchover, and why. The caller supplies both; they are not verified.
@@ -425,6 +428,7 @@ impl Facts {
     pub fn could_fail_over(&self) -> bool {
         let voters = self.daemons.iter().filter(|daemon| !daemon.down && daemon.other_primary.is_none());
         self.problems.is_empty()
+            && self.paused.is_none()
             && voters.count() >= self.votes_needed()
             && self.fit().next().is_some()
             && !self.all_fit_refuse()

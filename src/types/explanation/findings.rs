@@ -66,6 +66,7 @@ type Check = fn(&Facts) -> Verdict;
 
 const CHECKS: &[(&str, Check)] = &[
     ("writes", writes),
+    ("pause", super::pause::check),
     ("replicas", replicas),
     ("quorum", quorum),
     (Finding::AGREEMENT, agreement),

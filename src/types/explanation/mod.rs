@@ -11,6 +11,7 @@ mod fleet;
 mod loss;
 mod numbers;
 mod outage;
+mod pause;
 mod refusal;
 mod remedies;
 mod replication;
@@ -70,8 +71,10 @@ impl Explanation {
     /// Explains what is known.
     #[must_use]
     pub fn new(facts: Facts) -> Self {
+        let facts = pause::without_waiting(facts);
         let checkup = findings::check(&facts);
-        let remedies = remedies::remedies(&facts);
+        let remedies =
+            pause::remedy(&facts).map_or_else(|| remedies::remedies(&facts), |resume| vec![resume]);
         let doing = answers::activity(&facts);
         Self {
             status: status(&facts, &checkup),

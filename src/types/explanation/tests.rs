@@ -58,6 +58,7 @@ fn healthy() -> Facts {
         misread_numbers: Vec::new(),
         requested: None,
         missing_rights: Vec::new(),
+        paused: None,
         refusals: Vec::new(),
         access: Access::default(),
     }

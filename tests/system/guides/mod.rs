@@ -76,6 +76,7 @@ guides! {
     kubernetes_operator_takeover: "docs/kubernetes-operator-takeover.md",
     kubernetes_outside: "docs/kubernetes-outside.md",
     kubernetes_passwords: "docs/kubernetes-passwords.md",
+    maintenance: "docs/maintenance.md",
     migrate: "docs/migrate.md",
     nat_and_docker: "docs/nat-and-docker.md",
     operations: "docs/operations.md",

@@ -162,9 +162,12 @@ fn the_console_commands_work_with_a_genuine_sentinel() {
     assert!(status == 1 && text.contains(&format!("sentinel reset {NAME}")), "{text}");
     let to = format!("127.0.0.1:{}", group.nodes[1].port());
     let (status, text) = ask(first, &["switchover", NAME, "--yes", "--to", &to]);
-    assert!(status == 1 && text.contains("replica-priority 1"), "{text}");
+    assert!(status == 1 && text.contains("replica-priority"), "{text}");
     let (status, text) = ask(first, &["switchover", NAME, "--yes"]);
-    assert!(status == 0 && text.contains("the last ones can be lost") && text.contains("Done"), "{text}");
+    assert!(status == 1 && text.contains("--accept-loss"), "{text}");
+    assert!(!first.log().contains("+try-failover"));
+    let (status, text) = ask(first, &["switchover", NAME, "--yes", "--accept-loss"]);
+    assert!(status == 0 && text.contains("the last writes can be lost") && text.contains("Done"), "{text}");
 }
 
 #[test]
@@ -193,10 +196,10 @@ fn wrong_arguments_and_missing_daemons_have_their_own_status() {
     assert_eq!(output.status.code(), Some(2));
 }
 
-const TOKEN: &str = "0123456789abcdef0123456789abcdef";
+pub(super) const TOKEN: &str = "0123456789abcdef0123456789abcdef";
 
 /// Gives the first daemon an admin port that accepts actions.
-fn open_admin_port(group: &mut Group) -> Port {
+pub(super) fn open_admin_port(group: &mut Group) -> Port {
     let admin = Port::reserve();
     let first = &mut group.sentinels[0];
     let tokens = first.dir().join("tokens");
@@ -214,7 +217,7 @@ fn open_admin_port(group: &mut Group) -> Port {
 }
 
 /// Sends a request with these header lines. Returns the whole response.
-fn request(admin: &Port, line: &str, headers: &str, body: &str) -> String {
+pub(super) fn request(admin: &Port, line: &str, headers: &str, body: &str) -> String {
     let mut stream = TcpStream::connect(("127.0.0.1", admin.number())).unwrap();
     stream.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
     // With HTTP/1.0 the response isn't chunked.

@@ -15,6 +15,7 @@ mod history;
 mod history_views;
 mod hostile;
 mod init;
+mod maintenance;
 mod metrics;
 mod migration;
 mod monitoring;

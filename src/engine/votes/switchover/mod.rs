@@ -43,7 +43,7 @@ pub(crate) fn manual_failover(
     let stays = |failover: &Failover| !order.accepts_loss || failover.forced || failover.promoted.is_some();
     let running = group.failover.as_ref().is_some_and(stays) || attempt::is_adopting(group, cx);
     let reachable = primary_is_reachable(group, cx);
-    let planned = manual::check_request(group, order.wanted, reachable, running, cx.shared, cx.now)?;
+    let planned = manual::check_request(group, &order, reachable, running, cx.shared, cx.now)?;
     // Whether a replica is linked to the primary is checked again later: the last INFO may be as old as its
     // period.
     if !candidates::may_be_found(group, &order, cx) {
@@ -115,7 +115,7 @@ pub(crate) fn on_reply(group: &mut Group, ask: Ask, epoch: u64, reply: &Reply, c
 
 /// The reply to CLIENT PAUSE or UNPAUSE. A missing right has its own report, with the remedy.
 fn note_pause(group: &mut Group, change: Change, right: &'static str, reply: &Reply, cx: &mut Context<'_>) {
-    attempt::note_right(group, right, reply, cx);
+    manual::note_right(group, right, reply, cx);
     if !group.missing_rights.contains(right) {
         changes::on_reply(group, &InstanceRef::Primary, change, reply, cx);
     }

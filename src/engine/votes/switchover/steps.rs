@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use super::sides;
+use crate::engine::manual::is_permission_error;
 use crate::engine::monitor::{changes, requests};
 use crate::engine::state::context::Context;
 use crate::engine::state::failover::FailoverState;
@@ -14,7 +15,7 @@ use crate::engine::state::instance::{Instance, InstanceRef};
 use crate::engine::state::refusals::Change;
 use crate::engine::state::switchover::{Ask, Node, Report};
 use crate::engine::switchover::{Next, OldPrimary, Reports, Wanted};
-use crate::engine::votes::attempt::{self, is_permission_error};
+use crate::engine::votes::attempt;
 use crate::protocol::role::Role;
 use crate::types::action::{FailoverResult, Level};
 use crate::types::time::Time;

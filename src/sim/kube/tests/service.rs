@@ -7,7 +7,7 @@ use crate::types::objects::Service;
 
 const POD_KEY: &str = "statefulset.kubernetes.io/pod-name";
 
-fn change_service(world: &mut World, change: impl FnOnce(&mut Service)) {
+pub(super) fn change_service(world: &mut World, change: impl FnOnce(&mut Service)) {
     let mut service = world.api.services["redis"].clone();
     change(&mut service);
     let seen = world.api.put_service(service);

@@ -1,0 +1,269 @@
+//! `vedette set`, `add` and `remove`: send the same commands to every daemon, and report the result of each.
+//!
+//! The first daemon is changed first. If it refuses, the others stay unchanged. Each command can be repeated.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use futures_util::future::join_all;
+
+use super::args::ConnectArgs;
+use super::change_args::{AddArgs, RemoveArgs, SetArgs};
+use super::confirm::confirmed;
+use super::source::Source;
+use super::table::Terminal;
+use super::{Exit, Failure, printable};
+use crate::agent::options::address;
+use crate::files::{self, LARGEST_SECRET};
+use crate::link::client::{Client, Error};
+use crate::protocol::resp::Reply;
+use crate::types::explanation::Facts;
+use crate::types::maintenance::{SET_ONCE, is_unknown_subcommand};
+use crate::types::text::with_port;
+
+/// What each daemon is sent.
+struct Change<'a> {
+    group: &'a str,
+    /// The word for SENTINEL CHECK-SET: an option, `monitor` or `remove`.
+    subject: &'a str,
+    commands: Vec<Vec<&'a str>>,
+    /// A word of the commands that must not be printed.
+    secret: Option<&'a str>,
+    /// What is printed for a daemon that has executed the commands.
+    done: String,
+    /// What to do if a daemon has not.
+    remedy: &'a str,
+}
+
+pub(super) async fn set(args: &SetArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
+    let name = args.name.to_ascii_lowercase();
+    let value = if name == "auth-pass" && args.value == "-" {
+        password(files::read_to_limit(std::io::stdin(), LARGEST_SECRET), "standard input")?
+    } else {
+        args.value.clone()
+    };
+    let mut source = Source::new(&args.connect)?;
+    let facts = source.explain_one(&args.group).await?.facts;
+    // After a mistyped name the value can still be a password. So only numbers of other options are shown.
+    let is_shown = !name.starts_with("auth") && value.parse::<i64>().is_ok();
+    let change = Change {
+        group: &args.group,
+        subject: &name,
+        commands: vec![vec!["SENTINEL", "SET", &args.group, &name, &value]],
+        secret: Some(value.as_str()).filter(|_| name.starts_with("auth")),
+        done: if is_shown { format!("{name} is {value}") } else { format!("{name} is set") },
+        remedy: "Run this command again when they accept it.",
+    };
+    let is_once = check(&args.connect, &source.at, &change).await?;
+    let quorum = value.parse().ok().filter(|_| name == "quorum");
+    if !accepts_quorum(quorum.unwrap_or(0), facts.daemons.len(), args.yes, terminal)? {
+        return Ok(Exit::Found);
+    }
+    if is_once {
+        let change =
+            Change { done: format!("{} in the group's Service, for all members", change.done), ..change };
+        return apply(&args.connect, &source.at, &BTreeSet::new(), &change, terminal).await;
+    }
+    apply(&args.connect, &source.at, &others(&facts).collect(), &change, terminal).await
+}
+
+pub(super) async fn add(args: &AddArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
+    let read = |path: &std::path::PathBuf| {
+        password(files::read_file_or_pipe(path, LARGEST_SECRET), &format!("'{}'", path.display()))
+    };
+    let pass = args.auth_pass_file.as_ref().map(read).transpose()?;
+    let mut source = Source::new(&args.connect)?;
+    let known = source.explain(None).await?;
+    let mut daemons: BTreeSet<String> = known.iter().flat_map(|one| others(&one.facts)).collect();
+    daemons.extend(args.daemon.iter().map(|(host, port)| with_port(host, port)));
+    daemons.remove(&source.at);
+    for own in known.iter().filter_map(|one| one.facts.daemons.first()) {
+        daemons.remove(&own.address);
+    }
+    let (host, port) = (args.primary.0.as_str(), args.primary.1.to_string());
+    let is_remote = |at: &&String| address(at).is_ok_and(|(host, _)| !is_loopback(&host));
+    if let Some(remote) = daemons.iter().find(is_remote).filter(|_| is_loopback(host)) {
+        return Err(Failure::Usage(printable(&format!(
+            "'{host}' would be another host for the daemon {remote}: give an address that all daemons reach"
+        ))));
+    }
+    let count = daemons.len() + 1;
+    let quorum = args.quorum.map_or(count / 2 + 1, usize::from);
+    let quorum_word = quorum.to_string();
+    let mut commands = vec![vec!["SENTINEL", "MONITOR", &args.group, host, &port, &quorum_word]];
+    if let Some(pass) = &pass {
+        let mut login = vec!["SENTINEL", "SET", &args.group, "auth-pass", pass];
+        login.extend(args.auth_user.iter().flat_map(|user| ["auth-user", user]));
+        commands.push(login);
+    }
+    let change = Change {
+        group: &args.group,
+        subject: "monitor",
+        commands,
+        secret: pass.as_deref(),
+        done: format!("monitors {}, quorum {quorum}", with_port(host, &port)),
+        remedy: "Run this command again when they accept it.",
+    };
+    check(&args.connect, &source.at, &change).await?;
+    if !accepts_quorum(quorum, count, args.yes, terminal)? {
+        return Ok(Exit::Found);
+    }
+    let exit = apply(&args.connect, &source.at, &daemons, &change, terminal).await?;
+    if daemons.is_empty() {
+        terminal
+            .paragraph("", "This daemon knows no other one. If there are more, name each with --daemon.")?;
+    }
+    Ok(exit)
+}
+
+pub(super) async fn remove(args: &RemoveArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
+    let mut source = Source::new(&args.connect)?;
+    let facts = source.explain_one(&args.group).await?.facts;
+    let change = Change {
+        group: &args.group,
+        subject: "remove",
+        commands: vec![vec!["SENTINEL", "REMOVE", &args.group]],
+        secret: None,
+        done: "the group is removed".to_owned(),
+        remedy: "They still monitor the group. Run this command again with --at and the address of one of them.",
+    };
+    check(&args.connect, &source.at, &change).await?;
+    if !args.yes {
+        let text =
+            "Clients will no longer find the primary, and nothing replaces it. The data nodes keep running.";
+        terminal.paragraph("", text)?;
+        if !confirmed(&printable(&format!("Remove '{}'?", args.group)))? {
+            terminal.line("Nothing was changed.")?;
+            return Ok(Exit::Found);
+        }
+    }
+    apply(&args.connect, &source.at, &others(&facts).collect(), &change, terminal).await
+}
+
+/// The addresses of the other daemons. One that is down for the first daemon may still answer this command.
+fn others(facts: &Facts) -> impl Iterator<Item = String> {
+    facts.daemons.iter().skip(1).map(|daemon| daemon.address.clone())
+}
+
+fn is_loopback(host: &str) -> bool {
+    host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
+}
+
+/// The first line of a file.
+fn password(content: std::io::Result<Vec<u8>>, place: &str) -> Result<String, Failure> {
+    let text = content.and_then(|bytes| files::text::decode_string(&bytes));
+    let text =
+        text.map_err(|error| Failure::Usage(format!("failed to read the password from {place}: {error}")))?;
+    let line = files::secret::lines(&text).next().map(|line| files::text::trim(line).to_owned());
+    line.ok_or_else(|| Failure::Usage(format!("{place} contains no password")))
+}
+
+fn accepts_quorum(
+    quorum: usize,
+    daemons: usize,
+    yes: bool,
+    terminal: &mut Terminal,
+) -> Result<bool, Failure> {
+    if quorum <= daemons {
+        return Ok(true);
+    }
+    let text =
+        format!("The quorum {quorum} is above the number of daemons, {daemons}: no failover can begin.");
+    terminal.paragraph("", &text)?;
+    let accepts = yes || confirmed("Use it nevertheless?")?;
+    if !accepts {
+        terminal.line("Nothing was changed.")?;
+    }
+    Ok(accepts)
+}
+
+/// Asks the first daemon whether the change would last. Returns whether that daemon makes it for all.
+async fn check(connect: &ConnectArgs, at: &str, change: &Change<'_>) -> Result<bool, Failure> {
+    let checked = check_set(&mut connect.patient_client()?, change).await;
+    checked.map_err(|error| Failure::Refused(printable(&format!("{at}: {}", change.reason(&error)))))
+}
+
+async fn check_set(client: &mut Client, change: &Change<'_>) -> Result<bool, Error> {
+    match client.ask(&["SENTINEL", "CHECK-SET", change.group, change.subject]).await {
+        Ok(reply) => Ok(reply.text() == Some(SET_ONCE)),
+        Err(Error::Refused(text)) if is_unknown_subcommand(&text) => Ok(false),
+        Err(error) => Err(error),
+    }
+}
+
+async fn apply(
+    connect: &ConnectArgs,
+    first: &str,
+    others: &BTreeSet<String>,
+    change: &Change<'_>,
+    terminal: &mut Terminal,
+) -> Result<Exit, Failure> {
+    if let Err(why) = send(connect, first, change).await {
+        let rest = if others.is_empty() { "" } else { ". The other daemons were not changed" };
+        return Err(Failure::Refused(printable(&format!("{first}: {why}{rest}"))));
+    }
+    terminal.paragraph("", &printable(&format!("{first}: {}", change.done)))?;
+    let results = join_all(others.iter().map(|at| send(connect, at, change))).await;
+    for (at, result) in others.iter().zip(&results) {
+        let text = result.as_ref().map_or_else(|why| format!("NOT DONE, {why}"), |()| change.done.clone());
+        terminal.paragraph("", &printable(&format!("{at}: {text}")))?;
+    }
+    let failed = results.iter().filter(|result| result.is_err()).count();
+    if failed == 0 {
+        return Ok(Exit::Done);
+    }
+    let all = others.len() + 1;
+    terminal
+        .paragraph("", &format!("{failed} of {all} daemons did not confirm the change. {}", change.remedy))?;
+    Ok(Exit::Found)
+}
+
+/// Changes one daemon. The error is the reason why it may be unchanged.
+async fn send(connect: &ConnectArgs, at: &str, change: &Change<'_>) -> Result<(), String> {
+    let connect = ConnectArgs { at: Some(address(at)?), ..connect.clone() };
+    let mut client = connect.patient_client().map_err(|error| error.to_string())?;
+    match execute(&mut client, change).await {
+        Err(Error::Refused(text))
+            if change.subject == "remove" && Reply::NO_SUCH_GROUP.text() == Some(&text) =>
+        {
+            Ok(())
+        }
+        result => result.map_err(|error| change.reason(&error)),
+    }
+}
+
+async fn execute(client: &mut Client, change: &Change<'_>) -> Result<(), Error> {
+    check_set(client, change).await?;
+    for words in &change.commands {
+        match client.ask(words).await {
+            Ok(reply) if reply.text() == Some("OK") => {}
+            Ok(_) => return Err(Error::Refused("its reply is not OK".to_owned())),
+            // Unlike vedette, a genuine Sentinel refuses a repeated MONITOR.
+            Err(Error::Refused(text)) if text.contains("Duplicate") && is_monitored(client, words).await => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(())
+}
+
+/// Whether the daemon has the group of this SENTINEL MONITOR already, with the same values.
+async fn is_monitored(client: &mut Client, words: &[&str]) -> bool {
+    let [_, _, group, host, port, quorum] = words else { return false };
+    let Ok(row) = client.ask(&["SENTINEL", "MASTER", group]).await else { return false };
+    [("ip", host), ("port", port), ("quorum", quorum)]
+        .iter()
+        .all(|(name, value)| row.field(name) == Some(**value))
+}
+
+impl Change<'_> {
+    fn reason(&self, error: &Error) -> String {
+        match error {
+            Error::Silent(error) => format!("it does not answer: {error}"),
+            Error::Refused(text) => {
+                let text = text.trim_start_matches("ERR ").trim_end_matches('.');
+                let secret = self.secret.filter(|secret| !secret.is_empty());
+                secret.map_or_else(|| text.to_owned(), |secret| text.replace(secret, "******"))
+            }
+        }
+    }
+}

@@ -1,0 +1,11 @@
+# shellcheck shell=bash disable=SC2154
+make install
+fleet vedette
+run 'vedette pause'
+grep 'are on' "$printed"
+
+run 'vedette set'
+[ "$(grep -c 'down-after-milliseconds is 5000' "$printed")" = 3 ]
+
+run 'vedette add'
+[ "$(grep -c 'the group is removed' "$printed")" = 3 ]
