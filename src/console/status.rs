@@ -5,7 +5,7 @@ use super::source::Source;
 use super::table::{Terminal, sentence};
 use super::{Exit, Failure, history};
 use crate::types::explanation::{Explanation, Fleet, Obstacle, Row, Status, shell_word, short_span, size};
-use crate::types::history::FailoverRecord;
+use crate::types::history::{CHECK as HISTORY_CHECK, FailoverRecord};
 
 /// Groups that are listed without `--all`, unless more need attention.
 const LISTED: usize = 10;
@@ -56,6 +56,8 @@ fn all(
     let urgent = rows.iter().filter(|row| place(row.status) == 0).count();
     let shown = if whole { rows.len() } else { urgent.max(LISTED) };
     let head = ["  GROUP", "PRIMARY", "FOR", "REPLICAS", "LAST FAILOVER"].map(str::to_owned).to_vec();
+    let mut findings = explanations.iter().flat_map(|explanation| &explanation.checkup.findings);
+    let is_complete = findings.all(|finding| finding.check != HISTORY_CHECK);
     let line = |row: &Row| {
         let mark = if place(row.status) == 0 { "!" } else { " " };
         let age = row.since.filter(|_| row.writable).map(|since| short_span(now.saturating_sub(since)));
@@ -64,7 +66,7 @@ fn all(
             None => "?".to_owned(),
             Some(records) => {
                 let last = records.iter().find(|record| record.group == row.group);
-                last.map_or_else(|| "-".to_owned(), history::summary)
+                last.map_or_else(|| if is_complete { "-" } else { "?" }.to_owned(), history::summary)
             }
         };
         vec![

@@ -9,7 +9,7 @@ use super::confirm::confirmed;
 use super::source::Source;
 use super::table::Terminal;
 use super::{Exit, Failure, printable, within};
-use crate::types::explanation::{Activity, Explanation, Facts, Writes, millis, size};
+use crate::types::explanation::{Activity, Explanation, Facts, millis, size};
 use crate::types::history::FailoverRecord;
 use crate::types::maintenance::{NO_WRITE_PAUSE, is_unknown_subcommand};
 
@@ -27,13 +27,14 @@ pub(super) async fn run(args: &SwitchoverArgs, terminal: &mut Terminal) -> Resul
             facts.check_choice(Some(to), false).is_err() && args.accept_loss,
         )));
     }
-    let is_up = matches!(facts.writes, Writes::Yes { .. });
+    let is_up = facts.writes.has_primary();
     // The daemon is asked for the replica that the prompt names, also if another one is the best by then.
     let best = facts.fit().next().filter(|_| !source.is_genuine).map(|best| best.node.address.as_str());
     let to = args.to.as_deref().or(best);
     check(facts, to, args)?;
     let loss = if is_up { unheld_writes(&mut source, facts).await? } else { None };
-    if let Some(why) = loss.as_ref().filter(|_| !args.accept_loss) {
+    // A genuine Sentinel never holds back writes, and scripts rely on this command there. It gets only the warning.
+    if let Some(why) = loss.as_ref().filter(|_| !args.accept_loss && !source.is_genuine) {
         return Err(Failure::Refused(printable(&format!(
             "{why}, so the last writes would be lost. Nothing was changed. --accept-loss switches over nevertheless"
         ))));
@@ -48,7 +49,7 @@ pub(super) async fn run(args: &SwitchoverArgs, terminal: &mut Terminal) -> Resul
             return Ok(Exit::Found);
         }
         let now = source.explain_one(&args.group).await?.facts;
-        if now.primary.address != from || matches!(now.writes, Writes::Yes { .. }) != is_up {
+        if now.primary.address != from || now.writes.has_primary() != is_up {
             return Err(Failure::Refused(
                 "the primary has changed since the question: nothing was done".to_owned(),
             ));
@@ -83,7 +84,7 @@ fn check(facts: &Facts, to: Option<&str>, args: &SwitchoverArgs) -> Result<(), F
         };
         return Err(Failure::Refused(format!("no replica can be promoted: {why} {hint}")));
     }
-    let is_in_order = matches!(facts.writes, Writes::Yes { .. }) && facts.activity == Activity::Watching;
+    let is_in_order = facts.writes.has_primary() && facts.activity == Activity::Watching;
     if !is_in_order && !args.accept_loss {
         let is_stuck = facts.paused.is_some() && facts.activity == Activity::Watching;
         let hint = if is_stuck { ". --accept-loss replaces a primary that is down" } else { "" };
@@ -126,7 +127,7 @@ fn announce(
     terminal.line(&printable(&format!("{} -> {to}{behind}.", facts.primary.address)))?;
     let text = match loss {
         Some(why) => format!("{why}: the last writes can be lost."),
-        None if !matches!(facts.writes, Writes::Yes { .. }) => {
+        None if !facts.writes.has_primary() => {
             "The primary is down. The writes that the replica lacks are lost.".to_owned()
         }
         None if args.accept_loss => "With --accept-loss the last writes can be lost.".to_owned(),
@@ -148,7 +149,7 @@ fn by_hand(facts: &Facts, to: &str, accept_loss: bool) -> String {
     }
     format!(
         "this Sentinel chooses the replica itself. Give {to} the lowest priority number, and run this command \
-         with --accept-loss and without --to: redis-cli -h {host} -p {port} config set replica-priority 1"
+         without --to: redis-cli -h {host} -p {port} config set replica-priority 1"
     )
 }
 

@@ -31,7 +31,7 @@ function ping(us) {
 export default function (group) {
   const daemons = group.daemons.slice(0, MOST);
   const replicas = group.replicas.slice(0, MOST);
-  const down = !["yes", "held", "unknown"].includes(group.writes.state);
+  const down = !["yes", "held", "refused", "unknown"].includes(group.writes.state);
   const tall = (count, each) => count * each + Math.max(0, count - 1) * GAP;
   const height = Math.max(tall(daemons.length, DAEMON), tall(replicas.length, REPLICA), PRIMARY);
   const middle = height / 2;

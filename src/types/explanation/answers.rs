@@ -66,7 +66,7 @@ pub(super) fn writes(facts: &Facts) -> Answer {
             return unknown(&format!("{at} doesn't reply to this daemon, but {}", facts.others_view()));
         }
         Some(Outage::Isolated) => return unknown("this daemon reaches no data node and no other daemon"),
-        Some(Outage::NoQuorum | Outage::NoReplica | Outage::Overdue) | None => {}
+        Some(Outage::NoQuorum | Outage::NoReplica | Outage::Paused | Outage::Overdue) | None => {}
     }
     let mut own = own_view(facts);
     // The others may have chosen another primary.
@@ -195,7 +195,7 @@ pub(super) fn activity(facts: &Facts) -> Answer {
         {
             return waiting("no replica may be promoted", "It keeps trying.".to_owned());
         }
-        Some(Outage::NoQuorum | Outage::NoReplica | Outage::Overdue) | None => {}
+        Some(Outage::NoQuorum | Outage::NoReplica | Outage::Paused | Outage::Overdue) | None => {}
     }
     step(facts)
 }
@@ -305,7 +305,8 @@ fn watching(facts: &Facts) -> Answer {
     if let Some(loss) = facts.loss_by_failover().filter(|_| facts.could_fail_over()) {
         return both(Tone::Warning, Text::new(format!("Watching; a failover would lose {loss}")), detail);
     }
-    if facts.could_fail_over() {
+    // A replica that has not synchronized yet is still being checked.
+    if facts.could_fail_over() && facts.fit().next().is_some_and(|next| next.linked) {
         return answer(
             Tone::Plain,
             Text::new("Watching; a failover would work"),
@@ -313,7 +314,7 @@ fn watching(facts: &Facts) -> Answer {
             Text::new("watching; a failover would work"),
         );
     }
-    if facts.is_settling() {
+    if facts.is_settling() || facts.could_fail_over() {
         return answer(
             Tone::Plain,
             Text::new("Watching; checking the replicas"),

@@ -97,7 +97,8 @@ impl Facts {
         if remaining < needed {
             return Aftermath { promoted: None, text: format!("{lost}, nothing is promoted. {daemons}") };
         }
-        if let Some(problem) = self.problems.first() {
+        let pause = self.paused.as_ref().map(|_| "Automatic failovers are paused");
+        if let Some(problem) = self.problems.first().map(String::as_str).or(pause) {
             return Aftermath { promoted: None, text: format!("{lost}, nothing is promoted. {problem}.") };
         }
         let Some(next) = next.filter(|_| !self.all_fit_refuse()) else {

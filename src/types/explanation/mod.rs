@@ -73,8 +73,7 @@ impl Explanation {
     pub fn new(facts: Facts) -> Self {
         let facts = pause::without_waiting(facts);
         let checkup = findings::check(&facts);
-        let remedies =
-            pause::remedy(&facts).map_or_else(|| remedies::remedies(&facts), |resume| vec![resume]);
+        let remedies = remedies::remedies(&facts);
         let doing = answers::activity(&facts);
         Self {
             status: status(&facts, &checkup),

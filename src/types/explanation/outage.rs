@@ -23,6 +23,8 @@ pub(super) enum Outage {
     NoQuorum,
     /// No replica may be promoted, or all refuse.
     NoReplica,
+    /// Only the pause prevents the failover.
+    Paused,
     /// Nothing is known to be wrong, but no failover has succeeded.
     Overdue,
 }
@@ -71,6 +73,8 @@ impl Facts {
             || has_answers && lacks_replica && !is_chosen
         {
             Some(Outage::NoReplica)
+        } else if self.paused.is_some() && is_needed && self.activity == Activity::Watching {
+            Some(Outage::Paused)
         } else {
             (down_for >= OVERDUE_AFTER).then_some(Outage::Overdue)
         }

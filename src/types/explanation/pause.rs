@@ -1,7 +1,6 @@
 //! What the console says about a group whose automatic failovers are paused.
 
-use super::facts::{Activity, Facts, Writes};
-use super::remedies::Remedy;
+use super::facts::{Activity, Facts};
 use super::text::{Text, span};
 use super::verdict::{Found, Severity, Verdict};
 
@@ -39,36 +38,8 @@ pub(super) fn check(facts: &Facts) -> Verdict {
         title: "Automatic failovers are paused",
         why,
         remedy: "When the maintenance is over, end the pause:".to_owned(),
-        command: resume_command(facts),
+        command: facts.vedette("resume", &[]),
         short: format!("Resume {} when the maintenance is over", facts.group),
     };
     Verdict::Found(Severity::Fails, found)
-}
-
-/// What helps if the primary is down, and only the pause prevents the failover.
-pub(super) fn remedy(facts: &Facts) -> Option<Remedy> {
-    facts.paused.as_ref()?;
-    let is_down = matches!(facts.writes, Writes::Down { .. } | Writes::NotPrimary);
-    let next = facts.fit().next().filter(|_| is_down && facts.activity == Activity::Watching)?;
-    Some(Remedy {
-        short: format!("Resume {}, unless the outage is planned", facts.group),
-        because: "The primary is not replaced during the pause.".to_owned(),
-        text: format!("End the pause, so that the daemons can promote {}.", next.node.address),
-        command: resume_command(facts),
-        loss: "The writes that the replica lacks are lost.".to_owned(),
-        loses: false,
-    })
-}
-
-/// The command for the host of the daemon that reports. A shell reads the group's name as text.
-fn resume_command(facts: &Facts) -> String {
-    let port =
-        facts.daemons.first().and_then(|daemon| daemon.address.rsplit_once(':')?.1.parse::<u16>().ok());
-    let at =
-        port.filter(|port| *port != 26379).map_or_else(String::new, |port| format!(" --at localhost:{port}"));
-    let name = &facts.group;
-    if name.starts_with('-') || !name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c)) {
-        return format!("vedette resume{at} -- '{}'", name.replace('\'', r"'\''"));
-    }
-    format!("vedette resume {name}{at}")
 }

@@ -6,6 +6,8 @@ use super::facts::{Facts, Obstacle, Replica, WriteRefusal, Writes};
 use super::outage::Outage;
 use super::text::size;
 
+const USUAL_LOSS: &str = "No loss beyond that of a usual failover";
+
 /// Something that a person can do.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
@@ -69,6 +71,15 @@ pub(super) fn remedies(facts: &Facts) -> Vec<Remedy> {
         }
         Some(Outage::NoQuorum) => [restore_quorum(facts)].into_iter().chain(forced()).collect(),
         Some(Outage::NoReplica) => for_unfit_replicas(facts),
+        Some(Outage::Paused) => {
+            let short = format!("Resume {}, unless the outage is planned", facts.group);
+            let resume = Remedy::new(
+                short,
+                "The primary is not replaced during the pause.",
+                "End the pause. A failover then follows.",
+            );
+            vec![Remedy { loss: USUAL_LOSS.to_owned(), ..resume.by(facts.vedette("resume", &[])) }]
+        }
         Some(Outage::Overdue) => {
             let because = "No failover has succeeded, and this daemon doesn't know why.";
             let text = "Compare what the daemons see, and read their logs.";
@@ -174,7 +185,7 @@ fn restore_quorum(facts: &Facts) -> Remedy {
         );
         Remedy::new(format!("Start a missing daemon: {missing}"), because, text)
     };
-    Remedy { loss: "No loss beyond that of a usual failover".to_owned(), ..remedy.by(pods) }
+    Remedy { loss: USUAL_LOSS.to_owned(), ..remedy.by(pods) }
 }
 
 /// A failover without votes.

@@ -45,6 +45,12 @@ pub enum Writes {
 }
 
 impl Writes {
+    /// Whether the primary works, even if it refuses writes. Its role can then be moved without a loss.
+    #[cfg(feature = "daemon")]
+    pub(crate) const fn has_primary(&self) -> bool {
+        matches!(self, Self::Yes { .. } | Self::Refused { .. })
+    }
+
     /// Whether no node works as the primary for this daemon.
     pub(crate) const fn lacks_primary(&self) -> bool {
         matches!(self, Self::Down { .. } | Self::NotPrimary | Self::Loading { .. })

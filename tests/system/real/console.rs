@@ -164,9 +164,6 @@ fn the_console_commands_work_with_a_genuine_sentinel() {
     let (status, text) = ask(first, &["switchover", NAME, "--yes", "--to", &to]);
     assert!(status == 1 && text.contains("replica-priority"), "{text}");
     let (status, text) = ask(first, &["switchover", NAME, "--yes"]);
-    assert!(status == 1 && text.contains("--accept-loss"), "{text}");
-    assert!(!first.log().contains("+try-failover"));
-    let (status, text) = ask(first, &["switchover", NAME, "--yes", "--accept-loss"]);
     assert!(status == 0 && text.contains("the last writes can be lost") && text.contains("Done"), "{text}");
 }
 
