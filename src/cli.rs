@@ -16,6 +16,7 @@ use crate::protocol::identity::Identity;
 
 /// What the command line requests.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "a process has one value, and the variants are public")]
 pub enum Invocation {
     /// Run the daemon.
     Daemon(Sources),

@@ -43,7 +43,7 @@ impl Place {
     }
 
     /// This address as `reporter` means it: its loopback is its own machine.
-    pub(super) fn as_seen_by(self, reporter: &Self) -> Self {
+    pub(super) fn seen_from(self, reporter: &Self) -> Self {
         if self.is_local() && !reporter.is_local() {
             Self { host: reporter.host.clone(), ..self }
         } else {

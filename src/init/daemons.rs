@@ -69,7 +69,7 @@ pub(super) async fn find(
     }
     let mut first_error = None;
     for (daemon, _) in &heard {
-        let daemon = daemon.clone().as_seen_by(&primary.node.place);
+        let daemon = daemon.clone().seen_from(&primary.node.place);
         match copy_settings(&daemon, &mut fleet, connector, &mut primary.notes).await {
             Ok(()) => return Ok(fleet),
             Err(error) => drop(first_error.get_or_insert(error)),

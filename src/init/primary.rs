@@ -48,7 +48,7 @@ pub(super) async fn find(given: &Place, connector: &Connector) -> Result<Primary
                 "A replica announces {place}, which other machines can't use. Set its replica-announce-ip."
             ));
         }
-        match connector.node(&place.clone().as_seen_by(&node.place)).await {
+        match connector.node(&place.clone().seen_from(&node.place)).await {
             Ok(replica) => replicas.push(replica),
             Err(error) => notes.push(format!("The daemon can't promote this replica: {error}.")),
         }
@@ -71,7 +71,7 @@ async fn follow(
     let (mut node, mut name) = (resolve(given, connector).await?, given.clone());
     for _ in 0..MOST_HOPS {
         let Some(next) = node.follows() else { return Ok((node, name)) };
-        let next = next.as_seen_by(&node.place);
+        let next = next.seen_from(&node.place);
         let found = resolve(&next, connector).await;
         node = found.map_err(|error| Error(format!("{name} is a replica of {next}, and {error}")))?;
         notes.push(format!("{name} is a replica of {next}."));

@@ -44,7 +44,9 @@ pub(super) async fn check(primary: &mut Primary, connector: &Connector) -> Missi
             Some(settings) if settings.is_empty() => {}
             Some(settings) => missing.push(Lack { place, settings, has_file }),
             None => {
-                primary.notes.push(format!("The settings of {place} are not checked: it refuses CONFIG GET."))
+                primary
+                    .notes
+                    .push(format!("The settings of {place} are not checked: it refuses CONFIG GET."));
             }
         }
     }

@@ -290,6 +290,7 @@ impl Peer {
 
 /// The part that differs by kind.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "a box would cost each peer an allocation")]
 pub(crate) enum Detail {
     Data(Box<DataNode>),
     Peer(Peer),
