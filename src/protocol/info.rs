@@ -62,8 +62,9 @@ pub(crate) struct Info<'a> {
     pub(crate) has_failed_write: bool,
     /// Primaries: how many replicas count for `min-replicas-to-write`. `None` if that is 0.
     pub(crate) good_replicas: Option<usize>,
-    /// How many writes it has refused with NOREPLICAS.
+    /// How many writes it has refused with NOREPLICAS, and with OOM.
     pub(crate) refused_for_replicas: u64,
+    pub(crate) refused_for_memory: u64,
     pub(crate) memory: Memory<'a>,
     persistent: bool,
 }
@@ -83,6 +84,11 @@ impl Memory<'_> {
     /// The bytes that the server compares with the limit.
     pub(crate) const fn counted(&self) -> u64 {
         self.used.saturating_sub(self.not_counted)
+    }
+
+    /// Whether less than a tenth of the limit is free.
+    pub(crate) const fn is_nearly_full(&self) -> bool {
+        self.limit > 0 && self.counted() > self.limit / 10 * 9
     }
 
     /// Whether the limit is exceeded, and none of the `keys` can be evicted.
@@ -150,6 +156,9 @@ impl<'a> Info<'a> {
                 "errorstat_NOREPLICAS" => {
                     info.refused_for_replicas = value.trim_start_matches("count=").parse().unwrap_or(0);
                 }
+                "errorstat_OOM" => {
+                    info.refused_for_memory = value.trim_start_matches("count=").parse().unwrap_or(0)
+                }
                 "maxmemory" => info.memory.limit = value.parse().unwrap_or(0),
                 "maxmemory_policy" => info.memory.policy = value,
                 "used_memory" => info.memory.used = value.parse().unwrap_or(0),
@@ -165,6 +174,8 @@ impl<'a> Info<'a> {
                 }
             }
         }
+        // The status stays when the file is turned off.
+        info.has_failed_write &= info.appends;
         Some(info)
     }
 

@@ -12,6 +12,7 @@ use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::DataNode;
 use crate::engine::state::instance::InstanceRef;
+use crate::engine::state::refusals::RefusedWrites;
 use crate::engine::state::registry;
 use crate::protocol::hello::is_run_id;
 use crate::protocol::info::{Info, ListedReplica, MAX_REPLICAS};
@@ -99,15 +100,23 @@ pub(crate) fn on_info_reply(
     reported
 }
 
-/// INFO doesn't say how many replicas a primary needs. It has too few if it has refused a write since the last INFO, and
-/// has no more replicas than it had then.
+/// One INFO doesn't show every refusal: it lacks the number of replicas that a primary needs, and the memory that a write
+/// needs. So a write that was refused since the last INFO counts too, unless the primary has got replicas or room since.
 fn note_write_refusal(data: &mut DataNode, info: &Info<'_>) {
-    let present = info.good_replicas.map(|good| (info.refused_for_replicas, good));
-    let compared = present.zip(std::mem::replace(&mut data.refused_for_replicas, present));
-    let too_few = compared
-        .filter(|((count, good), (count_before, good_before))| count > count_before && good <= good_before);
-    let refusal = WriteRefusal::of(info).or(too_few.map(|((_, good), _)| WriteRefusal::Replicas { good }));
-    data.write_refusal = refusal.filter(|_| info.role == Some(Role::Primary));
+    let present = RefusedWrites {
+        for_replicas: info.refused_for_replicas,
+        for_memory: info.refused_for_memory,
+        good_replicas: info.good_replicas,
+    };
+    let before = data.refused_writes.replace(present).unwrap_or(present);
+    let lacks_replicas =
+        present.for_replicas > before.for_replicas && present.good_replicas <= before.good_replicas;
+    let by_replicas =
+        info.good_replicas.filter(|_| lacks_replicas).map(|good| WriteRefusal::Replicas { good });
+    let lacks_memory = present.for_memory > before.for_memory && info.memory.is_nearly_full();
+    let by_memory = lacks_memory.then_some(WriteRefusal::Memory { limit: info.memory.limit });
+    data.write_refusal =
+        WriteRefusal::of(info).or(by_memory).or(by_replicas).filter(|_| info.role == Some(Role::Primary));
 }
 
 /// Its replication links: how many are up, and how many there are.

@@ -10,6 +10,7 @@ use super::freshness::Freshness;
 use super::links::{Link, LinkId};
 use super::newer_config::{NewerConfig, PeerConfig};
 use super::recent::Rise;
+use super::refusals::RefusedWrites;
 use super::replication::Replication;
 use super::signs::Sign;
 use crate::protocol::history::{History, ReplId};
@@ -147,8 +148,7 @@ pub(crate) struct DataNode {
     pub(crate) replica_history: Option<ReplId>,
     /// Primaries: why it refuses writes, by its last INFO.
     pub(crate) write_refusal: Option<WriteRefusal>,
-    /// How many writes it had refused with NOREPLICAS at its last INFO, and how many replicas counted.
-    pub(crate) refused_for_replicas: Option<(u64, usize)>,
+    pub(crate) refused_writes: Option<RefusedWrites>,
     /// It is loading its data.
     pub(crate) loading: bool,
     /// Since when it answers PING with LOADING.
@@ -204,7 +204,7 @@ impl DataNode {
             restarted: false,
             loaded_at: None,
             write_refusal: None,
-            refused_for_replicas: None,
+            refused_writes: None,
             history: None,
             replica_history: None,
             loading: false,

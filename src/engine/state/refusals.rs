@@ -110,6 +110,14 @@ impl Refusals {
     }
 }
 
+/// The writes of clients that a node had refused at its last INFO.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RefusedWrites {
+    pub(crate) for_replicas: u64,
+    pub(crate) for_memory: u64,
+    /// The replicas that counted for `min-replicas-to-write`.
+    pub(crate) good_replicas: Option<usize>,
+}
 #[cfg(test)]
 mod tests {
     use super::*;

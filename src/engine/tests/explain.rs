@@ -54,7 +54,7 @@ fn each_wait_has_its_reason_and_its_end() {
     assert_eq!(obstacles, [Some(Obstacle::PriorityZero), Some(Obstacle::PriorityZero)]);
     assert_eq!(
         explanation.remedies[0].command,
-        "redis-cli -h 127.0.0.1 -p 6380 config set replica-priority 100 &&\nredis-cli -h 127.0.0.1 -p 6380 config rewrite"
+        "redis-cli -h 127.0.0.1 -p 6380 -e config set replica-priority 100 &&\nredis-cli -h 127.0.0.1 -p 6380 -e config rewrite"
     );
     let Activity::NoReplica { until: Some(until) } = explanation.facts.activity else {
         panic!("{:?}", explanation.facts.activity)

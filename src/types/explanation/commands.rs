@@ -99,7 +99,7 @@ fn needs(variable: &str, what: &str) -> String {
     format!(": \"${{{variable}:?export the {what}}}\"")
 }
 
-/// One command of the shell, so that a missing password stops all of it. A daemon that doesn't answer stops it, too.
+/// One command of the shell, so that it stops at the first error.
 fn chain(lines: impl IntoIterator<Item = String>) -> String {
     lines.into_iter().collect::<Vec<_>>().join(" &&\n")
 }
@@ -109,7 +109,9 @@ impl Facts {
     fn cli(&self, address: &str, words: &[&str]) -> String {
         let files = self.access.tls.iter().flatten().flat_map(|(option, path)| [option.as_str(), path]);
         let tls = self.access.tls.as_ref().map(|_| "--tls");
-        let words: Vec<&str> = tls.into_iter().chain(files).chain(words.iter().copied()).collect();
+        // Without `-e` an error reply has the exit status 0.
+        let words: Vec<&str> =
+            ["-e"].into_iter().chain(tls).chain(files).chain(words.iter().copied()).collect();
         format!("{} {}", redis_cli(address), joined(&words))
     }
 

@@ -103,7 +103,7 @@ fn the_remedy_with_the_least_loss_comes_first() {
         .iter()
         .map(|remedy| (remedy.command.lines().next().unwrap_or(""), remedy.loses))
         .collect();
-    let allow = "redis-cli -h 10.0.3.1 config set replica-priority 100 &&";
+    let allow = "redis-cli -h 10.0.3.1 -e config set replica-priority 100 &&";
     assert_eq!(
         remedies,
         [

@@ -23,7 +23,19 @@ fn refused_writes_and_a_broken_replication_are_reported() {
     group.node(primary).set("maxmemory", "1");
     says(&group, [&format!("no: 127.0.0.1:{primary} has reached its maxmemory"), "", "raise maxmemory"]);
     assert_eq!(console(&group, "doctor").0, 1);
+    // Between two writes the server is below its limit, because the refused request is freed.
     group.node(primary).set("maxmemory", "0");
+    group.node(primary).call(&["SETRANGE", "filler", "20000000", "x"]);
+    says(&group, ["yes", "", ""]);
+    let used: u64 = group.node(primary).info("used_memory").parse().unwrap();
+    group.node(primary).set("maxmemory", &(used + 500_000).to_string());
+    eventually("the refused writes are noticed", || {
+        assert!(group.node(primary).call(&["SET", "key", &"x".repeat(1_500_000)]).text().starts_with("OOM"));
+        console(&group, "status").1.contains("(OOM)")
+    });
+    group.node(primary).set("maxmemory", "0");
+    group.node(primary).call(&["DEL", "filler"]);
+    group.node(primary).write_replicated("second", "value", 2);
 
     // INFO doesn't say how many replicas are needed, so only refused writes show this.
     group.node(primary).set("min-replicas-to-write", "3");
