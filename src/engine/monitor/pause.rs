@@ -19,6 +19,9 @@ use crate::types::explanation::span;
 use crate::types::maintenance::{LONGEST_PAUSE, Paused};
 use crate::types::time::Time;
 
+/// One pause ends on all daemons within this time.
+const ENDS_TOGETHER: Duration = Duration::from_secs(10);
+
 /// Sets the end of the pause, or ends the pause. Announces the change.
 pub(crate) fn set(group: &mut Group, until: Option<Time>, cx: &mut Context<'_>) {
     let until = until.filter(|until| *until > cx.now);
@@ -59,7 +62,10 @@ pub(crate) fn expire(group: &mut Group, cx: &mut Context<'_>) {
 
 /// Takes over a pause or resume if it is later than the known one. Returns whether it was; then the caller saves.
 pub(crate) fn adopt(group: &mut Group, serial: u64, left: Duration, cx: &mut Context<'_>) -> bool {
-    let is_later = serial > group.pause.serial;
+    // A daemon whose clock was wrong can have read its own pause as expired.
+    let is_lost =
+        serial == group.pause.serial && serial > 0 && !group.pause.holds(cx.now) && left > ENDS_TOGETHER;
+    let is_later = serial > group.pause.serial || is_lost;
     if is_later {
         group.pause.serial = serial;
         set(group, Some(cx.now + left.min(LONGEST_PAUSE)), cx);

@@ -108,6 +108,15 @@ fn a_restarted_daemon_keeps_the_end_of_the_pause() {
 }
 
 #[test]
+fn a_daemon_that_lost_the_pause_by_a_wrong_clock_gets_it_back() {
+    let node = Node { port: 26379, began_at: 700_000, ..Node::default() };
+    let mut world = World::on(node, paused("600000").engine.snapshot());
+    for (left, taken) in [("2000", 0), ("500000", 500_000)] {
+        assert_eq!(world.ask(&["SENTINEL", "PAUSE-STATE", "mymaster", "5", left]), state(5, taken));
+    }
+}
+
+#[test]
 fn a_pause_is_refused_beside_a_daemon_that_does_not_know_it() {
     let mut world = started();
     world.fake(PEER_A).opinion = state(0, 0);

@@ -380,7 +380,7 @@ fn is_stopped_switchover(machine: &FailoverMachine, hold: &HeldLease, failover: 
 }
 
 /// Whether there is nothing to do: no failover is wanted any more, the old primary works, and there can be no
-/// other one.
+/// other one. Or a pause has begun before any candidate was chosen.
 pub(crate) fn is_false_alarm(
     machine: &FailoverMachine,
     hold: &HeldLease,
@@ -389,7 +389,9 @@ pub(crate) fn is_false_alarm(
 ) -> bool {
     let lives = failover.from.as_ref().is_some_and(|from| hold.fences.is_primary(from) == Some(true));
     let stays = lives && !is_wanted(machine, hold) || is_stopped_switchover(machine, hold, failover);
-    stays && tried_cannot_be_promoted(machine, hold, failover, now)
+    let is_paused =
+        machine.is_paused && !hold.forced && failover.why != SWITCHOVER && failover.tried.is_empty();
+    is_paused || stays && tried_cannot_be_promoted(machine, hold, failover, now)
 }
 
 /// Whether every candidate so far is fenced and is a replica, or has ended. Any other may still be promoted

@@ -63,6 +63,7 @@ impl FailoverMachine {
             gathered: None,
             may_promote_empty: false,
             awaits_last_primary: false,
+            is_paused: false,
             roles_differ: false,
             request: None,
             terminating: false,
@@ -336,6 +337,8 @@ pub struct FailoverMachine {
     pub(crate) may_promote_empty: bool,
     /// After a restart of all nodes, the recorded primary is awaited without a limit.
     pub(crate) awaits_last_primary: bool,
+    /// Automatic failovers are paused.
+    pub(crate) is_paused: bool,
     pub(crate) roles_differ: bool,
     /// A requested failover or switchover that hasn't begun yet.
     pub(crate) request: Option<FailoverRequest>,

@@ -50,6 +50,23 @@ fn a_pause_outlasts_the_members_and_ends_with_a_resume() {
 }
 
 #[test]
+fn a_pause_ends_a_failover_that_waits_for_a_candidate() {
+    let mut world = world(44, QUICK);
+    world.has_boot_guard = true;
+    world.wait_until_started();
+    (0..3).rev().for_each(|pod| world.kill_container(pod));
+    world.start_container(1, false);
+    world.wait_for("a member holds the Lease", 20, |world| {
+        world.lease().is_some_and(|lease| lease.holder.is_some())
+    });
+    world.command(0, &["SENTINEL", "PAUSE", "g", "600000"]);
+    world.run_for(Duration::from_secs(90));
+    assert!(!world.pods[1].redis.as_ref().unwrap().is_primary());
+    world.command(0, &["SENTINEL", "RESUME", "g"]);
+    world.wait_for("it is promoted", 90, |world| world.pods[1].redis.as_ref().unwrap().is_primary());
+}
+
+#[test]
 fn a_pause_expires() {
     let mut world = paused(41, "70000");
     world.kill_container(0);
