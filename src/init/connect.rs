@@ -98,6 +98,8 @@ pub(super) struct Connector {
     node_passwords: Vec<Bytes>,
     /// The password of the daemons.
     pub(super) daemon_password: Option<Bytes>,
+    /// The forms that the fleet key may have. Empty without one.
+    pub(super) fleet_keys: Vec<Bytes>,
     tls: Option<Arc<ClientConfig>>,
 }
 
@@ -115,7 +117,7 @@ impl Connector {
         if let Some(user) = args.user.as_ref().filter(|_| node_passwords.is_empty()) {
             return Err(Error(format!("the user '{user}' needs a password: add --pass-file FILE")));
         }
-        args.fleet_key_file.as_ref().map(read).transpose()?;
+        let fleet_keys = args.fleet_key_file.as_ref().map(read).transpose()?.unwrap_or_default();
         let daemon_passwords = args.sentinel_pass_file.as_ref().map(read).transpose()?;
         let path = |path: &Option<String>| path.as_ref().map(PathBuf::from);
         let files = TlsFiles {
@@ -128,6 +130,7 @@ impl Connector {
         Ok(Self {
             user: args.user.clone(),
             node_passwords,
+            fleet_keys,
             daemon_password: daemon_passwords.into_iter().flatten().next(),
             tls: tls.map_err(|error| Error(error.to_string()))?,
         })

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use bytes::Bytes;
 use tokio::time::timeout;
 
 use super::connect::{Connector, Node, Place, is_about_login};
@@ -12,6 +13,7 @@ use super::{Error, InitArgs, args};
 use crate::link::client::{self, Client};
 use crate::protocol::hello::{self, CHANNEL, Hello};
 use crate::protocol::resp::Reply;
+use crate::protocol::signature;
 
 /// How long to wait for hellos. Each daemon sends one every two seconds.
 const LISTEN_FOR: Duration = Duration::from_secs(5);
@@ -36,6 +38,8 @@ struct Announcement {
     group: String,
     primary: Place,
     is_signed: bool,
+    /// Whether the key in `--fleet-key-file` has signed it.
+    has_own_key: bool,
 }
 
 pub(super) async fn find(
@@ -52,6 +56,12 @@ pub(super) async fn find(
     if first.is_signed != args.fleet_key_file.is_some() {
         let (has, verb) = if first.is_signed { ("a", "add") } else { ("no", "leave out") };
         return Err(Error(format!("the daemon {daemon} uses {has} fleet key: {verb} --fleet-key-file")));
+    }
+    // Nothing is sent to an address from a forged hello.
+    if let Some((daemon, _)) = heard.iter().find(|(_, one)| first.is_signed && !one.has_own_key) {
+        return Err(Error(format!(
+            "a hello that names the daemon {daemon} is not signed with the key in --fleet-key-file"
+        )));
     }
     if first.primary != primary.node.place {
         // Daemons that name the primary differently don't agree that it is down.
@@ -100,7 +110,9 @@ async fn listen(node: &Node, connector: &Connector) -> Result<Vec<(Place, Announ
     let collect = async {
         while heard.len() < subscribers {
             let reply = client.receive().await?;
-            if let Some((daemon, one)) = hello::message(&reply).and_then(announcement) {
+            if let Some((daemon, one)) =
+                hello::message(&reply).and_then(|text| announcement(text, &connector.fleet_keys))
+            {
                 heard.insert((daemon, one.group.clone()), one);
             }
         }
@@ -112,13 +124,15 @@ async fn listen(node: &Node, connector: &Connector) -> Result<Vec<(Place, Announ
     Ok(heard.into_iter().map(|((daemon, _), one)| (daemon, one)).collect())
 }
 
-fn announcement(text: &str) -> Option<(Place, Announcement)> {
+fn announcement(text: &str, keys: &[Bytes]) -> Option<(Place, Announcement)> {
     let plain = Hello::parse(text);
     let is_signed = plain.is_none();
     let hello = plain.or_else(|| Hello::parse(text.rsplit_once(',')?.0))?;
+    let verifies = |key: &Bytes| signature::verify(&String::from_utf8_lossy(key), CHANNEL, text).is_some();
+    let has_own_key = keys.iter().any(verifies);
     let primary = Place { host: hello.primary_host.to_owned(), port: hello.primary_port };
     let daemon = Place { host: hello.host.to_owned(), port: hello.port };
-    Some((daemon, Announcement { group: args::name(hello.group).ok()?, primary, is_signed }))
+    Some((daemon, Announcement { group: args::name(hello.group).ok()?, primary, is_signed, has_own_key }))
 }
 
 /// Daemons with different names for one group would each promote a replica of their own choice.
@@ -182,5 +196,18 @@ async fn log_in(daemon: &Place, connector: &Connector) -> Result<Client, Error> 
             Err(Error(format!("{daemon} refuses the password in --sentinel-pass-file")))
         }
         Err(error) => Err(connector.failure(daemon, &error)),
+    }
+}
+
+#[cfg(test)]
+mod signature_tests {
+    use super::*;
+
+    #[test]
+    fn only_the_own_key_makes_a_hello_genuine() {
+        let hello = format!("10.0.0.1,26379,{},0,mymaster,10.0.0.2,6379,0", "a".repeat(40));
+        let has_own_key = |text: &str| announcement(text, &[Bytes::from("key")]).unwrap().1.has_own_key;
+        assert!(has_own_key(&signature::sign("key", CHANNEL, &hello)));
+        assert!(!has_own_key(&signature::sign("other", CHANNEL, &hello)) && !has_own_key(&hello));
     }
 }
