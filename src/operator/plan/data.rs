@@ -24,6 +24,8 @@ use crate::types::objects::AWAIT_PRIMARY;
 const NO_WRITES: &str = "1000000";
 /// The directive with the number of databases, and its default.
 pub(super) const DATABASES: &str = "databases";
+/// The annotation by which the user allows fewer databases.
+const ALLOW_FEWER_DATABASES: &str = "vedette.dev/allow-fewer-databases";
 const DEFAULT_DATABASES: u64 = 16;
 /// The directives that name the append-only file, and their defaults.
 pub(super) const FILE_NAMES: [(&str, &str); 2] =
@@ -53,21 +55,19 @@ fn is_lower(new: u64, old: Option<u64>) -> bool {
 pub(super) fn too_few_databases(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
     let number = |text: Option<&str>| text.and_then(|text| text.parse::<u64>().ok());
     let needed = if group.spec.storage.is_some() {
-        let running = seen.servers.reports().filter_map(|(_, report)| number(report.setting(DATABASES)));
-        running
-            .chain(
-                seen.record(group)
-                    .map(|record| number(render::recorded(record, DATABASES)).unwrap_or(DEFAULT_DATABASES)),
-            )
-            .max()
+        let recorded =
+            || Some(number(render::recorded(seen.record(group)?, DATABASES)).unwrap_or(DEFAULT_DATABASES));
+        primary(seen).and_then(|report| number(report.setting(DATABASES))).or_else(recorded)
     } else {
         primary(seen).map(|report| report.used_databases)
     };
     let wanted = number(wanted(group, DATABASES).as_deref()).unwrap_or(DEFAULT_DATABASES);
-    let needed = needed.filter(|needed| *needed > wanted)?;
+    let needed = needed.filter(|needed| *needed > wanted && !group.says_yes(ALLOW_FEWER_DATABASES))?;
     let message = format!(
         "The instances would have {wanted} databases, but their data or files may use {needed}. They stay as they are. Set \
-         '{DATABASES}: {needed}' in spec.config; databases without keys cost nothing"
+         '{DATABASES}: {needed}' in spec.config. If no client has written to the others, run 'kubectl annotate redisgroup {} \
+         {ALLOW_FEWER_DATABASES}=yes'",
+        group.name()
     );
     Some(Problem::stalled("TooFewDatabases", message))
 }
@@ -206,10 +206,13 @@ pub(super) fn conversion(group: &RedisGroup, seen: &Observed) -> Option<Problem>
 }
 
 /// Whether the next Pod would load the append-only file of a server that another program created: it has the same
-/// image, and the file has the same path in the volume.
+/// image, needs no module, and finds the file at the same path in the volume, with the right to write it.
 fn leaves_usable_file(group: &RedisGroup, seen: &Observed, pod: &Pod) -> Option<bool> {
     let report = seen.servers.report(pods::name(pod))?;
-    let (volume, _) = group.adopted.as_ref()?.claim.as_ref()?;
+    let adopted = group.adopted.as_ref()?;
+    let (volume, _) = adopted.claim.as_ref()?;
+    let may_write = adopted.ids.contains_key("runAsUser")
+        || !pods::claim(pod, &seen.claims).is_some_and(volumes::may_ignore_fs_group);
     let is_root = |mount: &VolumeMount| {
         let is_whole =
             mount.sub_path.as_deref().unwrap_or_default().is_empty() && mount.sub_path_expr.is_none();
@@ -226,6 +229,8 @@ fn leaves_usable_file(group: &RedisGroup, seen: &Observed, pod: &Pod) -> Option<
         wants_append_only(group)
             && report.has_complete_file
             && has_usual_names
+            && may_write
+            && !report.has_modules
             && server.image.as_deref() == image,
     )
 }

@@ -53,7 +53,8 @@ pub(in crate::operator) fn inquiries(group: &RedisGroup, seen: &Observed) -> Opt
     // The plan reports missing or incomplete certificates.
     let certificates = certificates::certificates(group, seen).ok()?;
     let mut directives: BTreeSet<String> = settings(group).into_keys().collect();
-    directives.extend([CERT_FILE, MAXMEMORY, "save"].into_iter().chain(LOGIN).map(str::to_owned));
+    directives
+        .extend([CERT_FILE, MAXMEMORY, data::DATABASES, "save"].into_iter().chain(LOGIN).map(str::to_owned));
     let inquiry = |pod: &Pod| {
         let certificates = certificates.clone().filter(|_| certificates::has_certificates(pod));
         let own = Inquiry {

@@ -54,6 +54,8 @@ pub(in crate::operator) struct Report {
     pub(super) has_failed_rewrite: bool,
     /// Whether its last write to that file has failed.
     pub(super) has_failed_write: bool,
+    /// Whether it has loaded a module that is not part of the server.
+    pub(super) has_modules: bool,
     /// The highest number of a database with keys, plus one.
     pub(super) used_databases: u64,
     /// Its users, each as a line of an ACL file.
@@ -73,6 +75,7 @@ impl Report {
         let all: BTreeMap<&str, &str> = fields(text.as_bytes()).collect();
         let number = |name| all.get(name).and_then(|value| value.parse::<u64>().ok()).unwrap_or_default();
         let online = info.replicas.iter().filter(|replica| replica.online);
+        let mut modules = fields(text.as_bytes()).filter(|(name, _)| *name == "module");
         let databases = all.keys().filter_map(|name| name.strip_prefix("db")?.parse::<u64>().ok());
         Self {
             product: Server::parse(text.as_bytes()).version.unwrap_or_default(),
@@ -88,6 +91,8 @@ impl Report {
             has_complete_file: info.appends && !info.rewrites,
             has_failed_rewrite: all.get("aof_last_bgrewrite_status") == Some(&"err"),
             has_failed_write: info.has_failed_write,
+            has_modules: modules
+                .any(|(_, line)| !["name=lua,", "name=vectorset,"].iter().any(|own| line.starts_with(own))),
             used_databases: databases.max().map_or(0, |highest| highest.saturating_add(1)),
             ..Self::default()
         }

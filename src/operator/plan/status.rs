@@ -62,19 +62,27 @@ fn instance(pod: &Pod, seen: &Observed) -> Instance {
     }
 }
 
+/// If other instances run and wait only for this Pod, adds how to go on without its data.
+fn with_way_out(mut problem: Problem, group: &RedisGroup, pod: &Pod, seen: &Observed) -> Problem {
+    let awaited = data::awaited_primary(group, seen).map(volumes::name);
+    let own = pods::claim(pod, &seen.claims).map(volumes::name);
+    let has_other_data = seen.servers.reports().any(|(_, report)| report.used_databases > 0);
+    if let Some(claim) = awaited.filter(|_| awaited == own && has_other_data) {
+        problem.message = format!(
+            "{}. The other instances wait for this Pod, because its volume has the last writes. To give these up, run \
+             'kubectl delete pvc {claim} --wait=false'",
+            problem.message
+        );
+    }
+    problem
+}
+
 /// Why the group isn't ready. `None` if it is.
 fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next) -> Option<Problem> {
     if next != Next::Rest {
-        let of_pod =
-            || seen.pods.iter().filter(|pod| !pods::is_ready(pod)).find_map(|pod| causes::of_pod(pod, seen));
-        if let Some(mut problem) = of_pod().or_else(|| causes::refused_pod(seen)) {
-            if let Some(claim) = data::awaited_primary(group, seen).map(volumes::name) {
-                problem.message = format!(
-                    "{}. The vedettes promote no instance before the one with the claim '{claim}' runs, because it has \
-                     the last writes. To give them up, run 'kubectl delete pvc {claim} --wait=false'",
-                    problem.message
-                );
-            }
+        let of_pod = |pod: &Pod| Some(with_way_out(causes::of_pod(pod, seen)?, group, pod, seen));
+        let of_pods = seen.pods.iter().filter(|pod| !pods::is_ready(pod)).find_map(of_pod);
+        if let Some(problem) = of_pods.or_else(|| causes::refused_pod(seen)) {
             return Some(problem);
         }
     }

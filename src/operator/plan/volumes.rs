@@ -22,6 +22,16 @@ pub(super) fn phase(claim: &PersistentVolumeClaim) -> &str {
     claim.status.as_ref().and_then(|status| status.phase.as_deref()).unwrap_or_default()
 }
 
+/// Whether Kubernetes may leave the files of a volume with their owner. It does so for folders of a node and for NFS, and a
+/// volume without a provisioner may be either.
+pub(super) fn may_ignore_fs_group(claim: &PersistentVolumeClaim) -> bool {
+    let annotations = claim.metadata.annotations.as_ref();
+    match annotations.and_then(|all| all.get("volume.kubernetes.io/storage-provisioner")) {
+        Some(name) => ["local-path", "hostpath", "host-path", "nfs"].iter().any(|kind| name.contains(kind)),
+        None => claim.spec.as_ref().is_some_and(|spec| spec.volume_name.is_some()),
+    }
+}
+
 /// Whether a claim's volume can hold data, now and later.
 pub(super) fn is_kept(claim: &PersistentVolumeClaim) -> bool {
     phase(claim) != "Lost" && claim.metadata.deletion_timestamp.is_none()

@@ -8,7 +8,7 @@ use crate::operator::plan::{Answer, Failure, Step, id};
 
 #[test]
 fn a_group_with_volumes_keeps_its_number_of_databases() {
-    let (mut group, mut seen, _) = at_rest();
+    let (mut group, mut seen, [primary, _]) = at_rest();
     let record = seen.objects.get_mut(&id(&group, "v1", "ConfigMap", "cache")).unwrap();
     record["data"]["redis.conf"] = "appendonly yes\ndatabases 32\n".into();
     let stalled = condition(&group, &seen, "Stalled");
@@ -17,6 +17,9 @@ fn a_group_with_volumes_keeps_its_number_of_databases() {
         "{stalled:?}"
     );
     assert_eq!(outcome(&group, &seen).steps, []);
+    let mut never_started = seen.clone();
+    report(&mut never_started, &primary).settings.insert("databases".to_owned(), "16".to_owned());
+    assert!(matches!(outcome(&group, &never_started).steps[..], [Step::Apply(_), ..]));
     group.spec.config.insert("databases".to_owned(), "64".to_owned());
     assert!(matches!(outcome(&group, &seen).steps[..], [Step::Apply(_), ..]));
 }
@@ -104,4 +107,17 @@ fn a_container_that_has_just_crashed_again_keeps_its_reason() {
     with_status(&mut seen, &replica, &status);
     let stalled = condition(&group, &seen, "Stalled");
     assert!(stalled.reason == "InstanceFails" && stalled.message.contains("runAsUser"), "{stalled:?}");
+}
+
+#[test]
+fn the_claim_of_the_last_primary_is_offered_for_deletion_only_if_another_instance_has_data() {
+    let (group, mut seen, [primary, replica]) = at_rest();
+    let annotations = seen.service.as_mut().unwrap().metadata.annotations.get_or_insert_default();
+    annotations.insert("vedette.dev/wait-for-last-primary".to_owned(), "yes".to_owned());
+    let waiting = json!({"name": "redis", "state": {"waiting": {"reason": "ErrImagePull"}}});
+    with_status(&mut seen, &primary, &json!({"containerStatuses": [waiting]}));
+    for used_databases in [0, 1] {
+        report(&mut seen, &replica).used_databases = used_databases;
+        assert_eq!(condition(&group, &seen, "Stalled").message.contains("delete pvc"), used_databases > 0);
+    }
 }

@@ -269,6 +269,12 @@ fn a_server_of_another_program_restarts_in_place_only_if_the_next_one_finds_its_
         report(&mut seen, &primary).settings.insert(name.to_owned(), value.to_owned());
         assert!(!can_restart(&group, &seen), "{name}");
     }
+    let mut on_a_folder = seen.clone();
+    on_a_folder
+        .claims
+        .iter_mut()
+        .for_each(|claim| claim.spec.as_mut().unwrap().volume_name = Some("folder".to_owned()));
+    assert!(!can_restart(&group, &on_a_folder), "the files may belong to root");
     let mut other_image = group.clone();
     other_image.spec.image = Some("redis:7".to_owned());
     assert!(!can_restart(&other_image, &seen));
