@@ -55,8 +55,13 @@ pub(super) async fn set(args: &SetArgs, terminal: &mut Terminal) -> Result<Exit,
         remedy: "Run this command again when they accept it.",
     };
     let is_once = check(&args.connect, &source.at, &change).await?;
+    let daemons = if is_once {
+        others(&facts).collect()
+    } else {
+        monitoring(&mut source, &facts, &args.connect).await?
+    };
     let quorum = value.parse().ok().filter(|_| name == "quorum");
-    if !accepts_quorum(quorum.unwrap_or(0), facts.daemons.len(), args.yes, terminal)? {
+    if !accepts_quorum(quorum.unwrap_or(0), daemons.len() + 1, args.yes, terminal)? {
         return Ok(Exit::Found);
     }
     if is_once {
@@ -64,7 +69,7 @@ pub(super) async fn set(args: &SetArgs, terminal: &mut Terminal) -> Result<Exit,
             Change { done: format!("{} in the group's Service, for all members", change.done), ..change };
         return apply(&args.connect, &source.at, &BTreeSet::new(), &change, terminal).await;
     }
-    apply(&args.connect, &source.at, &others(&facts).collect(), &change, terminal).await
+    apply(&args.connect, &source.at, &daemons, &change, terminal).await
 }
 
 pub(super) async fn add(args: &AddArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
@@ -137,12 +142,41 @@ pub(super) async fn remove(args: &RemoveArgs, terminal: &mut Terminal) -> Result
             return Ok(Exit::Found);
         }
     }
-    apply(&args.connect, &source.at, &others(&facts).collect(), &change, terminal).await
+    let daemons = monitoring(&mut source, &facts, &args.connect).await?;
+    apply(&args.connect, &source.at, &daemons, &change, terminal).await
 }
 
 /// The addresses of the other daemons. One that is down for the first daemon may still answer this command.
 fn others(facts: &Facts) -> impl Iterator<Item = String> {
     facts.daemons.iter().skip(1).map(|daemon| daemon.address.clone())
+}
+
+/// The other daemons that monitor the group. Daemons find each other through the data nodes, so with a wrong address
+/// or password they know each other only from other groups.
+async fn monitoring(
+    source: &mut Source,
+    facts: &Facts,
+    connect: &ConnectArgs,
+) -> Result<BTreeSet<String>, Failure> {
+    let mut daemons: BTreeSet<String> = others(facts).collect();
+    let all = source.explain(None).await?;
+    let further: BTreeSet<String> =
+        all.iter().flat_map(|one| others(&one.facts)).filter(|at| !daemons.contains(at)).collect();
+    let found = join_all(further.iter().map(|at| has_group(connect, at, facts))).await;
+    // A daemon that can't be asked is reported only if nothing is known about the group's daemons.
+    let is_alone = daemons.is_empty();
+    daemons
+        .extend(further.into_iter().zip(found).filter(|(_, has)| has.unwrap_or(is_alone)).map(|(at, _)| at));
+    Ok(daemons)
+}
+
+/// Whether a daemon has a group with this name and primary. `None` if it can't be asked.
+async fn has_group(connect: &ConnectArgs, at: &str, facts: &Facts) -> Option<bool> {
+    let connect = ConnectArgs { at: Some(address(at).ok()?), ..connect.clone() };
+    let reply =
+        connect.client().ok()?.ask(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", &facts.group]).await.ok()?;
+    let Some([host, port]) = reply.elements() else { return Some(false) };
+    Some(with_port(host.text()?, port.text()?) == facts.primary.address)
 }
 
 fn is_loopback(host: &str) -> bool {
