@@ -11,8 +11,8 @@ use super::args::ConnectArgs;
 use super::change_args::{AddArgs, RemoveArgs, SetArgs};
 use super::confirm::confirmed;
 use super::source::Source;
-use super::table::Terminal;
-use super::{Exit, Failure, printable};
+use super::table::{Terminal, printable};
+use super::{Exit, Failure};
 use crate::agent::options::address;
 use crate::files::{self, LARGEST_SECRET};
 use crate::link::client::{Client, Error};
@@ -88,9 +88,9 @@ pub(super) async fn add(args: &AddArgs, terminal: &mut Terminal) -> Result<Exit,
     let (host, port) = (args.primary.0.as_str(), args.primary.1.to_string());
     let is_remote = |at: &&String| address(at).is_ok_and(|(host, _)| !is_loopback(&host));
     if let Some(remote) = daemons.iter().find(is_remote).filter(|_| is_loopback(host)) {
-        return Err(Failure::Usage(printable(&format!(
+        return Err(Failure::Usage(format!(
             "'{host}' would be another host for the daemon {remote}: give an address that all daemons reach"
-        ))));
+        )));
     }
     let count = daemons.len() + 1;
     let quorum = args.quorum.map_or(count / 2 + 1, usize::from);
@@ -214,7 +214,7 @@ fn accepts_quorum(
 /// Asks the first daemon whether the change would last. Returns whether that daemon makes it for all.
 async fn check(connect: &ConnectArgs, at: &str, change: &Change<'_>) -> Result<bool, Failure> {
     let checked = check_set(&mut connect.patient_client()?, change).await;
-    checked.map_err(|error| Failure::Refused(printable(&format!("{at}: {}", change.reason(&error)))))
+    checked.map_err(|error| Failure::Refused(format!("{at}: {}", change.reason(&error))))
 }
 
 async fn check_set(client: &mut Client, change: &Change<'_>) -> Result<bool, Error> {
@@ -234,13 +234,13 @@ async fn apply(
 ) -> Result<Exit, Failure> {
     if let Err(why) = send(connect, first, change).await {
         let rest = if others.is_empty() { "" } else { ". The other daemons were not changed" };
-        return Err(Failure::Refused(printable(&format!("{first}: {why}{rest}"))));
+        return Err(Failure::Refused(format!("{first}: {why}{rest}")));
     }
-    terminal.paragraph("", &printable(&format!("{first}: {}", change.done)))?;
+    terminal.paragraph("", &format!("{first}: {}", change.done))?;
     let results = join_all(others.iter().map(|at| send(connect, at, change))).await;
     for (at, result) in others.iter().zip(&results) {
         let text = result.as_ref().map_or_else(|why| format!("NOT DONE, {why}"), |()| change.done.clone());
-        terminal.paragraph("", &printable(&format!("{at}: {text}")))?;
+        terminal.paragraph("", &format!("{at}: {text}"))?;
     }
     let failed = results.iter().filter(|result| result.is_err()).count();
     if failed == 0 {

@@ -164,11 +164,6 @@ async fn execute(command: &Command) -> Result<Exit, Failure> {
     }
 }
 
-/// A text with parts from a daemon, without the characters that control a terminal.
-fn printable(text: &str) -> String {
-    text.replace(char::is_control, " ")
-}
-
 /// Limits the time of a whole command.
 async fn within<T>(
     seconds: u64,

@@ -4,7 +4,7 @@ use super::args::ConnectArgs;
 use super::change_args::{PauseArgs, ResumeArgs};
 use super::source::Source;
 use super::table::Terminal;
-use super::{Exit, Failure, printable};
+use super::{Exit, Failure};
 use crate::link::client::Error;
 use crate::types::explanation::span;
 use crate::types::maintenance::{DEFAULT_PAUSE, Missed, is_unknown_subcommand};
@@ -16,7 +16,7 @@ pub(super) async fn pause(args: &PauseArgs, terminal: &mut Terminal) -> Result<E
     let missed =
         send(&args.connect, &source.at, &["SENTINEL", "PAUSE", &args.group, &millis.to_string()]).await?;
     let text = format!("'{}' is paused for {}: no automatic failover begins.", args.group, span(millis));
-    terminal.paragraph("", &printable(&text))?;
+    terminal.paragraph("", &text)?;
     let effect = "The pause holds nevertheless, because a failover needs the vote of a paused daemon. The others \
                   receive the pause when they are back.";
     report(&missed, effect, terminal)?;
@@ -31,7 +31,7 @@ pub(super) async fn resume(args: &ResumeArgs, terminal: &mut Terminal) -> Result
     let mut source = Source::new(&args.connect)?;
     source.explain_one(&args.group).await?;
     let missed = send(&args.connect, &source.at, &["SENTINEL", "RESUME", &args.group]).await?;
-    terminal.paragraph("", &printable(&format!("Automatic failovers of '{}' are on.", args.group)))?;
+    terminal.paragraph("", &format!("Automatic failovers of '{}' are on.", args.group))?;
     report(&missed, "A majority has confirmed it. The others follow when they are back.", terminal)?;
     Ok(Exit::Done)
 }
@@ -44,7 +44,7 @@ async fn send(connect: &ConnectArgs, at: &str, words: &[&str]) -> Result<Vec<Mis
             "{at} is a genuine Sentinel or an older vedette, and has no pause. Nothing was changed"
         ))),
         Err(Error::Refused(text)) => {
-            Err(Failure::Refused(printable(&format!("{at} refuses: {}", text.trim_start_matches("ERR ")))))
+            Err(Failure::Refused(format!("{at} refuses: {}", text.trim_start_matches("ERR "))))
         }
         Err(Error::Silent(error)) => {
             Err(Failure::Timeout(format!("{at} did not reply: {error}. 'vedette status' shows the result")))
@@ -54,7 +54,7 @@ async fn send(connect: &ConnectArgs, at: &str, words: &[&str]) -> Result<Vec<Mis
 
 fn report(missed: &[Missed], effect: &str, terminal: &mut Terminal) -> Result<(), Failure> {
     for Missed { address, why } in missed {
-        terminal.paragraph("", &printable(&format!("Not confirmed by {address}: {why}.")))?;
+        terminal.paragraph("", &format!("Not confirmed by {address}: {why}."))?;
     }
     if !missed.is_empty() {
         terminal.paragraph("", effect)?;

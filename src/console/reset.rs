@@ -45,6 +45,7 @@ async fn forget(source: &mut Source, args: &ResetArgs) -> Result<String, Failure
 }
 
 fn by_hand(group: &str) -> String {
+    let group = crate::types::explanation::shell_word(group);
     format!(
         "this Sentinel can only forget everything about a group. Run 'redis-cli -p 26379 sentinel reset {group}' on \
          each Sentinel, one after the other, and wait 30 s in between"

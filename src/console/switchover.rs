@@ -8,8 +8,8 @@ use super::args::SwitchoverArgs;
 use super::confirm::confirmed;
 use super::source::Source;
 use super::table::Terminal;
-use super::{Exit, Failure, printable, within};
-use crate::types::explanation::{Activity, Explanation, Facts, millis, size};
+use super::{Exit, Failure, within};
+use crate::types::explanation::{Activity, Explanation, Facts, millis, shell_word, size};
 use crate::types::history::FailoverRecord;
 use crate::types::maintenance::{NO_WRITE_PAUSE, is_unknown_subcommand};
 
@@ -35,9 +35,9 @@ pub(super) async fn run(args: &SwitchoverArgs, terminal: &mut Terminal) -> Resul
     let loss = if is_up { unheld_writes(&mut source, facts).await? } else { None };
     // A genuine Sentinel never holds back writes, and scripts rely on this command there. It gets only the warning.
     if let Some(why) = loss.as_ref().filter(|_| !args.accept_loss && !source.is_genuine) {
-        return Err(Failure::Refused(printable(&format!(
+        return Err(Failure::Refused(format!(
             "{why}, so the last writes would be lost. Nothing was changed. --accept-loss switches over nevertheless"
-        ))));
+        )));
     }
     announce(facts, to, loss.as_deref(), args, terminal)?;
     if source.is_genuine && !args.reason.is_empty() {
@@ -80,7 +80,7 @@ fn check(facts: &Facts, to: Option<&str>, args: &SwitchoverArgs) -> Result<(), F
         let hint = if could_lose {
             "--accept-loss promotes it nevertheless".to_owned()
         } else {
-            format!("'vedette explain {group}' says what helps")
+            format!("vedette explain {} says what helps", shell_word(group))
         };
         return Err(Failure::Refused(format!("no replica can be promoted: {why} {hint}")));
     }
@@ -89,7 +89,8 @@ fn check(facts: &Facts, to: Option<&str>, args: &SwitchoverArgs) -> Result<(), F
         let is_stuck = facts.paused.is_some() && facts.activity == Activity::Watching;
         let hint = if is_stuck { ". --accept-loss replaces a primary that is down" } else { "" };
         return Err(Failure::Refused(format!(
-            "'{group}' is not ready for a switchover: see 'vedette status {group}'{hint}"
+            "'{group}' is not ready for a switchover: see vedette status {}{hint}",
+            shell_word(group)
         )));
     }
     Ok(())
@@ -124,7 +125,7 @@ fn announce(
     let behind = next.and_then(|next| next.behind);
     let behind = behind.map_or_else(String::new, |behind| format!(" ({} behind)", size(behind)));
     let to = to.unwrap_or("the replica that this Sentinel chooses");
-    terminal.line(&printable(&format!("{} -> {to}{behind}.", facts.primary.address)))?;
+    terminal.line(&format!("{} -> {to}{behind}.", facts.primary.address))?;
     let text = match loss {
         Some(why) => format!("{why}: the last writes can be lost."),
         None if !facts.writes.has_primary() => {
@@ -133,13 +134,13 @@ fn announce(
         None if args.accept_loss => "With --accept-loss the last writes can be lost.".to_owned(),
         None => "Writes wait 1 s at most. If the switchover needs longer, it is undone.".to_owned(),
     };
-    Ok(terminal.paragraph("", &printable(&text))?)
+    Ok(terminal.paragraph("", &text)?)
 }
 
 /// How to choose a replica if the Sentinel can't.
 fn by_hand(facts: &Facts, to: &str, accept_loss: bool) -> String {
     let (host, port) = to.rsplit_once(':').unwrap_or((to, "6379"));
-    let (group, quorum) = (&facts.group, facts.quorum);
+    let (group, quorum) = (shell_word(&facts.group), facts.quorum);
     if accept_loss {
         return format!(
             "this Sentinel promotes no replica that lacks writes. By hand: 'redis-cli -h {host} -p {port} replicaof \

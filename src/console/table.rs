@@ -168,7 +168,7 @@ pub(super) fn day(unix_ms: u64) -> String {
 }
 
 /// Writes as escapes what a terminal would interpret. Names and replies come from other programs.
-fn printable(text: &str) -> String {
+pub(super) fn printable(text: &str) -> String {
     let reorders = |letter| matches!(letter, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
     let show = |letter: char| {
         if letter.is_control() || reorders(letter) {
