@@ -40,7 +40,11 @@ async fn forget(source: &mut Source, args: &ResetArgs) -> Result<String, Failure
         Failure::Refused(format!("{} refuses: {why}", source.at))
     })?;
     let gone: Vec<&str> = reply.elements().unwrap_or_default().iter().filter_map(Reply::text).collect();
-    let what = if gone.is_empty() { "nothing: no member is gone".to_owned() } else { gone.join(", ") };
+    let what = if gone.is_empty() {
+        format!("nothing: no member is silent for {seconds} s (--gone-for)")
+    } else {
+        gone.join(", ")
+    };
     Ok(format!("{} forgot {what}", source.at))
 }
 

@@ -9,8 +9,8 @@ use super::source::Source;
 use crate::protocol::info::{Info, fields};
 use crate::protocol::resp::Reply;
 use crate::types::explanation::{
-    Access, Activity, Daemon, Explanation, Facts, Node, Obstacle, Preference, Replica, Server, WriteRefusal,
-    Writes,
+    Access, Activity, Daemon, Explanation, Facts, NoVote, Node, Obstacle, Preference, Replica, Server,
+    WriteRefusal, Writes,
 };
 use crate::types::text::with_port;
 
@@ -94,6 +94,9 @@ const NOW: u64 = 1 << 50;
 /// A Sentinel sends PING every second, and the reply takes milliseconds. If the last one is older than this, it is
 /// late.
 const LATE_REPLY: u64 = 2000;
+
+/// A Sentinel sends a hello every two seconds. If the last one is older than this, it doesn't monitor the group.
+const LATE_HELLO: u64 = 16_000;
 
 fn before(age: Option<u64>) -> Option<u64> {
     Some(NOW.saturating_sub(age?))
@@ -204,6 +207,8 @@ fn facts(
         reports_down: row.has_flag("master_down"),
         vote: None,
         other_primary: None,
+        cannot_vote: (row.number("last-hello-message") > Some(LATE_HELLO) && !row.has_flag("s_down"))
+            .then_some(NoVote::NoHello),
     };
     Facts {
         group: primary.text("name").to_owned(),

@@ -16,8 +16,8 @@ use super::state::instance::{Instance, Kind};
 use crate::protocol::info::Info;
 use crate::protocol::role::Role;
 use crate::types::explanation::{
-    Access, Activity, Daemon, Explanation, Facts, KubernetesNames, Node, Obstacle, Preference, Refusal,
-    Replica, Requested, Server, Uncounted, WriteRefusal, Writes,
+    Access, Activity, Daemon, Explanation, Facts, KubernetesNames, NoVote, Node, Obstacle, Preference,
+    Refusal, Replica, Requested, Server, Uncounted, WriteRefusal, Writes,
 };
 use crate::types::ids::GroupId;
 use crate::types::input::Secret;
@@ -32,6 +32,9 @@ const ERROR_VALIDITY: Duration = Duration::from_secs(5);
 
 /// How long a hello from another daemon with this daemon's id is reported. Hellos come every two seconds.
 const OWN_ID_VALIDITY: Duration = Duration::from_secs(10);
+
+/// A daemon that has left out this many hellos doesn't monitor the group.
+const MISSED_HELLOS: u32 = 8;
 
 /// A new daemon is asked for its id, and replies within this time.
 const UNANSWERED_FOR: Duration = Duration::from_secs(5);
@@ -185,6 +188,15 @@ fn writes(group: &Group, no_route: Option<WriteRefusal>, cx: &Context<'_>) -> Wr
         return Writes::Yes { since: Some(state_at.as_millis()), exact: true };
     }
     let Some(data) = current.data() else { return Writes::Unknown };
+    // It counts as down after a while, but it still replies.
+    let replies = cx
+        .shared
+        .links
+        .get(current.link)
+        .is_some_and(|link| link.was_ok && cx.now.since(link.ok_at) < ERROR_VALIDITY);
+    if current.is_down() && replies && data.role == Role::Replica {
+        return Writes::NotPrimary;
+    }
     if current.is_down() || group.down_evidence.is_some() || silent_since(current, cx).is_some() {
         return Writes::Down { since: last_reply(current, cx) };
     }
@@ -308,6 +320,17 @@ fn own_address(group: &Group, cx: &Context<'_>) -> String {
     with_port(&host, port)
 }
 
+/// Why a daemon that answers PING takes no part in a failover of this group.
+fn why_no_vote(group: &Group, instance: &Instance, cx: &Context<'_>) -> Option<NoVote> {
+    let peer = instance.peer().filter(|_| !instance.is_down())?;
+    if peer.refused_at.is_some_and(|at| cx.now.since(at) < ERROR_VALIDITY) {
+        return Some(NoVote::Refuses);
+    }
+    let silence = cx.now.since(instance.last_up_at.map_or(peer.hello_at, |at| at.max(peer.hello_at)));
+    let is_expected = group.duties.publish_hellos && !cx.shared.tilt.active();
+    (is_expected && silence > cx.shared.periods.publish_period() * MISSED_HELLOS).then_some(NoVote::NoHello)
+}
+
 fn daemons(group: &Group, cx: &Context<'_>) -> Vec<Daemon> {
     let ballots = group.peers.values().filter_map(|peer| Some(&peer.peer()?.ballot));
     let latest = ballots.chain([&group.ballot]).map(|ballot| ballot.epoch).max().unwrap_or_default();
@@ -321,6 +344,7 @@ fn daemons(group: &Group, cx: &Context<'_>) -> Vec<Daemon> {
         reports_down: group.primary.is_down(),
         vote: vote(&group.ballot),
         other_primary: None,
+        cannot_vote: None,
     };
     let peer = |peer: &Instance| Daemon {
         address: shown(&peer.address, cx),
@@ -328,6 +352,7 @@ fn daemons(group: &Group, cx: &Context<'_>) -> Vec<Daemon> {
         down: peer.is_down(),
         last_reply: last_reply(peer, cx),
         ping_us: ping_us(peer, cx),
+        cannot_vote: why_no_vote(group, peer, cx),
         reports_down: peer.peer().is_some_and(|peer| peer.reports_down),
         vote: peer.peer().and_then(|peer| vote(&peer.ballot)),
         other_primary: peer

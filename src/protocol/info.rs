@@ -157,7 +157,7 @@ impl<'a> Info<'a> {
                     info.refused_for_replicas = value.trim_start_matches("count=").parse().unwrap_or(0);
                 }
                 "errorstat_OOM" => {
-                    info.refused_for_memory = value.trim_start_matches("count=").parse().unwrap_or(0)
+                    info.refused_for_memory = value.trim_start_matches("count=").parse().unwrap_or(0);
                 }
                 "maxmemory" => info.memory.limit = value.parse().unwrap_or(0),
                 "maxmemory_policy" => info.memory.policy = value,

@@ -163,6 +163,9 @@ pub(crate) fn ask_peers(group: &mut Group, about: Option<(u64, String)>, cx: &mu
 
 /// A peer's reply. A malformed one is ignored.
 pub(crate) fn on_reply(group: &mut Group, which: &InstanceRef, reply: &Reply, cx: &mut Context<'_>) {
+    if let Some(peer) = group.get_mut(which).and_then(Instance::peer_mut) {
+        peer.refused_at = matches!(reply, Reply::Error(_)).then_some(cx.now);
+    }
     let Some([Reply::Int(down), leader, Reply::Int(epoch)]) = reply.elements() else { return };
     let (Reply::Bulk(leader), Ok(epoch)) = (leader, u64::try_from(*epoch)) else { return };
     let leader = String::from_utf8_lossy(leader).into_owned();

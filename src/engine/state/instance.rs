@@ -235,6 +235,8 @@ pub(crate) struct Peer {
     /// When it last answered, and when it was last asked, for its opinion.
     pub(crate) answered_at: Option<Time>,
     pub(crate) asked_at: Option<Time>,
+    /// When it last answered that request with an error.
+    pub(crate) refused_at: Option<Time>,
     /// It is to be asked before the regular period is over.
     pub(crate) urgent: bool,
     /// The last vote that it reports.
@@ -262,6 +264,7 @@ impl Peer {
             reports_down: false,
             answered_at: None,
             asked_at: None,
+            refused_at: None,
             urgent: false,
             ballot: Ballot::restored(0),
             pause_serial: 0,

@@ -36,7 +36,7 @@ pub(super) fn unreachable(facts: &Facts) -> Verdict {
             "Set replica-announce-ip and replica-announce-port on each replica to the address that all hosts reach.",
         );
     }
-    let never_replied = |node: &Node| node.down && node.last_reply.is_none();
+    let never_replied = |node: &Node| node.down && node.last_reply.is_none() && !node.replies_with_errors;
     if let Some(replica) = facts.replicas.iter().find(|one| one.online && never_replied(&one.node)) {
         let at = &replica.node.address;
         return advice(

@@ -328,6 +328,8 @@ fn watching(facts: &Facts) -> Answer {
         "the replicas refuse SLAVEOF"
     } else if up < facts.votes_needed() {
         "too few daemons are up"
+    } else if !facts.has_quorum() {
+        "too few daemons can vote"
     } else {
         "the daemons disagree"
     };

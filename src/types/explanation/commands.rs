@@ -6,6 +6,7 @@ use std::fmt::Write as _;
 use serde::{Deserialize, Serialize};
 
 use super::facts::{Facts, Node};
+use crate::protocol::glob;
 
 /// How the data nodes and the daemons are reached. It contains no secret.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -211,9 +212,7 @@ impl Facts {
 
     /// Makes genuine Sentinels forget what is gone. Each needs some seconds to find the others again.
     pub(super) fn reset_sentinels(&self) -> String {
-        // The argument is a pattern.
-        let escape = |letter: char| "*?[]\\".contains(letter).then_some('\\').into_iter().chain([letter]);
-        let pattern: String = self.group.chars().flat_map(escape).collect();
+        let pattern = glob::escape(&self.group);
         let resets = self.on_daemons(&["sentinel", "reset", &pattern]).join(" &&\nsleep 30 &&\n");
         chain(self.daemon_login().into_iter().chain([resets]))
     }

@@ -366,6 +366,20 @@ pub struct Daemon {
     /// The primary that its hellos keep naming, as `host:port`. Absent if both daemons report the same primary.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub other_primary: Option<String>,
+    /// Why it takes no part in a failover, although it is up. Absent if it does.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cannot_vote: Option<NoVote>,
+}
+
+/// Why a daemon that is up doesn't vote.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum NoVote {
+    /// It sends no hello about the group, so it probably doesn't monitor it.
+    NoHello,
+    /// It has just refused the request for its opinion.
+    Refuses,
 }
 
 /// A daemon that sends hellos about the group, but is not counted.
@@ -397,6 +411,11 @@ impl Facts {
         counted.max_by_key(|(_, count)| *count).filter(|(_, count)| *count >= self.majority)
     }
 
+    /// The daemons that are up, and take part in a failover.
+    pub(super) fn voters(&self) -> impl Iterator<Item = &Daemon> {
+        self.daemons.iter().filter(|daemon| !daemon.down && daemon.cannot_vote.is_none())
+    }
+
     /// Votes that a failover needs.
     #[must_use]
     pub fn votes_needed(&self) -> usize {
@@ -426,7 +445,7 @@ impl Facts {
     /// Whether a failover would work now.
     #[must_use]
     pub fn could_fail_over(&self) -> bool {
-        let voters = self.daemons.iter().filter(|daemon| !daemon.down && daemon.other_primary.is_none());
+        let voters = self.voters().filter(|daemon| daemon.other_primary.is_none());
         self.problems.is_empty()
             && self.paused.is_none()
             && voters.count() >= self.votes_needed()

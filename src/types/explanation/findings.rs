@@ -170,14 +170,23 @@ fn quorum(facts: &Facts) -> Verdict {
     }
     let missing = facts.missing_daemons();
     let (remedy, short) = if facts.api_problem().is_some() || facts.daemons_up() >= facts.votes_needed() {
-        ("Repair this first.".to_owned(), format!("Repair {}", facts.group))
+        let repair = facts
+            .without_vote()
+            .filter(|_| facts.problems.is_empty())
+            .map(|(what, _)| (format!("{what}."), what));
+        repair.unwrap_or_else(|| ("Repair this first.".to_owned(), format!("Repair {}", facts.group)))
     } else if facts.votes_needed() > facts.daemons.len() {
         (
             format!("Start more daemons, or lower the quorum of {}.", facts.group),
             "Start more daemons".to_owned(),
         )
     } else {
-        (format!("Start {missing} again."), format!("Start a missing daemon: {missing}"))
+        (
+            format!(
+                "Start {missing} again. To forget daemons that are gone for good, use vedette reset --stale."
+            ),
+            format!("Start a missing daemon: {missing}"),
+        )
     };
     let (why, command) =
         (format!("{}.", facts.why_no_quorum()), facts.kubectl(&["get", "pods", "-o", "wide"]));

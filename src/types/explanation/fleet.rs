@@ -207,7 +207,7 @@ fn advice(rows: &[Row]) -> Answer {
         let title = Text::new(format!("Look at {}", row.group));
         return Answer { tone: Tone::Warning, title, detail: action.clone(), line };
     }
-    if first(Status::FailingOver).is_some() {
+    if first(Status::FailingOver).or_else(|| first(Status::Unknown)).is_some() {
         let detail = Text::new("vedette tries again if a failover fails.");
         return Answer {
             tone: Tone::Plain,

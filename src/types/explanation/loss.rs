@@ -89,7 +89,7 @@ impl Facts {
     #[must_use]
     pub fn without(&self, lost: &Lost) -> Aftermath {
         let next: Option<&Replica> = self.fit().find(|replica| !lost.takes_node(&replica.node.address));
-        let remaining = self.daemons.iter().filter(|daemon| !daemon.down && daemon.other_primary.is_none());
+        let remaining = self.voters().filter(|daemon| daemon.other_primary.is_none());
         let remaining = remaining.filter(|daemon| !lost.takes_daemon(&daemon.address, &daemon.id)).count();
         let (known, needed, name) = (self.daemons.len(), self.votes_needed(), lost.name());
         let daemons = format!("{remaining} of {known} daemons remain, {needed} are needed.");

@@ -28,6 +28,7 @@ pub use self::answers::{Answer, Tone};
 pub(crate) use self::commands::shell_word;
 pub(crate) use self::commands::{Access, KubernetesNames};
 pub use self::commands::{daemon_cli_at, redis_cli};
+pub(crate) use self::facts::NoVote;
 pub use self::facts::{
     Activity, Daemon, Facts, Node, Obstacle, Preference, Replica, Requested, Server, Uncounted,
 };

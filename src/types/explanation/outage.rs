@@ -1,6 +1,6 @@
 //! Why a group whose primary doesn't work for this daemon won't get a new one by itself.
 
-use super::facts::{Activity, Daemon, Facts, Writes};
+use super::facts::{Activity, Daemon, Facts, NoVote, Writes};
 
 /// The other daemons and the replicas have answered this long after the primary went down, in milliseconds.
 const ANSWERED_AFTER: u64 = 3_000;
@@ -73,7 +73,10 @@ impl Facts {
             || has_answers && lacks_replica && !is_chosen
         {
             Some(Outage::NoReplica)
-        } else if self.paused.is_some() && is_needed && self.activity == Activity::Watching {
+        } else if self.paused.is_some()
+            && (is_needed || self.writes == Writes::NotPrimary)
+            && self.activity == Activity::Watching
+        {
             Some(Outage::Paused)
         } else {
             (down_for >= OVERDUE_AFTER).then_some(Outage::Overdue)
@@ -86,7 +89,7 @@ impl Facts {
 
     /// Whether enough daemons are up for a failover, and nothing keeps them from coordinating it.
     pub(super) fn has_quorum(&self) -> bool {
-        self.daemons_up() >= self.votes_needed() && self.problems.is_empty()
+        self.voters().count() >= self.votes_needed() && self.problems.is_empty()
     }
 
     /// The daemons that are up, and for which the primary is down.
@@ -96,7 +99,7 @@ impl Facts {
 
     /// The other daemons that are up, and for which the primary isn't down.
     pub(super) fn dissenters(&self) -> impl Iterator<Item = &Daemon> {
-        self.daemons.iter().skip(1).filter(|daemon| !daemon.down && !daemon.reports_down)
+        self.voters().skip(1).filter(|daemon| !daemon.reports_down)
     }
 
     /// The replicas that have received data from the primary since it stopped replying to this daemon.
@@ -130,6 +133,12 @@ impl Facts {
         if let Some(problem) = self.api_problem().or_else(|| self.problems.first().filter(|_| up >= needed)) {
             return problem.clone();
         }
+        if let Some((_, why)) = self.without_vote() {
+            return format!(
+                "{} of {known} daemons can vote; {needed} are needed. {why}",
+                self.voters().count()
+            );
+        }
         if up >= needed {
             let agree = self.daemons_agreeing();
             let others = addresses(self.dissenters());
@@ -146,6 +155,22 @@ impl Facts {
                 format!("{up} of {known} daemons are up; {needed} are needed. No reply from {missing}")
             }
         }
+    }
+
+    /// What to do about the daemons that are up and don't vote, and why. Both without a full stop.
+    pub(super) fn without_vote(&self) -> Option<(String, String)> {
+        let reason = self.daemons.iter().find_map(|daemon| daemon.cannot_vote)?;
+        let all = addresses(self.daemons.iter().filter(|daemon| daemon.cannot_vote == Some(reason)));
+        Some(match reason {
+            NoVote::NoHello => (
+                format!("Let {all} monitor {} again, by vedette add", self.group),
+                format!("No hello about this group comes from {all}"),
+            ),
+            NoVote::Refuses => (
+                format!("Give the daemons' user the right +sentinel|is-master-down-by-addr on {all}"),
+                format!("SENTINEL IS-MASTER-DOWN-BY-ADDR is refused by {all}"),
+            ),
+        })
     }
 
     pub(super) fn api_problem(&self) -> Option<&String> {

@@ -82,9 +82,8 @@ pub(super) fn remedies(facts: &Facts) -> Vec<Remedy> {
         }
         Some(Outage::Overdue) => {
             let because = "No failover has succeeded, and this daemon doesn't know why.";
-            let text = "Compare what the daemons see, and read their logs.";
-            let compare =
-                Remedy::new("Compare the daemons".to_owned(), because, text).by(facts.vedette("doctor", &[]));
+            let text = "Ask the other daemons, with --at, and read their logs.";
+            let compare = Remedy::new("Compare the daemons".to_owned(), because, text);
             [compare].into_iter().chain(forced()).collect()
         }
     };
@@ -104,7 +103,13 @@ fn for_refused_writes(facts: &Facts, cause: &WriteRefusal) -> Vec<Remedy> {
             } else {
                 "Raise maxmemory on each data node, if the hosts have room, or delete keys. A failover doesn't help."
             };
-            vec![Remedy::new("Raise maxmemory, or delete keys".to_owned(), because, text)]
+            let remedy = Remedy::new("Raise maxmemory, or delete keys".to_owned(), because, text);
+            vec![Remedy { loss: "No loss, apart from the keys that you delete".to_owned(), ..remedy }]
+        }
+        WriteRefusal::Replicas { .. } if facts.daemons_up() < facts.majority => {
+            let text = "Repair the network of this host, and ask another daemon. Don't allow writes here: the others have \
+                        probably chosen another primary, and these writes would be lost.";
+            vec![Remedy::new("Check this daemon's network, and ask another daemon".to_owned(), because, text)]
         }
         WriteRefusal::Replicas { .. } => {
             let text = "Start the replicas again, or repair their links to the primary.";
@@ -169,10 +174,12 @@ fn restore_quorum(facts: &Facts) -> Remedy {
     let remedy = if facts.api_problem().is_some() {
         let text = "Check the API server, and the network to it. No role changes without it.";
         Remedy::new("Restore the connection to the API server".to_owned(), because, text)
-    } else if facts.daemons_up() >= facts.votes_needed() && facts.problems.is_empty() {
-        let text =
-            "Compare the daemons: they should have the same primary and the same down-after-milliseconds.";
-        return Remedy::new("Compare the daemons".to_owned(), because, text).by(facts.vedette("doctor", &[]));
+    } else if let Some((what, _)) = facts.without_vote() {
+        Remedy::new(what.clone(), because, format!("{what}. A failover then follows."))
+    } else if facts.has_quorum() {
+        let text = "Ask the other daemons, with --at. All should name the same primary, and have the same \
+                    down-after-milliseconds.";
+        Remedy::new("Compare the daemons".to_owned(), because, text)
     } else if missing.is_empty() {
         Remedy::new(
             "Restore the quorum".to_owned(),

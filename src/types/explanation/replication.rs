@@ -67,7 +67,12 @@ pub(super) fn replication(facts: &Facts) -> Verdict {
 /// What to do about the first replica or daemon that is down, and why. Neither comes back by anything that vedette does.
 pub(super) fn missing_member(facts: &Facts) -> Option<(String, String)> {
     let Some(replica) = facts.replicas.iter().find(|replica| replica.node.down) else {
-        let Some(daemon) = facts.daemons.iter().find(|daemon| daemon.down) else { return missing_pod(facts) };
+        let Some(daemon) = facts.daemons.iter().find(|daemon| daemon.down) else {
+            return facts
+                .without_vote()
+                .map(|(what, why)| (what, format!("{why}.")))
+                .or_else(|| missing_pod(facts));
+        };
         let why = format!(
             "It doesn't reply to this daemon. {} of {} daemons are up.",
             facts.daemons_up(),
@@ -78,6 +83,8 @@ pub(super) fn missing_member(facts: &Facts) -> Option<(String, String)> {
     let (at, copies) = (&replica.node.address, facts.nodes_up().len());
     let what = if replica.node.refuses_login {
         format!("Give {at} the password of the other data nodes")
+    } else if replica.node.replies_with_errors {
+        format!("See why {at} answers PING with an error, such as MISCONF for a failed save")
     } else {
         format!("Start {at} again, or check the network to it")
     };

@@ -65,16 +65,13 @@ impl Facts {
     /// The remedy for a primary that takes writes while it is cut off: a sentence, and the command.
     pub(crate) fn guard_writes(&self) -> (String, String) {
         let price = "Then no write is possible while no replica is in sync.";
+        let is_operators = self.primary.server.is_of_operator();
         // After a failover the new primary needs a replica, too.
         if self.replicas.iter().filter(|replica| replica.linked && !replica.node.down).count() < 2 {
-            return (
-                format!(
-                    "Run two replicas, and then set min-replicas-to-write to 1 (spec.failover.minReplicas in a RedisGroup). {price}"
-                ),
-                String::new(),
-            );
+            let setting = if is_operators { "spec.failover.minReplicas" } else { "min-replicas-to-write" };
+            return (format!("When two replicas are in sync, set {setting} to 1. {price}"), String::new());
         }
-        if self.primary.server.is_of_operator() {
+        if is_operators {
             let text = "Set spec.failover.minReplicas of the RedisGroup to 1, or else min-replicas-to-write in redis.conf.";
             return (format!("{text} {price}"), String::new());
         }
@@ -108,7 +105,7 @@ pub(super) fn persistence(facts: &Facts) -> Verdict {
 }
 
 pub(super) fn cut_off_primary(facts: &Facts) -> Verdict {
-    match facts.primary.server.guards_writes {
+    match facts.primary.server.guards_writes.filter(|_| !facts.writes.lacks_primary()) {
         None => Verdict::NotChecked,
         Some(true) => Verdict::Passed,
         Some(false) => advice_with(

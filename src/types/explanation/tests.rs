@@ -29,6 +29,7 @@ fn healthy() -> Facts {
         reports_down: false,
         vote: None,
         other_primary: None,
+        cannot_vote: None,
     };
     let server = Server {
         guards_writes: Some(true),
@@ -112,6 +113,49 @@ fn the_remedy_with_the_least_loss_comes_first() {
             ("vedette switchover orders --to 10.0.2.1:6379 --accept-loss --yes --at 10.0.1.10:26379", true)
         ]
     );
+}
+
+#[test]
+fn a_daemon_without_a_majority_does_not_advise_writes_without_replicas() {
+    let mut facts =
+        Facts { writes: Writes::Refused { cause: WriteRefusal::Replicas { good: 0 } }, ..healthy() };
+    let allows = |facts: &Facts| {
+        Explanation::new(facts.clone()).remedies.iter().any(|one| one.command.contains("to-write 0"))
+    };
+    assert!(allows(&facts));
+    facts.daemons[1..].iter_mut().for_each(|daemon| daemon.down = true);
+    assert!(!allows(&facts));
+}
+
+#[test]
+fn without_the_api_server_no_failover_is_offered_and_the_remedy_names_kubectl() {
+    let mut facts = Facts { writes: Writes::Down { since: Some(866_000) }, ..healthy() };
+    facts.problems =
+        ["Not enough Sentinels", "The API server's watch is interrupted"].map(str::to_owned).into();
+    facts.access.kubernetes =
+        Some(KubernetesNames { namespace: "shop".to_owned(), ..KubernetesNames::default() });
+    let explanation = Explanation::new(facts);
+    assert_eq!(lines(&explanation)[2], "restore the connection to the API server");
+    assert!(explanation.remedies.iter().all(|one| one.command.starts_with("kubectl -n shop get")));
+}
+
+#[test]
+fn a_daemon_that_is_alone_with_its_view_says_so() {
+    let mut facts = healthy();
+    facts.daemons[1..].iter_mut().for_each(|daemon| daemon.other_primary = Some("10.0.2.1:6379".to_owned()));
+    assert!(lines(&Explanation::new(facts))[0].ends_with("but 2 of 3 daemons name 10.0.2.1:6379"));
+    let mut facts = Facts {
+        writes: Writes::Down { since: Some(866_000) },
+        activity: Activity::Agreeing { agree: 1 },
+        ..healthy()
+    };
+    (facts.primary.down, facts.primary.down_since, facts.daemons[0].reports_down) =
+        (true, Some(871_000), true);
+    let explanation = Explanation::new(facts);
+    assert!(
+        lines(&explanation)[0].starts_with("unknown: 10.0.1.1:6379 doesn't reply to this daemon, but 2 of 2")
+    );
+    assert_eq!(explanation.status, Status::Unknown);
 }
 
 #[test]

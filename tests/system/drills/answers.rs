@@ -68,6 +68,22 @@ fn a_primary_that_is_missing_after_a_failover_is_named() {
 }
 
 #[test]
+fn daemons_that_are_up_but_do_not_vote_are_named() {
+    let mut group = Group::start();
+    group.set_period("publish-period", 200);
+    let (primary, port) = (group.primary_port(), group.sentinels[2].port());
+    group.sentinels[1].ok(&["ACL", "SETUSER", "default", "-sentinel|is-master-down-by-addr"]);
+    group.sentinels[2].ok(&["SENTINEL", "REMOVE", NAME]);
+    says(&group, ["yes", "watching", &format!("let 127.0.0.1:{port} monitor {NAME} again")]);
+    group.node(primary).kill();
+    says(&group, ["no", "unable to fail over: 1 of 3 daemons can vote", "give the daemons' user the right"]);
+    group.sentinels[1].ok(&["ACL", "SETUSER", "default", "+sentinel|is-master-down-by-addr"]);
+    eventually("a failover follows", || {
+        group.sentinels[0].address(NAME).is_some_and(|(_, port)| port != primary)
+    });
+}
+
+#[test]
 fn an_escape_sequence_from_a_sentinel_stays_off_the_terminal() {
     let head = vec![r#"sentinel monitor "e\x1b[31m" 127.0.0.1 1 2"#.to_owned()];
     let group = Spec { head, replicas: 0, programs: vec![Program::genuine()], ..Spec::default() }.start();
