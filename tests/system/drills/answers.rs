@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{console, paste, remedy, says, values};
 use crate::support::group::NAME;
-use crate::support::{Group, Program, Spec, eventually};
+use crate::support::{Group, Program, Spec, eventually, poll};
 
 #[test]
 fn refused_writes_and_a_broken_replication_are_reported() {
@@ -49,7 +49,14 @@ fn refused_writes_and_a_broken_replication_are_reported() {
     group.node(primary).call(&["CLIENT", "KILL", "TYPE", "replica"]);
     group.node(primary).call(&["SET", "key", &"x".repeat(3_000_000)]);
     says(&group, ["yes", "watching; a failover would lose", "repair the replication"]);
-    eventually("the size of the loss is named", || console(&group, "doctor").1.contains("3.0 MB"));
+    poll("the size of the loss is named", || {
+        let findings = values(&group, "doctor").to_string();
+        if findings.contains("lacks 3.0 MB") || findings.contains("lacks at least 3.0 MB") {
+            Ok(())
+        } else {
+            Err(findings)
+        }
+    });
 
     group.node(primary).set("min-replicas-to-write", "1");
     says(&group, [&format!("no: 127.0.0.1:{primary} has 0 replicas in sync"), "", "bring a replica back"]);
