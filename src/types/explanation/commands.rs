@@ -1,47 +1,10 @@
 //! The commands of remedies, written so that they work as pasted into a shell.
 
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use serde::{Deserialize, Serialize};
-
+use super::access::KubernetesNames;
 use super::facts::{Facts, Node};
 use crate::protocol::glob;
-
-/// How the data nodes and the daemons are reached. It contains no secret.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
-#[serde(default)]
-pub struct Access {
-    /// Whether the daemon sends the data nodes a password.
-    pub(crate) node_password: bool,
-    /// Whether it reads this password from a file.
-    pub(crate) password_file: bool,
-    /// Its user on the data nodes. Absent for the default user.
-    pub(crate) node_user: Option<String>,
-    /// Whether the daemons ask for a password.
-    pub(crate) daemon_password: bool,
-    /// With TLS: the files on the daemon's host, by the options of redis-cli that take them.
-    pub(crate) tls: Option<BTreeMap<String, String>>,
-    /// Absent unless the daemons are coordinated by Kubernetes Leases.
-    pub(crate) kubernetes: Option<KubernetesNames>,
-}
-
-/// The names of a group's objects on Kubernetes.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
-#[serde(default)]
-pub(crate) struct KubernetesNames {
-    pub(crate) namespace: String,
-    /// The Service whose annotations are the group's options. Absent for a group from the configuration file.
-    pub(crate) service: Option<String>,
-    /// The Pods of the data nodes, by `host:port`.
-    pub(crate) pods: BTreeMap<String, String>,
-    /// The Pods of the group that have no address.
-    pub(crate) pending_pods: Vec<String>,
-    /// How many members the fleet should have.
-    pub(crate) fleet_size: usize,
-}
 
 /// A text as one word for a shell. Characters that a terminal might interpret are written as escapes.
 pub(crate) fn shell_word(text: &str) -> String {

@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::commands::Access;
+use super::access::Access;
 use super::refusal::Refusal;
 use super::text::Moment;
 pub(super) use super::writes::{WriteRefusal, Writes};

@@ -1,6 +1,7 @@
 //! The explanation of a group: can clients write, what the daemon is doing, which replica would be promoted and
 //! why, and what helps. Web page, commands, API and notifications print it, and none of them concludes anything itself.
 
+mod access;
 mod addresses;
 mod answers;
 mod choice;
@@ -23,10 +24,10 @@ mod writes;
 
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::access::{Access, KubernetesNames};
 pub use self::answers::{Answer, Tone};
 #[cfg(feature = "daemon")]
 pub(crate) use self::commands::shell_word;
-pub(crate) use self::commands::{Access, KubernetesNames};
 pub use self::commands::{daemon_cli_at, redis_cli};
 pub(crate) use self::facts::NoVote;
 pub use self::facts::{
