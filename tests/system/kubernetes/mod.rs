@@ -8,6 +8,7 @@ mod controllers;
 mod failovers;
 mod labels;
 mod leases;
+mod maintenance;
 mod manifests;
 mod member_faults;
 mod migration;
