@@ -128,8 +128,23 @@ impl Documents {
 
     /// Replaces fields of an object's status by a merge patch.
     pub async fn patch_status(&self, id: &ObjectId, status: &Value, limit: Duration) -> Result<Value, Error> {
+        self.patch_status_of_version(id, None, status, limit).await
+    }
+
+    /// As [`Documents::patch_status`]. [`Failure::Conflict`] if the object no longer has this resourceVersion.
+    pub(crate) async fn patch_status_of_version(
+        &self,
+        id: &ObjectId,
+        version: Option<&str>,
+        status: &Value,
+        limit: Duration,
+    ) -> Result<Value, Error> {
         let params = PatchParams { field_manager: Some(self.manager.to_owned()), ..PatchParams::default() };
-        let patch = Patch::Merge(serde_json::json!({"status": status}));
+        let mut patch = serde_json::json!({"status": status});
+        if let Some(version) = version {
+            patch["metadata"] = serde_json::json!({"resourceVersion": version});
+        }
+        let patch = Patch::Merge(patch);
         let request = id.request().patch_subresource("status", &id.name, &params, &patch);
         self.send(id.call(Verb::Patch), request, limit).await
     }

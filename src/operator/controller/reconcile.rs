@@ -102,7 +102,9 @@ impl Operator {
         }
         let status = serde_json::to_value(new).unwrap_or_default();
         let id = group_id(group);
-        self.write(&id, self.documents.patch_status(&id, &status, LIMIT)).await?;
+        // The group may have been deleted and created again since it was read. The new one must not get this status.
+        let version = group.metadata.resource_version.as_deref();
+        self.write(&id, self.documents.patch_status_of_version(&id, version, &status, LIMIT)).await?;
         let reason = new.condition("Ready").map_or("", |ready| &ready.reason);
         self.notify(group, new).await;
         self.log_for_group(group, Level::Notice, &format!("wrote the status: {reason}, {} ready", new.ready));

@@ -61,8 +61,11 @@ impl<'s> Session<'s> {
                 [0, replicas].into_iter().for_each(|replicas| self.scale(replicas));
             }
             Edit::CreateAgain => {
+                let old = site.pods("cache");
                 site.delete("cache");
                 self.apply();
+                let is_old = site.pods("cache").iter().any(|pod| old.contains(pod));
+                assert!(!is_old, "Ready describes the deleted group");
             }
             Edit::MovePrimaryToLastPod => {
                 let (last, _) = site.pods("cache").pop().unwrap();
