@@ -327,7 +327,8 @@ fn why_no_vote(group: &Group, instance: &Instance, cx: &Context<'_>) -> Option<N
         return Some(NoVote::Refuses);
     }
     let silence = cx.now.since(instance.last_up_at.map_or(peer.hello_at, |at| at.max(peer.hello_at)));
-    let is_expected = group.duties.publish_hellos && !cx.shared.tilt.active();
+    // A daemon that reports the primary as down monitors the group, even if its hellos don't arrive.
+    let is_expected = group.duties.publish_hellos && !cx.shared.tilt.active() && !peer.reports_down;
     (is_expected && silence > cx.shared.periods.publish_period() * MISSED_HELLOS).then_some(NoVote::NoHello)
 }
 

@@ -22,11 +22,28 @@ fn the_replica_that_is_explained_is_the_one_that_is_promoted() {
         assert!(explanation.facts.could_fail_over());
         let first = &explanation.facts.replicas[0];
         assert_eq!((first.node.address.as_str(), first.preferred), ("127.0.0.1:6381", Some(preference)));
+        for (port, letter) in [(PEER_A, 'b'), (PEER_B, 'c')] {
+            world.receive_hello(&format!("127.0.0.1,{port},{},0,mymaster,127.0.0.1,{PRIMARY},0", id(letter)));
+        }
         world.peers_answer(&opinion(true, &id('a'), 1));
         world.kill(PRIMARY);
         world.until("+switch-master mymaster 127.0.0.1 6379 127.0.0.1 6381");
         assert_eq!(world.explain().status, Status::NewPrimary);
     }
+}
+
+#[test]
+fn the_remedy_for_forbidden_replicas_stays_during_an_attempt() {
+    let mut world = World::new(settings());
+    for port in [REPLICA_A, REPLICA_B] {
+        world.fake(port).priority = 0;
+    }
+    world.run(3_000);
+    // The other daemons agree, but give no vote, so the attempt lasts.
+    world.peers_answer(&opinion(true, "*", 0));
+    world.kill(PRIMARY);
+    world.until("+try-failover");
+    assert_eq!(world.explain().remedies[0].short, "Allow 127.0.0.1:6380 to be promoted");
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Why a group whose primary doesn't work for this daemon won't get a new one by itself.
 
-use super::facts::{Activity, Daemon, Facts, NoVote, Writes};
+use super::facts::{Activity, Daemon, Facts, NoVote, Obstacle, Writes};
 
 /// The other daemons and the replicas have answered this long after the primary went down, in milliseconds.
 const ANSWERED_AFTER: u64 = 3_000;
@@ -65,12 +65,15 @@ impl Facts {
             Activity::Promoting { .. } | Activity::Reconfiguring { .. } | Activity::Adopting { .. }
         );
         let lacks_replica = self.fit().next().is_none() || self.all_fit_refuse();
+        // No late reply changes this, so it holds during an attempt, too.
+        let is_forbidden =
+            self.replicas.iter().all(|replica| replica.obstacle == Some(Obstacle::PriorityZero));
         // A primary that loads its data may be waited for.
         let is_needed = self.primary.down || is_silent;
         if is_needed && !is_chosen && (!self.has_quorum() || has_answers && !is_agreed && self.is_asking()) {
             Some(Outage::NoQuorum)
         } else if matches!(self.activity, Activity::NoReplica { .. })
-            || has_answers && lacks_replica && !is_chosen
+            || (has_answers || is_agreed && is_forbidden) && lacks_replica && !is_chosen
         {
             Some(Outage::NoReplica)
         } else if self.paused.is_some()
