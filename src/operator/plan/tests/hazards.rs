@@ -19,7 +19,7 @@ fn a_group_with_volumes_keeps_its_number_of_databases() {
     assert_eq!(outcome(&group, &seen).steps, []);
     let mut never_started = seen.clone();
     report(&mut never_started, &primary).settings.insert("databases".to_owned(), "16".to_owned());
-    assert!(matches!(outcome(&group, &never_started).steps[..], [Step::Apply(_), ..]));
+    assert_eq!(condition(&group, &never_started, "Ready").status, "True");
     group.spec.config.insert("databases".to_owned(), "64".to_owned());
     assert!(matches!(outcome(&group, &seen).steps[..], [Step::Apply(_), ..]));
 }

@@ -158,6 +158,7 @@ const COVERED: &[(&str, &[&str])] = &[
             "redis_sentinel_master_last_ok_ping_reply_seconds",
             "redis_sentinel_simulate_failure_flags",
             "vedette_group_down_after_seconds",
+            "vedette_group_paused",
             "vedette_links",
             "vedette_link_attempts_total",
             "vedette_events_total",
@@ -259,6 +260,12 @@ fn metrics_of_groups_show_settings_and_state() {
     assert!(near(watched.value("vedette_events_total{event=\"+monitor\"}"), 2.0));
     watched.first().ok(&["SENTINEL", "REMOVE", "other"]);
     assert!(near(watched.value("redis_sentinel_masters"), 1.0));
+
+    for (words, shown) in [(&["PAUSE", NAME, "600000"][..], 1.0), (&["RESUME", NAME], 0.0)] {
+        let reply = watched.first().call(&[&["SENTINEL"], words].concat());
+        assert!(!reply.is_error(), "{reply:?}");
+        assert!(near(watched.of_group("vedette_group_paused"), shown), "{words:?}");
+    }
 
     for (option, value, name, shown) in [
         ("parallel-syncs", "4", "redis_sentinel_master_setting_parallel_syncs", 4.0),
