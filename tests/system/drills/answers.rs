@@ -79,7 +79,10 @@ fn daemons_that_are_up_but_do_not_vote_are_named() {
     let mut group = Group::start();
     group.set_period("publish-period", 200);
     let (primary, port) = (group.primary_port(), group.sentinels[2].port());
-    group.sentinels[1].ok(&["ACL", "SETUSER", "default", "-sentinel|is-master-down-by-addr"]);
+    // Both refuse: a daemon that gives no votes can still ask for them, and would lead the failover.
+    for sentinel in &mut group.sentinels[..2] {
+        sentinel.ok(&["ACL", "SETUSER", "default", "-sentinel|is-master-down-by-addr"]);
+    }
     group.sentinels[2].ok(&["SENTINEL", "REMOVE", NAME]);
     says(&group, ["yes", "watching", &format!("let 127.0.0.1:{port} monitor {NAME} again")]);
     group.node(primary).kill();
