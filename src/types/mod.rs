@@ -2,6 +2,7 @@
 //! objects.
 
 pub mod action;
+pub(crate) mod backup;
 pub mod explanation;
 pub mod history;
 pub mod ids;

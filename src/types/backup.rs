@@ -1,0 +1,79 @@
+//! What a backup command says about its work. It prints this with `--output json`, sends it to the daemons, and leaves
+//! it to the operator as the termination message of its Pod.
+
+use serde::{Deserialize, Serialize};
+
+/// Limit for a report as JSON, in bytes. Kubernetes cuts a longer termination message.
+pub(crate) const LARGEST_REPORT: usize = 4096;
+
+/// The result of one command. Readers ignore fields that they don't know.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Report {
+    pub(crate) command: Operation,
+    /// The group's name at the daemons.
+    pub(crate) group: String,
+    /// A folder or a URL. It never has a login.
+    pub(crate) store: String,
+    /// The group's name in the store.
+    pub(crate) stored_as: String,
+    /// When the command ended, in milliseconds since 1970.
+    pub(crate) ended_ms: u64,
+    /// Why the command failed.
+    pub(crate) error: Option<String>,
+    /// The snapshot that it took, verified or restored. With an error it is the one whose verification failed, or one
+    /// that was stored before a later step failed.
+    pub(crate) snapshot: Option<Summary>,
+    /// The number of keys in the snapshot before that one.
+    pub(crate) previous_keys: Option<u64>,
+    /// The name of the oldest snapshot that the store has now. Names sort by time.
+    pub(crate) oldest: Option<String>,
+}
+
+/// The commands that report.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Operation {
+    Take,
+    Verify,
+    Restore,
+}
+
+/// One snapshot.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Summary {
+    /// Such as `20270104T030000Z-7f3a`.
+    pub(crate) name: String,
+    /// The moment of its data, in milliseconds since 1970.
+    pub(crate) taken_ms: u64,
+    /// The server's count of keys at about that moment.
+    pub(crate) keys: u64,
+    /// The size of the RDB file.
+    pub(crate) bytes: u64,
+    /// Its size in the store.
+    pub(crate) stored_bytes: u64,
+    /// Such as `valkey 9.1.0`.
+    pub(crate) server: String,
+    pub(crate) encrypted: bool,
+    /// The latest verification. `None` if there was none.
+    pub(crate) verified: Option<Verified>,
+}
+
+/// One verification of a snapshot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Verified {
+    pub(crate) result: Verdict,
+    /// In milliseconds since 1970.
+    pub(crate) at_ms: u64,
+}
+
+/// What a verification has shown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Verdict {
+    /// The store returned the bytes that were written.
+    Checksum,
+    /// A server has loaded it, too.
+    Loaded,
+    /// It is missing or changed, and can't be restored.
+    Damaged,
+}
