@@ -41,6 +41,7 @@ pub enum Invocation {
 #[command(args_conflicts_with_subcommands = true, subcommand_precedence_over_arg = true)]
 #[command(
     override_usage = "vedette FILE [--DIRECTIVE VALUE...]... [-]\n       vedette status|watch|explain|doctor|history|switchover|reset [OPTIONS]\n       \
+                            vedette backup take|list|verify|prune [OPTIONS]\n       vedette restore [OPTIONS]\n       \
                             vedette init|demo|boot|ready|leave|operator|repair|man|completions [OPTIONS]\n       \
                             vedette -v|--version\n       vedette -h|--help"
 )]
@@ -158,7 +159,7 @@ pub fn parse(args: &[OsString], identity: Option<&OsStr>) -> Invocation {
         "--test-memory" | "--check-system" => {
             return refuse(&format!("{first} is an option of redis-server, and this is a Sentinel"));
         }
-        tool if has_tools(&name) && (Tool::NAMES.contains(&tool) || console::NAMES.contains(&tool)) => {
+        tool if has_tools(&name) && (Tool::NAMES.contains(&tool) || console::has_command(tool)) => {
             return match Cli::try_parse_from(args) {
                 Ok(Cli { tool: Some(tool), .. }) => Invocation::Tool(tool),
                 Ok(_) => refuse("no command is given"),
@@ -181,7 +182,7 @@ pub fn parse(args: &[OsString], identity: Option<&OsStr>) -> Invocation {
 #[must_use]
 pub fn usage_status(args: &[OsString]) -> u8 {
     let tool = args.get(1).and_then(|arg| arg.to_str()).filter(|_| has_tools(&program_name(args)));
-    let is_console = tool.is_some_and(|tool| console::NAMES.contains(&tool));
+    let is_console = tool.is_some_and(console::has_command);
     if is_console { console::Exit::Usage as u8 } else { crate::process::EXIT_REFUSED }
 }
 
@@ -299,7 +300,7 @@ pub fn manual(out: &mut dyn std::io::Write) -> std::io::Result<()> {
     // The commands have no manual pages of their own.
     for tool in command.get_subcommands() {
         section(&page, tool, &format!("vedette {}", tool.get_name()), out)?;
-        for inner in tool.get_subcommands() {
+        for inner in tool.get_subcommands().filter(|inner| !inner.is_hide_set()) {
             section(&page, inner, &format!("vedette {} {}", tool.get_name(), inner.get_name()), out)?;
         }
     }

@@ -6,7 +6,7 @@
 
 mod boot;
 mod leave;
-mod modules;
+pub(crate) mod modules;
 pub(crate) mod options;
 mod ready;
 

@@ -20,13 +20,13 @@ const LARGEST_FILE: usize = 1 << 20;
 const MOST_FILES: usize = 32;
 
 /// The folder with the modules of this image.
-pub(super) fn folder() -> PathBuf {
+pub(crate) fn folder() -> PathBuf {
     std::env::var_os(VARIABLE).unwrap_or_else(|| FOLDER.into()).into()
 }
 
 /// Returns a `--loadmodule` argument for each module in `folder` that the server wouldn't load otherwise. A server exits
 /// if it gets a module twice, so nothing is returned if one of its files can't be read.
-pub(super) fn missing(folder: &Path, arguments: &[OsString]) -> Vec<OsString> {
+pub(crate) fn missing(folder: &Path, arguments: &[OsString]) -> Vec<OsString> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     let mut modules: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
     modules.retain(|module| module.extension().is_some_and(|extension| extension == "so"));

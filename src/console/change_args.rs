@@ -102,8 +102,13 @@ pub struct RemoveArgs {
     pub(crate) connect: ConnectArgs,
 }
 
-/// Reads numbers with units, such as `1h30m`.
 fn length(text: &str) -> Result<Duration, &'static str> {
+    let length = duration(text)?;
+    if length.is_zero() || length > LONGEST_PAUSE { Err("a pause lasts from 1s to 7d") } else { Ok(length) }
+}
+
+/// Reads numbers with units, such as `1h30m`.
+pub(super) fn duration(text: &str) -> Result<Duration, &'static str> {
     let seconds = |part: &str| {
         let units = [("s", 1), ("m", 60), ("h", 3600), ("d", 86_400)];
         let (count, unit) =
@@ -112,8 +117,7 @@ fn length(text: &str) -> Result<Duration, &'static str> {
     };
     let parts = text.split_inclusive(char::is_alphabetic).map(seconds);
     let all = parts.sum::<Option<u64>>().ok_or("expected a number with s, m, h or d, such as 30m")?;
-    let length = Duration::from_secs(all);
-    if length.is_zero() || length > LONGEST_PAUSE { Err("a pause lasts from 1s to 7d") } else { Ok(length) }
+    Ok(Duration::from_secs(all))
 }
 
 #[cfg(test)]

@@ -1,8 +1,9 @@
 //! `vedette status`, `watch`, `explain`, `doctor`, `history`, `switchover` and `reset`: the commands for handling
-//! and preventing incidents. `pause`, `resume`, `set`, `add` and `remove`: those for maintenance. They speak Sentinel's
+//! and preventing incidents. `pause`, `resume`, `set`, `add` and `remove`: those for maintenance. `backup` and `restore`. They speak Sentinel's
 //! protocol, also to a genuine redis-sentinel or valkey-sentinel.
 
 mod args;
+mod backup;
 mod change;
 mod change_args;
 mod cluster;
@@ -28,6 +29,7 @@ pub use self::args::{
     ConnectArgs, DoctorArgs, ExplainArgs, HistoryArgs, Output, ResetArgs, StatusArgs, SwitchoverArgs,
     WatchArgs,
 };
+use self::backup::{BackupArgs, RestoreArgs};
 use self::change_args::{AddArgs, PauseArgs, RemoveArgs, ResumeArgs, SetArgs};
 pub use self::kubectl::run_as_plugin;
 use self::table::{Terminal, WIDTH, wrap};
@@ -80,6 +82,13 @@ pub enum Command {
     Add(AddArgs),
     /// Let all daemons stop monitoring a group; its data nodes keep running
     Remove(RemoveArgs),
+    /// Take, list, verify and prune snapshots in a folder or an object storage
+    Backup(Box<BackupArgs>),
+    /// Bring a snapshot back: into a folder for a new server, or into a running group
+    ///
+    /// It deletes nothing. A folder must have no data. Before it copies keys into a running group, it says how many
+    /// and asks. That needs redis-server or valkey-server on this machine, and memory for the whole snapshot.
+    Restore(Box<RestoreArgs>),
 }
 
 /// The names of the commands.
@@ -97,6 +106,11 @@ pub const NAMES: [&str; 12] = [
     "add",
     "remove",
 ];
+
+/// Whether one of the commands has this name. [`NAMES`] lacks the newer ones, because its length is part of its type.
+pub(crate) fn has_command(name: &str) -> bool {
+    <Command as clap::Subcommand>::has_subcommand(name)
+}
 
 /// Why a command ended early.
 #[derive(Debug, thiserror::Error)]
@@ -134,7 +148,12 @@ impl Failure {
 pub fn run(command: &Command) -> (Exit, Option<String>) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let outcome = match runtime {
-        Ok(runtime) => runtime.block_on(execute(command)),
+        Ok(runtime) => {
+            let outcome = runtime.block_on(execute(command));
+            // A thread may still wait for an answer on the terminal, or for a disk that is gone.
+            runtime.shutdown_background();
+            outcome
+        }
         Err(error) => Err(error.into()),
     };
     match outcome {
@@ -161,6 +180,8 @@ async fn execute(command: &Command) -> Result<Exit, Failure> {
         Command::Set(args) => change::set(args, &mut terminal).await,
         Command::Add(args) => change::add(args, &mut terminal).await,
         Command::Remove(args) => change::remove(args, &mut terminal).await,
+        Command::Backup(args) => backup::run(args, &mut terminal).await,
+        Command::Restore(args) => backup::restore(args, &mut terminal).await,
     }
 }
 

@@ -17,6 +17,7 @@ use super::LinkConfig;
 use super::dial::dial_with;
 use super::io::{READ_SIZE, Stream};
 use super::replies::ReplyDecoder;
+use super::wire::Wire;
 use crate::dns;
 use crate::protocol::resp::{Reply, encode_request};
 
@@ -75,6 +76,12 @@ impl Client {
         }
         let new = within(self.limit, self.connect()).await?;
         self.ask_over(new, &words).await
+    }
+
+    /// Opens a second connection and logs in. `limit` is the timeout for each later read and write.
+    pub(crate) async fn wire(&self, limit: Duration) -> Result<Wire, Error> {
+        let Connection { stream, input, .. } = within(self.limit, self.connect()).await?;
+        Ok(Wire::new(stream, input, limit))
     }
 
     /// The certificate that the server has presented, as DER. `None` without a connection or without TLS.

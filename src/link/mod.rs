@@ -9,9 +9,11 @@ mod dial;
 mod io;
 mod pace;
 pub mod replies;
+pub(crate) mod snapshot;
 mod task;
 pub mod tls;
 mod unanswered;
+pub(crate) mod wire;
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;

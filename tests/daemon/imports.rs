@@ -21,6 +21,7 @@ const FOLDERS: &[&[&str]] = &[
     &["server"],
     &["daemon"],
     &["http", "agent"],
+    &["backup"],
     &["operator"],
     &["app", "console", "demo", "init", "sim", "fuzz"],
     &["cli"],

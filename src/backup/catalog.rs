@@ -1,0 +1,236 @@
+//! What a store has of one group.
+
+use std::collections::BTreeMap;
+
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use serde::de::DeserializeOwned;
+
+use super::format::{self, Kind, MARKER, MARKER_TEXT, Manifest, SNAPSHOTS, Verification};
+use super::store::{Object, Store};
+use super::{Error, millis};
+use crate::types::backup::{Summary, Verdict, Verified};
+
+/// Documents that are read at the same time.
+const PARALLEL_READS: usize = 16;
+
+pub(crate) struct Catalog {
+    /// The folder of the snapshots.
+    pub(super) store: Store,
+    /// The oldest first.
+    pub(crate) snapshots: Vec<Snapshot>,
+    /// Snapshots whose manifest is damaged or lost, with the reason. Nothing of them is ever deleted.
+    pub(crate) unreadable: BTreeMap<String, String>,
+    /// Objects of commands that were killed, or that still run.
+    pub(super) leftovers: Vec<Object>,
+    /// The group's folder, if it has no marker yet.
+    unmarked: Option<Store>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Snapshot {
+    pub(crate) manifest: Manifest,
+    /// The latest one.
+    pub(crate) verification: Option<Verification>,
+    /// Why the record of the latest verification can't be read.
+    pub(crate) bad_record: Option<String>,
+    /// What the listing shows to be wrong with the data object.
+    pub(super) bad_data: Option<String>,
+    /// In the order in which they are deleted.
+    pub(super) objects: Vec<String>,
+}
+
+enum Found {
+    Snapshot(Box<Snapshot>),
+    Unreadable(String, String),
+    Leftovers(Vec<Object>),
+}
+
+impl From<Manifest> for Snapshot {
+    fn from(manifest: Manifest) -> Self {
+        Self { manifest, ..Self::default() }
+    }
+}
+
+impl Snapshot {
+    /// Why it can't be restored, as far as that is known.
+    pub(crate) fn damage(&self) -> Option<&str> {
+        let failed = self.verification.as_ref().filter(|last| last.result == Verdict::Damaged);
+        self.bad_data.as_deref().or(failed.map(|last| last.detail.as_str()))
+    }
+
+    pub(crate) fn is_verified(&self) -> bool {
+        self.verification.is_some() && self.damage().is_none()
+    }
+
+    pub(crate) fn summary(&self) -> Summary {
+        let manifest = &self.manifest;
+        let verified = match (&self.bad_data, &self.verification) {
+            (Some(_), _) => Some(Verified { result: Verdict::Damaged, at_ms: millis(super::now()) }),
+            (None, last) => {
+                last.as_ref().map(|last| Verified { result: last.result, at_ms: millis(last.time) })
+            }
+        };
+        Summary {
+            name: manifest.name.clone(),
+            taken_ms: millis(manifest.time),
+            keys: manifest.server.keys(),
+            bytes: manifest.rdb_bytes,
+            stored_bytes: manifest.stored.bytes,
+            server: manifest.server.program(),
+            encrypted: !manifest.recipients.is_empty(),
+            verified,
+        }
+    }
+}
+
+impl Catalog {
+    /// Reads the folder of a group. It is empty if the group has no backups.
+    pub(crate) async fn read(group: &Store) -> Result<Self, Error> {
+        let store = group.folder(SNAPSHOTS)?;
+        let mut objects: BTreeMap<String, Vec<(Kind, Object)>> = BTreeMap::new();
+        for object in store.list().await? {
+            if let Some((snapshot, kind)) = format::classify(&object.name) {
+                objects.entry(snapshot.to_owned()).or_default().push((kind, object));
+            }
+        }
+        // It is written before the first snapshot, so it is read after the listing.
+        let (marker, place) = (group.read(MARKER).await?, group.locate(MARKER));
+        match &marker {
+            Some(bytes) => {
+                format::check_marker(bytes).map_err(|why| Error::Failed(format!("{place} {why}")))?;
+            }
+            None if objects.is_empty() => {}
+            None => {
+                let text = MARKER_TEXT.trim_end();
+                return Err(Error::Failed(format!(
+                    "{place} is missing; copy it, too, or write {text} into it"
+                )));
+            }
+        }
+        let found = stream::iter(objects).map(|(name, objects)| examine(&store, name, objects));
+        let found: Vec<Found> = found.buffered(PARALLEL_READS).try_collect().await?;
+        let (mut snapshots, mut unreadable, mut leftovers) = (Vec::new(), BTreeMap::new(), Vec::new());
+        for one in found {
+            match one {
+                Found::Snapshot(snapshot) => snapshots.push(*snapshot),
+                Found::Unreadable(name, why) => drop(unreadable.insert(name, why)),
+                Found::Leftovers(objects) => leftovers.extend(objects),
+            }
+        }
+        snapshots.sort_by_key(|snapshot| snapshot.manifest.time);
+        Ok(Self {
+            store,
+            snapshots,
+            unreadable,
+            leftovers,
+            unmarked: marker.is_none().then(|| group.clone()),
+        })
+    }
+
+    /// Prepares the folder for its first snapshot.
+    pub(super) async fn mark(&mut self) -> Result<(), Error> {
+        match self.unmarked.take() {
+            Some(group) => group.write(MARKER, MARKER_TEXT.into()).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Whether the folder is none of vedette's.
+    pub(crate) const fn is_unused(&self) -> bool {
+        self.unmarked.is_some()
+    }
+
+    /// Everything that is known to be wrong.
+    pub(crate) fn problems(&self) -> Vec<String> {
+        let of_snapshots =
+            self.snapshots.iter().flat_map(|one| [one.damage(), one.bad_record.as_deref()]).flatten();
+        of_snapshots.map(str::to_owned).chain(self.unreadable.values().cloned()).collect()
+    }
+
+    /// The index of the named snapshot, or of the newest. An older one never stands in for one that can't be read.
+    pub(crate) fn choose(&self, name: Option<&str>) -> Result<usize, Error> {
+        let newest = self.snapshots.last().map(|snapshot| snapshot.manifest.name.as_str());
+        // Names tell only the second. One of the same second may be the newer one.
+        let second = newest.and_then(|name| name.split('-').next()).unwrap_or_default();
+        let unreadable =
+            self.unreadable.keys().next_back().map(String::as_str).filter(|name| *name >= second);
+        let name = name.or(unreadable).or(newest);
+        let place = self.store.place();
+        let name = name.ok_or_else(|| Error::Failed(format!("there is no snapshot in {place}")))?;
+        if let Some(why) = self.unreadable.get(name) {
+            return Err(self.with_alternative(name, Error::Damaged(why.clone())));
+        }
+        self.snapshots.iter().position(|snapshot| snapshot.manifest.name == name).ok_or_else(|| {
+            let newest = newest.map(|newest| format!("; the newest is {newest}")).unwrap_or_default();
+            Error::Failed(format!("there is no snapshot '{name}' in {place}{newest}"))
+        })
+    }
+
+    /// Adds to an error about a damaged snapshot which other one may work.
+    pub(crate) fn with_alternative(&self, name: &str, error: Error) -> Error {
+        let mut others =
+            self.snapshots.iter().filter(|one| one.manifest.name != name && one.damage().is_none());
+        match others.next_back() {
+            Some(other) if matches!(error, Error::Damaged(_)) => {
+                error.map(|text| format!("{text}; --snapshot {} selects another one", other.manifest.name))
+            }
+            Some(_) | None => error,
+        }
+    }
+}
+
+/// Reads the documents among the objects that begin with one name.
+async fn examine(store: &Store, name: String, mut objects: Vec<(Kind, Object)>) -> Result<Found, Error> {
+    objects.sort_by(|(kind, one), (other_kind, other)| (kind, &one.name).cmp(&(other_kind, &other.name)));
+    let last = |wanted| objects.iter().rfind(|(kind, _)| *kind == wanted).map(|(_, object)| object);
+    let Some(listed) = last(Kind::Manifest) else {
+        // A verification is written after the manifest, and deleted before it.
+        if last(Kind::Verification).is_some() && last(Kind::Data).is_some() {
+            let why = format!("{} is missing", store.locate(&format::manifest_object(&name)));
+            return Ok(Found::Unreadable(name, why));
+        }
+        return Ok(Found::Leftovers(objects.into_iter().map(|(_, object)| object).collect()));
+    };
+    let manifest = match document(store, listed, |read: &Manifest| format::manifest_object(&read.name)).await
+    {
+        Ok(Some(manifest)) => manifest,
+        // Another command has just pruned it.
+        Ok(None) => return Ok(Found::Leftovers(Vec::new())),
+        Err(Error::Damaged(why)) => return Ok(Found::Unreadable(name, why)),
+        Err(error) => return Err(error),
+    };
+    let mut snapshot = Snapshot::from(manifest);
+    if let Some(listed) = last(Kind::Verification) {
+        match document(store, listed, Verification::object).await {
+            Ok(verification) => snapshot.verification = verification,
+            Err(Error::Damaged(why)) => snapshot.bad_record = Some(why),
+            Err(error) => return Err(error),
+        }
+    }
+    let (data, expected) = (snapshot.manifest.data_object(), snapshot.manifest.stored.bytes);
+    let place = store.locate(&data);
+    snapshot.bad_data = match objects.iter().find(|(_, object)| object.name == data) {
+        Some((_, object)) if object.bytes == expected => None,
+        Some((_, object)) => {
+            Some(format!("{place} is damaged: it has {} bytes instead of {expected}", object.bytes))
+        }
+        None => Some(format!("{place} is missing")),
+    };
+    snapshot.objects = objects.into_iter().map(|(_, object)| object.name).collect();
+    Ok(Found::Snapshot(Box::new(snapshot)))
+}
+
+/// Reads a document. `name` gives the name under which it was written.
+async fn document<T: DeserializeOwned>(
+    store: &Store,
+    listed: &Object,
+    name: impl Fn(&T) -> String,
+) -> Result<Option<T>, Error> {
+    let Some(bytes) = store.read(&listed.name).await? else { return Ok(None) };
+    let place = store.locate(&listed.name);
+    let read = format::unseal(&bytes).map_err(|why| Error::Damaged(format!("{place} is damaged: {why}")))?;
+    match name(&read) {
+        written if written == listed.name => Ok(Some(read)),
+        written => Err(Error::Damaged(format!("{place} was renamed: it was written as {written}"))),
+    }
+}

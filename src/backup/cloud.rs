@@ -1,0 +1,304 @@
+//! Clients of object storages, from a URL and the environment.
+
+use std::env;
+use std::str::FromStr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as S3};
+use object_store::azure::{AzureConfigKey as Azure, MicrosoftAzureBuilder};
+use object_store::client::{DnsFuture, DnsResolver, HttpError, HttpErrorKind};
+use object_store::gcp::{GoogleCloudStorageBuilder, GoogleConfigKey as Google};
+use object_store::{BackoffConfig, Certificate, ClientOptions, ObjectStore, RetryConfig};
+
+use super::Error;
+use crate::dns;
+use crate::files::text::trim;
+
+/// Timeout for the beginning of an answer, and for each further piece.
+const READ_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// What the user has allowed.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Allowed {
+    pub(crate) http: bool,
+    /// Asking the cloud's metadata address for keys.
+    pub(crate) instance_credentials: bool,
+}
+
+/// A client of one bucket. It opens no connection yet.
+pub(super) fn connect(scheme: &str, bucket: &str, allowed: Allowed) -> Result<Arc<dyn ObjectStore>, Error> {
+    let variables =
+        env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
+    build(scheme, bucket, allowed, &variables.collect::<Vec<_>>())
+}
+
+fn build(
+    scheme: &str,
+    bucket: &str,
+    allowed: Allowed,
+    variables: &[(String, String)],
+) -> Result<Arc<dyn ObjectStore>, Error> {
+    let backoff =
+        BackoffConfig { max_backoff: Duration::from_secs(5), base: 3.0, ..BackoffConfig::default() };
+    let retry = RetryConfig { backoff, max_retries: 6, retry_timeout: READ_TIMEOUT };
+    let built: object_store::Result<Arc<dyn ObjectStore>> = match scheme {
+        "s3" => {
+            let given = Settings::read("AWS_", variables)?;
+            let keys: [&[S3]; 4] = [
+                &[S3::AccessKeyId, S3::SecretAccessKey],
+                &[S3::WebIdentityTokenFile, S3::RoleArn],
+                &[S3::ContainerCredentialsRelativeUri],
+                &[S3::ContainerCredentialsFullUri, S3::ContainerAuthorizationTokenFile],
+            ];
+            given.need_keys(
+                &keys,
+                &S3::SkipSignature,
+                allowed,
+                "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
+            )?;
+            given.check_words(&[S3::Region, S3::DefaultRegion])?;
+            let options = given.client(&[S3::Endpoint, S3::S3Endpoint], allowed)?;
+            let start = AmazonS3Builder::new().with_client_options(options).with_retry(retry);
+            let builder = given.apply(start, AmazonS3Builder::with_config);
+            builder.with_bucket_name(bucket).build().map(|store| Arc::new(store) as _)
+        }
+        "gs" => {
+            let given = Settings::read("GOOGLE_", variables)?;
+            let keys: [&[Google]; 4] = [
+                &[Google::ServiceAccount],
+                &[Google::ServiceAccountKey],
+                &[Google::ApplicationCredentials],
+                &[Google::BearerToken],
+            ];
+            let names = "GOOGLE_APPLICATION_CREDENTIALS or GOOGLE_SERVICE_ACCOUNT_KEY";
+            given.need_keys(&keys, &Google::SkipSignature, allowed, names)?;
+            let options = given.client(&[Google::BaseUrl], allowed)?;
+            let start = GoogleCloudStorageBuilder::new().with_client_options(options).with_retry(retry);
+            let builder = given.apply(start, GoogleCloudStorageBuilder::with_config);
+            builder.with_bucket_name(bucket).build().map(|store| Arc::new(store) as _)
+        }
+        "az" => {
+            let given = Settings::read("AZURE_", variables)?;
+            let keys: [&[Azure]; 5] = [
+                &[Azure::AccessKey],
+                &[Azure::SasKey],
+                &[Azure::Token],
+                &[Azure::ClientId, Azure::AuthorityId, Azure::ClientSecret],
+                &[Azure::ClientId, Azure::AuthorityId, Azure::FederatedTokenFile],
+            ];
+            let names = "AZURE_STORAGE_ACCOUNT_NAME and AZURE_STORAGE_ACCOUNT_KEY";
+            given.need_keys(&keys, &Azure::SkipSignature, allowed, names)?;
+            given.check_words(&[Azure::AccountName])?;
+            let options = given.client(&[Azure::Endpoint], allowed)?;
+            let start = MicrosoftAzureBuilder::new().with_client_options(options).with_retry(retry);
+            let builder = given.apply(start, MicrosoftAzureBuilder::with_config);
+            builder.with_container_name(bucket).build().map(|store| Arc::new(store) as _)
+        }
+        _ => {
+            return Err(Error::Usage(format!(
+                "the store begins with {scheme}://, but must be a folder, s3://, gs:// or az://; the address of a \
+                 server that is compatible with S3 belongs in AWS_ENDPOINT_URL"
+            )));
+        }
+    };
+    built.map_err(|error| {
+        Error::Usage(format!("the settings for {scheme}://{bucket} are wrong: {}", cause(&error)))
+    })
+}
+
+/// The environment variables of one cloud, with the keys that they stand for.
+struct Settings<'a, K>(Vec<(K, &'a str, &'a str)>);
+
+impl<'a, K: FromStr + PartialEq + Copy> Settings<'a, K> {
+    /// Values lose the blanks and line ends that Secrets and files often add. The library would panic on them.
+    fn read(prefix: &str, variables: &'a [(String, String)]) -> Result<Self, Error> {
+        let mut found = Vec::new();
+        for (name, value) in variables.iter().filter(|(name, _)| name.starts_with(prefix)) {
+            let (Ok(key), value) = (name.to_ascii_lowercase().parse(), trim(value)) else { continue };
+            let is_document = value.starts_with('{') || value.starts_with("-----");
+            if !is_document && value.contains(char::is_control) {
+                return Err(Error::Usage(format!("{name} contains a line end or another control character")));
+            }
+            if !value.is_empty() {
+                found.push((key, name.as_str(), value));
+            }
+        }
+        Ok(Self(found))
+    }
+
+    fn of<'b>(&'b self, keys: &'b [K]) -> impl Iterator<Item = (&'a str, &'a str)> + 'b {
+        self.0.iter().filter(|(key, ..)| keys.contains(key)).map(|(_, name, value)| (*name, *value))
+    }
+
+    /// Without keys the library would ask the metadata address, and elsewhere than in a cloud wait for it in vain.
+    fn need_keys(&self, sets: &[&[K]], unsigned: &K, allowed: Allowed, names: &str) -> Result<(), Error> {
+        let has_keys = sets.iter().any(|set| set.iter().all(|key| self.of(&[*key]).next().is_some()));
+        if has_keys || allowed.instance_credentials || self.of(&[*unsigned]).any(|(_, value)| value == "true")
+        {
+            return Ok(());
+        }
+        Err(Error::Usage(format!(
+            "there are no keys for the store: set {names}, or add --instance-credentials to use the role of this \
+             machine or Pod"
+        )))
+    }
+
+    /// Checks values that become a part of a host name.
+    fn check_words(&self, keys: &[K]) -> Result<(), Error> {
+        let is_word =
+            |value: &str| value.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
+        match self.of(keys).find(|(_, value)| !is_word(value)) {
+            Some((name, value)) => Err(Error::Usage(format!("{name} is '{value}', but must be one word"))),
+            None => Ok(()),
+        }
+    }
+
+    /// Checks the endpoints, and returns the options of the HTTP client.
+    fn client(&self, endpoints: &[K], allowed: Allowed) -> Result<ClientOptions, Error> {
+        for (name, value) in self.of(endpoints) {
+            // A login or a signature in the URL must not be repeated.
+            if value.contains(['@', '?', '#']) {
+                return Err(Error::Usage(format!(
+                    "{name} must have no login and no query; keys have their own variables"
+                )));
+            }
+            let url = value.parse::<http::Uri>().ok().filter(|_| url::Url::parse(value).is_ok());
+            match url.as_ref().and_then(http::Uri::scheme_str) {
+                Some("https") => {}
+                Some("http") if allowed.http => {}
+                Some("http") => {
+                    return Err(Error::Usage(format!(
+                        "{name} is '{value}', which has no TLS: use https://, or add --allow-http"
+                    )));
+                }
+                Some(_) | None => {
+                    return Err(Error::Usage(format!(
+                        "{name} is '{value}', but must be a URL such as https://HOST:PORT"
+                    )));
+                }
+            }
+        }
+        let options = ClientOptions::new()
+            .with_allow_http(allowed.http)
+            .with_timeout_disabled()
+            .with_read_timeout(READ_TIMEOUT)
+            .with_dns_resolver(Arc::new(Resolver));
+        with_roots(options)
+    }
+
+    fn apply<B>(&self, builder: B, set: fn(B, K, &'a str) -> B) -> B {
+        self.0.iter().fold(builder, |builder, (key, _, value)| set(builder, *key, value))
+    }
+}
+
+/// Adds the machine's CA certificates, or Mozilla's if it has none. The library would read them once for each client.
+fn with_roots(options: ClientOptions) -> Result<ClientOptions, Error> {
+    let found = rustls_native_certs::load_native_certs();
+    let named =
+        ["SSL_CERT_FILE", "SSL_CERT_DIR"].into_iter().find_map(|name| Some((name, env::var_os(name)?)));
+    if let Some((name, path)) = named.filter(|(_, path)| found.certs.is_empty() && !path.is_empty()) {
+        return Err(Error::Usage(format!(
+            "{name} is '{}', where no certificate can be read",
+            path.display()
+        )));
+    }
+    let roots = if found.certs.is_empty() { webpki_root_certs::TLS_SERVER_ROOT_CERTS } else { &found.certs };
+    let usable = roots.iter().filter(|root| rustls::RootCertStore::empty().add((*root).clone()).is_ok());
+    let usable = usable.filter_map(|root| Certificate::from_der(root).ok());
+    Ok(usable.fold(options.with_no_system_certificates(true), ClientOptions::with_root_certificate))
+}
+
+#[derive(Debug)]
+struct Resolver;
+
+impl DnsResolver for Resolver {
+    fn resolve(&self, host: &str) -> DnsFuture {
+        let host = host.to_owned();
+        Box::pin(
+            async move { Ok(dns::lookup(&host, 0).await?.iter().map(std::net::SocketAddr::ip).collect()) },
+        )
+    }
+}
+
+fn chain(error: &object_store::Error) -> impl Iterator<Item = &(dyn std::error::Error + 'static)> {
+    std::iter::successors(Some(error as &(dyn std::error::Error + 'static)), |error| error.source())
+}
+
+/// Whether the store didn't answer, or refused the keys.
+pub(super) fn is_out_of_reach(error: &object_store::Error) -> bool {
+    let is_silence = |error: &HttpError| error.kind() != HttpErrorKind::Decode;
+    matches!(
+        error,
+        object_store::Error::PermissionDenied { .. } | object_store::Error::Unauthenticated { .. }
+    ) || chain(error).filter_map(|error| error.downcast_ref()).any(is_silence)
+        || ["401 Unauthorized", "403 Forbidden"].iter().any(|status| cause(error).contains(status))
+}
+
+/// The innermost error, which says what happened.
+pub(super) fn cause(error: &object_store::Error) -> String {
+    shorten(&chain(error).last().map(ToString::to_string).unwrap_or_default())
+}
+
+/// Keeps only the code and the message of an error document. Its other parts repeat the request, with its token.
+fn shorten(text: &str) -> String {
+    let text = text.replace("Server returned non-2xx status code:", "the answer is");
+    let element = |name: &str| {
+        let content = text.split_once(&format!("<{name}>"))?.1;
+        content.split(['<', '\n']).next().filter(|content| !content.is_empty())
+    };
+    let start = text.split(['<', '\n']).next().unwrap_or_default().trim_end_matches([':', ' ']);
+    let parts: Vec<&str> = [Some(start), element("Code"), element("Message")].into_iter().flatten().collect();
+    parts.join(": ").chars().take(400).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// No connection is opened.
+    fn refusal(scheme: &str, variables: &[(&str, &str)]) -> Option<String> {
+        let variables: Vec<_> =
+            variables.iter().map(|(name, value)| ((*name).into(), (*value).into())).collect();
+        build(scheme, "bucket", Allowed::default(), &variables).err().map(|error| error.to_string())
+    }
+
+    #[test]
+    fn without_keys_no_client_is_made() {
+        let halves = [("AWS_ACCESS_KEY_ID", "id"), ("AWS_SECRET_ACCESS_KEY", " "), ("AZURE_CLIENT_ID", "id")];
+        for scheme in ["s3", "gs", "az"] {
+            assert!(refusal(scheme, &halves).unwrap().contains("--instance-credentials"));
+        }
+    }
+
+    #[test]
+    fn wrong_variables_are_named_without_their_secrets() {
+        let with = |name, value| {
+            refusal(
+                "s3",
+                &[("AWS_ACCESS_KEY_ID", "id\n"), ("AWS_SECRET_ACCESS_KEY", "key\r\n"), (name, value)],
+            )
+        };
+        assert_eq!(with("AWS_ENDPOINT_URL", "https://127.0.0.1:9000\n"), None);
+        for (name, value, expected) in [
+            ("AWS_ENDPOINT_URL", "http://127.0.0.1:9000", "--allow-http"),
+            ("AWS_ENDPOINT_URL_S3", "127.0.0.1:9000", "must be a URL"),
+            ("AWS_ENDPOINT", "https://me:hidden@127.0.0.1", "no login"),
+            ("AWS_SESSION_TOKEN", "hidden\nhidden", "line end"),
+            ("AWS_REGION", "EU (Frankfurt)", "one word"),
+        ] {
+            let error = with(name, value).unwrap();
+            assert!(
+                error.starts_with(name) && error.contains(expected) && !error.contains("hidden"),
+                "{error}"
+            );
+        }
+    }
+
+    #[test]
+    fn the_request_in_an_error_document_is_left_out() {
+        let text = "Server returned non-2xx status code: 403 Forbidden: <?xml?>\n<Error><Code>Wrong</Code>\
+                    <Message>No match.</Message><CanonicalRequest>x-amz-security-token:hidden</CanonicalRequest>";
+        assert_eq!(shorten(text), "the answer is 403 Forbidden: Wrong: No match.");
+    }
+}

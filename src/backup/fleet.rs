@@ -1,0 +1,151 @@
+//! Finds a group's data nodes by a daemon, and tells the daemons about a backup.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::join_all;
+use rustls::ClientConfig;
+
+use super::node::Node;
+use super::{Error, Progress};
+use crate::link::client::{self, Client};
+use crate::protocol::resp::Reply;
+use crate::types::maintenance::is_unknown_subcommand;
+use crate::types::text::with_port;
+
+/// Timeout for connecting and logging in, and for a short reply.
+const TIMEOUT: Duration = Duration::from_secs(5);
+/// Most replicas or daemons of a group that are contacted.
+const MOST_MEMBERS: usize = 32;
+
+pub(crate) type Address = (String, u16);
+
+/// How to log in to the daemons, or to the data nodes.
+#[derive(Clone, Default)]
+pub(crate) struct Login {
+    pub(crate) user: Option<String>,
+    pub(crate) passwords: Vec<Bytes>,
+    pub(crate) tls: Option<Arc<ClientConfig>>,
+}
+
+impl Login {
+    pub(super) fn client(&self, (host, port): &Address) -> Client {
+        let mut client = Client::new(host, *port, TIMEOUT);
+        client.user.clone_from(&self.user);
+        client.passwords.clone_from(&self.passwords);
+        // Without AUTH the connection would have the rights of the default user.
+        if self.user.is_some() && self.passwords.is_empty() {
+            client.passwords.push(Bytes::new());
+        }
+        client.tls.clone_from(&self.tls);
+        client
+    }
+
+    /// Connects to a data node, and reads its INFO.
+    pub(super) async fn examine(&self, address: &Address) -> Result<(Client, Node), NoInfo> {
+        let (mut client, name) = (self.client(address), with_port(&address.0, address.1));
+        let reply = client.ask(&["INFO"]).await.map_err(|error| NoInfo(name.clone(), error))?;
+        Ok((client, Node::new(&name, &reply)))
+    }
+}
+
+/// A data node, and why there is no INFO from it.
+pub(super) struct NoInfo(String, pub(super) client::Error);
+
+impl From<NoInfo> for Error {
+    fn from(NoInfo(node, error): NoInfo) -> Self {
+        explain(&node, "INFO", &error)
+    }
+}
+
+/// The error for a request that a server has refused or not answered.
+pub(super) fn explain(server: &str, command: &str, error: &client::Error) -> Error {
+    match error {
+        client::Error::Silent(error) => Error::NoAnswer(format!("{server} doesn't answer: {error}")),
+        client::Error::Refused(text) => {
+            let is_login =
+                ["NOAUTH", "WRONGPASS", "NOPERM", "the TLS"].iter().any(|word| text.starts_with(word));
+            let text = format!("{server} refuses {command}: {text}");
+            if is_login { Error::NoAnswer(text) } else { Error::Failed(text) }
+        }
+    }
+}
+
+/// One daemon: a vedette or a Sentinel.
+#[derive(Clone)]
+pub(crate) struct Fleet {
+    pub(crate) at: Address,
+    pub(crate) login: Login,
+}
+
+/// The data nodes that a command may use.
+#[derive(Clone)]
+pub(crate) enum Nodes {
+    OfGroup(Fleet, String),
+    One(Address),
+}
+
+impl Nodes {
+    /// The primary that the daemon names, or the one node.
+    pub(super) async fn primary(&self) -> Result<Address, Error> {
+        let (fleet, group) = match self {
+            Self::OfGroup(fleet, group) => (fleet, group),
+            Self::One(address) => return Ok(address.clone()),
+        };
+        let reply = fleet.ask("GET-MASTER-ADDR-BY-NAME", group).await?;
+        let named = reply.elements().and_then(|words| {
+            let [host, port] = words else { return None };
+            Some((host.text()?.to_owned(), port.text()?.parse().ok()?))
+        });
+        named.ok_or_else(|| Error::Usage(format!("{} monitors no group '{group}'", fleet.name())))
+    }
+
+    /// The replicas that aren't down for the daemon.
+    pub(super) async fn replicas(&self) -> Result<Vec<Address>, Error> {
+        match self {
+            Self::OfGroup(fleet, group) => Ok(members(&fleet.ask("REPLICAS", group).await?)),
+            Self::One(_) => Ok(Vec::new()),
+        }
+    }
+}
+
+impl Fleet {
+    fn name(&self) -> String {
+        format!("the daemon {}", with_port(&self.at.0, self.at.1))
+    }
+
+    async fn ask(&self, subcommand: &str, group: &str) -> Result<Reply, Error> {
+        self.login.client(&self.at).ask(&["SENTINEL", subcommand, group]).await.map_err(|error| {
+            let is_unknown = error.to_string().to_ascii_lowercase().starts_with("err unknown command");
+            let hint = if is_unknown { "; a single server belongs in --node" } else { "" };
+            explain(&self.name(), &format!("SENTINEL {subcommand}"), &error).map(|text| text + hint)
+        })
+    }
+
+    /// Sends a report to all daemons of the group. A Sentinel doesn't know the command, which is no error.
+    pub(crate) async fn report(&self, group: &str, report: &str, progress: &dyn Progress) {
+        let others = self.ask("SENTINELS", group).await;
+        let daemons = others.iter().flat_map(members).chain([self.at.clone()]);
+        let send = async |at: Address| {
+            let daemon = Self { at, login: self.login.clone() };
+            match daemon.login.client(&daemon.at).ask(&["SENTINEL", "BACKUP-REPORT", group, report]).await {
+                Err(client::Error::Refused(text)) if is_unknown_subcommand(&text) => None,
+                answer => answer.err().map(|error| explain(&daemon.name(), "SENTINEL BACKUP-REPORT", &error)),
+            }
+        };
+        let missed = join_all(daemons.map(send)).await;
+        if let Some(error) = missed.into_iter().flatten().next().or(others.err()) {
+            progress.note(&format!("Not all daemons know the result: {error}"));
+        }
+    }
+}
+
+/// The addresses in a list of replicas or daemons, without those that are down.
+fn members(reply: &Reply) -> Vec<Address> {
+    let up = reply.elements().unwrap_or_default().iter();
+    let up = up.filter(|member| !member.field("flags").is_some_and(|flags| flags.contains("s_down")));
+    let address =
+        |member: &Reply| Some((member.field("ip")?.to_owned(), member.field("port")?.parse().ok()?));
+    up.filter_map(address).take(MOST_MEMBERS).collect()
+}

@@ -1,0 +1,227 @@
+//! The objects of format 1: their names, and the JSON documents. Every later version must read them.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use sha2::{Digest as _, Sha256};
+
+use crate::protocol::hex::hex;
+use crate::types::backup::Verdict;
+
+const FORMAT: u64 = 1;
+/// The object that marks a group's folder, and its text.
+pub(super) const MARKER: &str = "format.json";
+pub(super) const MARKER_TEXT: &str = "{\"format\": 1}\n";
+/// The folder of the snapshots.
+pub(super) const SNAPSHOTS: &str = "snapshots";
+/// Limit for a JSON document, in bytes.
+pub(super) const LARGEST_DOCUMENT: u64 = 1 << 20;
+const CHECKSUM: &str = "checksum";
+
+/// Describes a snapshot. It is written last: without it there is no snapshot.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Manifest {
+    pub(crate) name: String,
+    /// The group's name at the daemons.
+    pub(crate) group: String,
+    pub(crate) time: Timestamp,
+    pub(crate) replication_id: String,
+    pub(crate) offset: u64,
+    /// The first nine bytes of the RDB file, and its size.
+    pub(crate) rdb_magic: String,
+    pub(crate) rdb_bytes: u64,
+    pub(crate) stored: Stored,
+    /// The public keys of age. Empty if the snapshot isn't encrypted.
+    pub(crate) recipients: Vec<String>,
+    pub(crate) server: Server,
+    /// The command and its version.
+    pub(crate) taken_by: String,
+    pub(crate) owner: Option<String>,
+}
+
+/// The bytes of a data object.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Stored {
+    pub(crate) bytes: u64,
+    pub(crate) sha256: String,
+}
+
+/// What a server's INFO said when it began the snapshot.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Server {
+    pub(crate) address: String,
+    /// `primary` or `replica`.
+    pub(crate) role: String,
+    /// `redis` or `valkey`.
+    pub(crate) product: String,
+    pub(crate) version: String,
+    pub(crate) modules: Vec<String>,
+    /// The number of keys in each database that has any.
+    pub(crate) databases: BTreeMap<u32, u64>,
+    /// The memory that the data needs, in bytes.
+    pub(crate) memory: u64,
+}
+
+/// The result of one verification.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Verification {
+    pub(crate) snapshot: String,
+    pub(crate) time: Timestamp,
+    pub(crate) result: Verdict,
+    /// What is damaged, or which server has loaded how many keys.
+    pub(crate) detail: String,
+}
+
+impl Server {
+    pub(crate) fn keys(&self) -> u64 {
+        self.databases.values().fold(0, |sum, keys| sum.saturating_add(*keys))
+    }
+
+    /// Such as `valkey 9.1.0`.
+    pub(crate) fn program(&self) -> String {
+        format!("{} {}", self.product, self.version)
+    }
+
+    /// The least value of the directive `databases` that holds the data.
+    pub(crate) fn databases_needed(&self) -> u32 {
+        self.databases.keys().next_back().map_or(1, |last| last.saturating_add(1))
+    }
+}
+
+impl Manifest {
+    pub(super) fn data_object(&self) -> String {
+        data_object(&self.name, !self.recipients.is_empty())
+    }
+}
+
+impl Verification {
+    pub(super) fn object(&self) -> String {
+        format!("{}.verified-{}.json", self.snapshot, self.time.strftime("%Y%m%dT%H%M%S%.3fZ"))
+    }
+}
+
+/// A name for a snapshot. The random part keeps two of the same second apart.
+pub(super) fn new_name(time: Timestamp) -> String {
+    format!("{}-{}", time.strftime("%Y%m%dT%H%M%SZ"), hex(&rand::random::<[u8; 4]>()))
+}
+
+pub(super) fn data_object(snapshot: &str, is_encrypted: bool) -> String {
+    format!("{snapshot}.rdb.zst{}", if is_encrypted { ".age" } else { "" })
+}
+
+pub(super) fn manifest_object(snapshot: &str) -> String {
+    format!("{snapshot}.json")
+}
+
+/// The kinds of objects that belong to a snapshot, in the order in which they are deleted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Kind {
+    Verification,
+    Manifest,
+    Data,
+}
+
+/// The snapshot that an object belongs to. `None` if vedette doesn't write such a name.
+pub(super) fn classify(object: &str) -> Option<(&str, Kind)> {
+    let (snapshot, rest) = object.split_once('.')?;
+    let (time, random) = snapshot.split_once('-')?;
+    jiff::civil::DateTime::strptime("%Y%m%dT%H%M%SZ", time).ok()?;
+    let kind = match rest {
+        "json" => Kind::Manifest,
+        "rdb.zst" | "rdb.zst.age" => Kind::Data,
+        _ if rest.starts_with("verified-") && rest.ends_with("Z.json") => Kind::Verification,
+        _ => return None,
+    };
+    random.bytes().all(|byte| byte.is_ascii_hexdigit()).then_some((snapshot, kind))
+}
+
+/// Checks the text of [`MARKER`].
+pub(super) fn check_marker(bytes: &[u8]) -> Result<(), String> {
+    let document: Option<Value> = serde_json::from_slice(crate::files::text::without_mark(bytes)).ok();
+    match document.and_then(|document| document.get("format")?.as_u64()) {
+        Some(FORMAT) => Ok(()),
+        Some(other) if other > FORMAT => {
+            Err(format!("has the format {other}, and this vedette knows only {FORMAT}: use a newer one"))
+        }
+        Some(_) | None => Err(format!("is damaged: it must contain {}", MARKER_TEXT.trim_end())),
+    }
+}
+
+/// A document with its checksum.
+pub(super) fn seal(document: &impl Serialize) -> Vec<u8> {
+    let mut value = serde_json::to_value(document).unwrap_or_default();
+    value[CHECKSUM] = checksum(&mut value).into();
+    format!("{value:#}\n").into_bytes()
+}
+
+/// Reads a document, unless it was changed. The checksum also covers fields that this version doesn't know.
+pub(super) fn unseal<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
+    let mut value: Value =
+        serde_json::from_slice(bytes).map_err(|error| format!("it is no JSON ({error})"))?;
+    let stated = value.as_object_mut().and_then(|fields| fields.remove(CHECKSUM));
+    if stated.ok_or("it has no checksum")? != checksum(&mut value) {
+        return Err("its checksum is wrong".to_owned());
+    }
+    serde_json::from_value(value).map_err(|error| error.to_string())
+}
+
+fn checksum(value: &mut Value) -> String {
+    value.sort_all_objects();
+    hex(&Sha256::digest(value.to_string()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn manifest() -> Manifest {
+        let time = "2027-01-04T03:00:00.25Z".parse().unwrap();
+        let server = Server { databases: [(0, 5), (10, 1), (9, 2)].into(), ..Server::default() };
+        Manifest { name: new_name(time), group: "ä \"b\"".to_owned(), time, server, ..Manifest::default() }
+    }
+
+    #[test]
+    fn no_flipped_bit_changes_what_a_document_says() {
+        let manifest = manifest();
+        let bytes = seal(&manifest);
+        assert_eq!(unseal(&bytes), Ok(manifest.clone()));
+        for bit in 0..bytes.len() * 8 {
+            let mut changed = bytes.clone();
+            changed[bit / 8] ^= 1 << (bit % 8);
+            assert!(unseal::<Manifest>(&changed).ok().is_none_or(|read| read == manifest), "{bit}");
+        }
+    }
+
+    #[test]
+    fn unknown_fields_are_ignored() {
+        let manifest = manifest();
+        let mut newer = serde_json::to_value(&manifest).unwrap();
+        newer["slots"] = "0-5460".into();
+        assert_eq!(unseal(&seal(&newer)), Ok(manifest));
+    }
+
+    #[test]
+    fn only_own_names_belong_to_a_snapshot() {
+        let Manifest { name, time, .. } = manifest();
+        let check =
+            Verification { snapshot: name.clone(), time, result: Verdict::Loaded, detail: String::new() };
+        assert_eq!(check.object(), format!("{name}.verified-20270104T030000.250Z.json"));
+        assert_eq!(classify(&check.object()), Some((&*name, Kind::Verification)));
+        assert_eq!(classify(&data_object(&name, true)), Some((&*name, Kind::Data)));
+        assert_eq!(classify(&manifest_object(&name)), Some((&*name, Kind::Manifest)));
+        for other in ["notes.json", "my-1.json", &format!("{name}.json.bak"), &format!("{name} copy.rdb.zst")]
+        {
+            assert_eq!(classify(other), None, "{other}");
+        }
+    }
+
+    #[test]
+    fn a_higher_format_is_refused() {
+        assert_eq!(check_marker(MARKER_TEXT.as_bytes()), Ok(()));
+        assert!(check_marker(b"{\"format\": 2}").unwrap_err().contains("newer"));
+        assert!(check_marker(b"{\"format\": 0}").is_err() && check_marker(b"").is_err());
+    }
+}

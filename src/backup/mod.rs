@@ -1,0 +1,112 @@
+//! Backups: snapshots of a group in a folder or an object storage. `docs/backup-format.md` describes the objects.
+//!
+//! A snapshot streams from a server ([`source`]) through a thread that compresses and encrypts it ([`codec`]) into the
+//! [`store`], and the same way back. No step holds more than a few megabytes.
+
+pub(crate) mod catalog;
+mod cloud;
+mod codec;
+pub(crate) mod copy;
+pub(crate) mod fleet;
+mod folder;
+pub(crate) mod format;
+pub(crate) mod keys;
+mod node;
+mod peer;
+mod pipe;
+pub(crate) mod prune;
+mod rdb;
+pub(crate) mod restore;
+pub(crate) mod scratch;
+pub(crate) mod source;
+pub(crate) mod store;
+pub(crate) mod take;
+pub(crate) mod verify;
+
+use std::io;
+use std::sync::Arc;
+
+use jiff::Timestamp;
+
+/// Why a command failed. Each text names the object or the server, and has no secret.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Error {
+    /// An argument or an environment variable is wrong.
+    #[error("{0}")]
+    Usage(String),
+    /// A daemon, a server or the store doesn't answer, or refuses the login.
+    #[error("{0}")]
+    NoAnswer(String),
+    /// A stored object is missing or changed.
+    #[error("{0}")]
+    Damaged(String),
+    #[error("{0}")]
+    Timeout(String),
+    #[error("{0}")]
+    Failed(String),
+}
+
+impl Error {
+    /// The same kind of error with a longer text.
+    fn map(self, change: impl FnOnce(String) -> String) -> Self {
+        match self {
+            Self::Usage(text) => Self::Usage(change(text)),
+            Self::NoAnswer(text) => Self::NoAnswer(change(text)),
+            Self::Damaged(text) => Self::Damaged(change(text)),
+            Self::Timeout(text) => Self::Timeout(change(text)),
+            Self::Failed(text) => Self::Failed(change(text)),
+        }
+    }
+
+    /// The error that has passed through readers and writers as an [`io::Error`], or else what `otherwise` makes.
+    fn from_io(error: io::Error, otherwise: impl FnOnce(io::Error) -> Self) -> Self {
+        error.downcast().unwrap_or_else(otherwise)
+    }
+}
+
+impl From<Error> for io::Error {
+    fn from(error: Error) -> Self {
+        Self::other(error)
+    }
+}
+
+/// Shows the user what happens during a command.
+pub(crate) trait Progress: Send + Sync {
+    /// A step begins.
+    fn begin(&self, title: &str, work: Work);
+    /// Some of its bytes or keys are done.
+    fn advance(&self, count: u64);
+    /// Something that doesn't end the command.
+    fn note(&self, text: &str);
+}
+
+/// [`Progress`] for several threads.
+pub(crate) type Screen = Arc<dyn Progress>;
+
+/// The amount of work in a step.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Work {
+    Wait,
+    /// `None` if their number is unknown.
+    Bytes(Option<u64>),
+    Keys(u64),
+}
+
+/// The present time, in whole milliseconds.
+pub(crate) fn now() -> Timestamp {
+    let now = Timestamp::now();
+    Timestamp::from_millisecond(now.as_millisecond()).unwrap_or(now)
+}
+
+/// A time in milliseconds since 1970.
+pub(crate) fn millis(time: Timestamp) -> u64 {
+    u64::try_from(time.as_millisecond()).unwrap_or(0)
+}
+
+/// Starts `work` on a thread of its own.
+fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, Error> + Send + 'static,
+) -> impl Future<Output = Result<T, Error>> {
+    let thread = tokio::task::spawn_blocking(work);
+    async { thread.await.map_err(|error| Error::Failed(format!("a thread has failed: {error}")))? }
+}

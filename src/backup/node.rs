@@ -1,0 +1,162 @@
+//! What a backup needs to know of a data node, from its INFO.
+
+use super::format::Server;
+use crate::protocol::info::{Info, fields};
+use crate::protocol::resp::Reply;
+use crate::types::explanation::size;
+
+/// The memory that a fork may always cost, in bytes.
+const HARMLESS_COPY: u64 = 64 << 20;
+
+/// One reply to INFO.
+#[derive(Clone, Debug)]
+pub(super) struct Node {
+    pub(super) address: String,
+    info: String,
+}
+
+/// Why a node can't be used.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Unfit {
+    ForNow(&'static str),
+    ForGood(&'static str),
+}
+
+impl Node {
+    pub(super) fn new(address: &str, reply: &Reply) -> Self {
+        let info = if let Reply::Bulk(bytes) = reply { String::from_utf8_lossy(bytes) } else { "".into() };
+        Self { address: address.to_owned(), info: info.into_owned() }
+    }
+
+    pub(super) fn text(&self, name: &str) -> Option<&str> {
+        fields(self.info.as_bytes()).find(|(key, _)| *key == name).map(|(_, value)| value)
+    }
+
+    /// 0 if the field is missing.
+    pub(super) fn number(&self, name: &str) -> u64 {
+        self.text(name).and_then(|value| value.parse().ok()).unwrap_or(0)
+    }
+
+    pub(super) fn is_primary(&self) -> bool {
+        self.text("role") == Some("master")
+    }
+
+    pub(super) fn server(&self) -> Server {
+        let (product, version) = match self.text("valkey_version") {
+            Some(version) => ("valkey", version),
+            None => ("redis", self.text("redis_version").unwrap_or("unknown")),
+        };
+        let values = |start: &'static str| {
+            fields(self.info.as_bytes())
+                .filter_map(move |(key, value)| Some((key, value.strip_prefix(start)?.split(',').next()?)))
+        };
+        let database =
+            |(key, keys): (&str, &str)| Some((key.strip_prefix("db")?.parse().ok()?, keys.parse().ok()?));
+        let others =
+            ["used_memory_startup", "mem_clients_normal", "mem_total_replication_buffers", "mem_aof_buffer"];
+        Server {
+            address: self.address.clone(),
+            role: if self.is_primary() { "primary" } else { "replica" }.to_owned(),
+            product: product.to_owned(),
+            version: version.to_owned(),
+            modules: values("name=")
+                .filter(|(key, _)| *key == "module")
+                .map(|(_, name)| name.to_owned())
+                .collect(),
+            databases: values("keys=").filter_map(database).collect(),
+            memory: others
+                .iter()
+                .fold(self.number("used_memory"), |rest, name| rest.saturating_sub(self.number(name))),
+        }
+    }
+
+    /// Why it is no single server with all data of a group.
+    pub(super) fn wrong_kind(&self) -> Option<&'static str> {
+        if [self.text("redis_mode"), self.text("server_mode")].contains(&Some("sentinel")) {
+            Some("is a Sentinel, and has no data: name it in --at")
+        } else if self.number("cluster_enabled") > 0 {
+            Some("belongs to a Redis Cluster, and has only a part of the keys")
+        } else {
+            self.text("role").is_none().then_some("has no role in its INFO")
+        }
+    }
+
+    /// Why no snapshot should be requested from it.
+    pub(super) fn unfit(&self) -> Option<Unfit> {
+        if let Some(why) = self.wrong_kind() {
+            Some(Unfit::ForGood(why))
+        } else if self.number("loading") + self.number("async_loading") > 0 {
+            Some(Unfit::ForNow("is loading its data"))
+        } else if !self.is_primary() && self.text("master_link_status") != Some("up") {
+            Some(Unfit::ForNow("has no link to its primary"))
+        } else if self.text("slave_read_only") == Some("0") {
+            Some(Unfit::ForGood("has 'replica-read-only no', so its data may differ from the primary's"))
+        } else {
+            self.is_needed().map(Unfit::ForNow)
+        }
+    }
+
+    /// Why a connection that receives a snapshot is in the way.
+    pub(super) fn is_needed(&self) -> Option<&'static str> {
+        // Connections that only fetch a snapshot have no port, and so aren't listed.
+        let replicas = Info::parse(&self.info).map(|info| info.replicas).unwrap_or_default();
+        if self.text("shutdown_in_milliseconds").is_some() {
+            Some("is shutting down")
+        } else {
+            replicas.iter().any(|replica| !replica.online).then_some("has to synchronize a replica")
+        }
+    }
+
+    /// How a fork harms it that lives long.
+    pub(super) fn suffers(&self) -> Option<String> {
+        let copied = self.number("current_cow_size");
+        if self.number("aof_rewrite_scheduled") > 0 {
+            Some("waits to rewrite its AOF".to_owned())
+        } else {
+            let is_much = copied > HARMLESS_COPY.max(self.number("used_memory") / 4);
+            is_much.then(|| format!("needs {} more memory for the snapshot", size(copied)))
+        }
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+
+    pub(in crate::backup) fn node(address: &str, info: &str) -> Node {
+        Node::new(address, &Reply::bulk(info.replace(' ', "\r\n")))
+    }
+
+    #[test]
+    fn only_a_real_replica_that_waits_has_precedence() {
+        let with =
+            |replica: &str| node("a", &format!("role:master slave0:ip=h,{replica},offset=0,lag=0")).unfit();
+        for harmless in ["port=65536,state=wait_bgsave", "port=0,state=wait_bgsave", "port=7,state=online"] {
+            assert_eq!(with(harmless), None);
+        }
+        assert!(matches!(with("port=7,state=wait_bgsave"), Some(Unfit::ForNow(_))));
+    }
+
+    #[test]
+    fn a_large_copy_or_a_waiting_rewrite_is_harm() {
+        let suffers = |info| node("a", info).suffers().is_some();
+        assert!(
+            suffers("aof_rewrite_scheduled:1")
+                && suffers("used_memory:1000000000 current_cow_size:300000000")
+        );
+        assert!(!suffers("used_memory:1000000000 current_cow_size:200000000"));
+        assert!(!suffers("used_memory:1000000 current_cow_size:2000000"));
+    }
+
+    #[test]
+    fn the_server_is_described() {
+        let info = "redis_version:7.2.4 valkey_version:9.1.0 role:slave module:name=json,ver=1 \
+                    db0:keys=5,expires=1 db17:keys=2,expires=0 used_memory:900 used_memory_startup:800";
+        let server = node("a", info).server();
+        assert_eq!(
+            (server.program(), server.keys(), server.databases_needed()),
+            ("valkey 9.1.0".to_owned(), 7, 18)
+        );
+        assert_eq!((server.modules, server.memory, &*server.role), (vec!["json".to_owned()], 100, "replica"));
+    }
+}

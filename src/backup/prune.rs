@@ -1,0 +1,147 @@
+//! Deletes old snapshots.
+
+use std::collections::BTreeSet;
+
+use jiff::SignedDuration;
+use serde::Serialize;
+
+use super::catalog::{Catalog, Snapshot};
+use super::store::Object;
+use super::{Error, format};
+
+/// After this time an object without a manifest belongs to no running command, whose longest timeout is one day.
+const ABANDONED_AFTER: SignedDuration = SignedDuration::from_hours(48);
+
+/// Which snapshots stay.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Retention<'a> {
+    pub(crate) keep: usize,
+    /// Snapshots of other owners are neither counted nor deleted.
+    pub(crate) owner: Option<&'a str>,
+    /// The snapshot that was just taken. Others look newer if a clock is wrong.
+    pub(crate) taken: Option<&'a str>,
+}
+
+#[derive(Debug, Serialize)]
+pub(crate) struct Pruned {
+    pub(crate) deleted: Vec<String>,
+    pub(crate) kept: Vec<String>,
+    pub(crate) dry_run: bool,
+}
+
+/// The names of the snapshots to delete. `snapshots` begins with the oldest.
+fn surplus(snapshots: &[Snapshot], retention: Retention<'_>) -> BTreeSet<String> {
+    let own = || snapshots.iter().rev().filter(|one| one.manifest.owner.as_deref() == retention.owner);
+    let whole = || own().filter(|one| one.damage().is_none());
+    let Some(oldest_counted) = whole().nth(retention.keep.saturating_sub(1)) else { return BTreeSet::new() };
+    // Backups of a group that has lost its data must not displace the last one from before.
+    let with_keys = whole().filter(|one| one.manifest.server.keys() > 0);
+    let with_keys = with_keys.clone().find(|one| one.is_verified()).or_else(|| with_keys.clone().next());
+    let spared =
+        [whole().find(|one| one.is_verified()), with_keys].map(|one| one.map(|one| &*one.manifest.name));
+    let older =
+        own().map(|one| &*one.manifest.name).skip_while(|name| *name != oldest_counted.manifest.name).skip(1);
+    older
+        .filter(|name| !spared.contains(&Some(name)) && retention.taken != Some(name))
+        .map(str::to_owned)
+        .collect()
+}
+
+/// Deletes the oldest snapshots first. After each deleted object, a snapshot is whole or gone.
+pub(crate) async fn prune(
+    catalog: &mut Catalog,
+    retention: Retention<'_>,
+    dry_run: bool,
+) -> Result<Pruned, Error> {
+    let surplus = surplus(&catalog.snapshots, retention);
+    let names = catalog.snapshots.iter().map(|one| one.manifest.name.clone());
+    let (deleted, kept): (Vec<_>, _) = names.partition(|name| surplus.contains(name));
+    if !dry_run {
+        while let Some(index) = catalog.snapshots.iter().position(|one| surplus.contains(&one.manifest.name))
+        {
+            for object in &catalog.snapshots[index].objects {
+                catalog.store.delete(object).await?;
+            }
+            catalog.snapshots.remove(index);
+        }
+        remove_leftovers(catalog).await?;
+    }
+    Ok(Pruned { deleted, kept, dry_run })
+}
+
+async fn remove_leftovers(catalog: &Catalog) -> Result<(), Error> {
+    let now = super::now();
+    let is_abandoned = |object: &Object| {
+        now.duration_since(object.written) > ABANDONED_AFTER && format::classify(&object.name).is_some()
+    };
+    for object in catalog.leftovers.iter().filter(|object| is_abandoned(object)) {
+        catalog.store.delete(&object.name).await?;
+    }
+    for (path, _) in catalog.store.unfinished_files().iter().filter(|(_, object)| is_abandoned(object)) {
+        let failed = |error| Error::Failed(format!("failed to delete {}: {error}", path.display()));
+        std::fs::remove_file(path).map_err(failed)?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::backup::format::Verification;
+    use crate::types::backup::Verdict;
+
+    /// One letter for each snapshot: verified, unverified, damaged, empty and verified, or of another owner.
+    fn snapshots(letters: &str) -> Vec<Snapshot> {
+        let snapshot = |(index, letter): (usize, char)| {
+            let mut one = Snapshot::default();
+            one.manifest.name = index.to_string();
+            one.manifest.owner = (letter == 'o').then(|| "other".to_owned());
+            one.manifest.server.databases = [(0, u64::from(letter != 'e'))].into();
+            let result = if letter == 'd' { Verdict::Damaged } else { Verdict::Checksum };
+            let (snapshot, time, detail) = Default::default();
+            one.verification = (letter != 'u').then_some(Verification { snapshot, time, result, detail });
+            one
+        };
+        letters.chars().enumerate().map(snapshot).collect()
+    }
+
+    /// The letters with a dot for each deleted snapshot.
+    fn pruned(letters: &str, keep: usize, taken: Option<&str>) -> String {
+        let gone = surplus(&snapshots(letters), Retention { keep, owner: None, taken });
+        letters
+            .char_indices()
+            .map(|(at, letter)| if gone.contains(&at.to_string()) { '.' } else { letter })
+            .collect()
+    }
+
+    #[test]
+    fn the_newest_stay_and_so_does_the_last_good_one() {
+        for (letters, expected) in [
+            ("vvvv", "..vv"),
+            ("vvuuu", ".v.uu"),
+            ("dvvdvd", "..vdvd"),
+            ("ddv", "ddv"),
+            ("vveee", ".v.ee"),
+            ("ovovov", "o.ovov"),
+        ] {
+            assert_eq!(pruned(letters, 2, None), expected);
+        }
+        assert_eq!(pruned("vvvv", 2, Some("0")), "v.vv");
+    }
+
+    proptest! {
+        #[test]
+        fn no_kind_of_usable_snapshot_is_lost(letters in "[vudeo]{0,12}", keep in 1..5_usize) {
+            let after = pruned(&letters, keep, None);
+            let count = |text: &str, kinds: &str| text.chars().filter(|letter| kinds.contains(*letter)).count();
+            prop_assert!(count(&after, "vue") >= count(&letters, "vue").min(keep));
+            prop_assert!(count(&after, "vue") <= keep + 2);
+            prop_assert_eq!(count(&after, "o"), count(&letters, "o"));
+            prop_assert_eq!(after.rfind('v'), letters.rfind('v'));
+            let rest = after.replace('.', "");
+            prop_assert_eq!(pruned(&rest, keep, None), rest);
+        }
+    }
+}

@@ -1,0 +1,189 @@
+//! Brings a snapshot into a folder, or into a scratch server.
+
+use std::io::{Read, Write as _};
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use super::catalog::{Catalog, Snapshot};
+use super::codec::{self, Expected};
+use super::folder::Output;
+pub(crate) use super::folder::{Folder, Opened};
+use super::format::{Manifest, Server};
+use super::keys::Identities;
+use super::rdb::{self, Rdb};
+use super::scratch::{self, Program, Scratch};
+use super::source::{Origin, Source};
+use super::store::Store;
+use super::{Error, Screen, Work, blocking};
+use crate::types::explanation::size;
+
+/// What it takes to open a snapshot.
+pub(crate) struct Loader {
+    pub(crate) identities: Arc<Identities>,
+    pub(crate) program: Program,
+}
+
+/// Opens the data object of a snapshot.
+pub(super) async fn open(
+    store: &Store,
+    snapshot: &Snapshot,
+) -> Result<(Expected, Box<dyn Read + Send>), Error> {
+    if let Some(why) = &snapshot.bad_data {
+        return Err(Error::Damaged(why.clone()));
+    }
+    let (manifest, object) = (&snapshot.manifest, snapshot.manifest.data_object());
+    let expected = Expected {
+        object: store.locate(&object),
+        stored: manifest.stored.clone(),
+        rdb: Rdb { magic: manifest.rdb_magic.clone(), bytes: manifest.rdb_bytes },
+        is_encrypted: !manifest.recipients.is_empty(),
+    };
+    Ok((expected, store.download(&object).await?))
+}
+
+impl Loader {
+    /// Writes the files for a new server.
+    pub(crate) async fn write_files(
+        &self,
+        catalog: &Catalog,
+        index: usize,
+        folder: Folder,
+        screen: &Screen,
+    ) -> Result<(), Error> {
+        let snapshot = &catalog.snapshots[index];
+        let manifest = &snapshot.manifest;
+        self.check_key(manifest)?;
+        self.check_server(&manifest.rdb_magic, &manifest.server, screen).await?;
+        self.unpack(&catalog.store, snapshot, folder.create(Some(manifest.rdb_bytes))?, screen).await?;
+        publish(folder, screen)
+    }
+
+    /// Writes the files for a new server from a running group. The manifest describes what was received.
+    pub(crate) async fn clone_files(
+        &self,
+        source: &Source,
+        folder: Folder,
+        screen: &Screen,
+    ) -> Result<Manifest, Error> {
+        let consume = async |Origin { server, time, replication_id, offset }, reader| {
+            screen.begin(&format!("Receiving from {}", server.address), Work::Bytes(None));
+            let (mut output, screen) = (folder.create(None)?, screen.clone());
+            let copied = blocking(move || {
+                let copied = codec::copy(reader, &mut output, u64::MAX, &*screen);
+                let copied = copied
+                    .map_err(|error| Error::from_io(error, |error| Error::Failed(error.to_string())))?;
+                copied.map_err(codec::wrong_from_server)
+            });
+            let Rdb { magic: rdb_magic, bytes: rdb_bytes } = copied.await?;
+            Ok(Manifest { time, replication_id, offset, rdb_magic, rdb_bytes, server, ..Manifest::default() })
+        };
+        let received: Manifest = source.receive(&**screen, consume).await?;
+        self.check_server(&received.rdb_magic, &received.server, screen).await?;
+        publish(folder, screen).map(|()| received)
+    }
+
+    /// Starts a scratch server with the snapshot. `product` is the preferred kind; by default that of the snapshot.
+    pub(super) async fn load(
+        &self,
+        store: &Store,
+        snapshot: &Snapshot,
+        product: Option<&str>,
+        screen: &Screen,
+    ) -> Result<Scratch, Error> {
+        let Manifest { name, server, rdb_magic, rdb_bytes, .. } = &snapshot.manifest;
+        self.check_key(&snapshot.manifest)?;
+        let (program, _) = self.choose(rdb_magic, server, product.unwrap_or(&server.product)).await?;
+        scratch::check_memory(server)?;
+        let output = self.unpack(store, snapshot, nameless_file(*rdb_bytes)?, screen).await?;
+        screen.begin("Loading", Work::Wait);
+        let started =
+            self.program.start(&program, output.file, server.databases_needed(), &["--maxmemory", "0"]).await;
+        started.map_err(|error| {
+            error.map(|text| format!("snapshot {name} wasn't loaded: {text}{}", module_hint(server)))
+        })
+    }
+
+    fn check_key(&self, manifest: &Manifest) -> Result<(), Error> {
+        self.identities.check(&format!("snapshot {}", manifest.name), &manifest.recipients)
+    }
+
+    async fn unpack(
+        &self,
+        store: &Store,
+        snapshot: &Snapshot,
+        mut output: Output,
+        screen: &Screen,
+    ) -> Result<Output, Error> {
+        let (expected, input) = open(store, snapshot).await?;
+        screen.begin("Unpacking", Work::Bytes(Some(expected.rdb.bytes)));
+        let (identities, screen) = (self.identities.clone(), screen.clone());
+        blocking(move || expected.unpack(input, &mut output, &identities, &*screen).map(|()| output)).await
+    }
+
+    /// The first program that loads an empty file of this format, and the server with that file.
+    async fn choose(&self, magic: &str, origin: &Server, product: &str) -> Result<(PathBuf, Scratch), Error> {
+        let mut refusals = Vec::new();
+        for program in self.program.candidates(product)? {
+            let mut empty = nameless_file(0)?;
+            empty.write_all(&rdb::empty(magic)).map_err(|error| Error::Failed(error.to_string()))?;
+            match self.program.start(&program, empty.file, 1, &[]).await {
+                Ok(scratch) => return Ok((program, scratch)),
+                Err(error) => refusals.push(error.to_string()),
+            }
+        }
+        Err(Error::Failed(format!(
+            "the snapshot is from {} and has the format {magic}, but no server starts with that format: {}",
+            origin.program(),
+            refusals.join("; ")
+        )))
+    }
+
+    /// If the user has named the new server, checks that it has what the snapshot needs.
+    async fn check_server(&self, magic: &str, origin: &Server, screen: &Screen) -> Result<(), Error> {
+        if self.program.given.is_none() {
+            return Ok(());
+        }
+        let (_, mut empty) = self.choose(magic, origin, &origin.product).await?;
+        let last = origin.databases_needed() - 1;
+        if empty.client.ask(&["SELECT", &last.to_string()]).await.is_err() {
+            return Err(Error::Failed(format!(
+                "the snapshot has keys in database {last}: set 'databases {}' or more",
+                last + 1
+            )));
+        }
+        let limit = empty.node.number("maxmemory");
+        if limit > 0 && limit < origin.memory {
+            let (needed, limit) = (size(origin.memory), size(limit));
+            return Err(Error::Failed(format!(
+                "the snapshot needs about {needed} of memory, but maxmemory is {limit}"
+            )));
+        }
+        let present = empty.node.server().modules;
+        for module in origin.modules.iter().filter(|module| !present.contains(module)) {
+            screen.note(&format!(
+                "The new server lacks the module {module}. It won't start if the snapshot has its data."
+            ));
+        }
+        Ok(())
+    }
+}
+
+fn publish(folder: Folder, screen: &Screen) -> Result<(), Error> {
+    screen.begin("Writing to the disk", Work::Wait);
+    folder.publish()
+}
+
+fn module_hint(origin: &Server) -> String {
+    match origin.modules.join(", ") {
+        none if none.is_empty() => none,
+        names => format!("; its server had the modules {names}, and '-- --loadmodule FILE' adds one"),
+    }
+}
+
+fn nameless_file(bytes: u64) -> Result<Output, Error> {
+    let folder = std::env::temp_dir();
+    let failed =
+        |error| Error::Failed(format!("failed to write into {} (TMPDIR): {error}", folder.display()));
+    let output = Output::new(tempfile::tempfile().map_err(failed)?, &folder, Some(bytes));
+    output.map_err(|error| error.map(|text| text + "; TMPDIR names another folder"))
+}

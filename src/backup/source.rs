@@ -1,0 +1,287 @@
+//! Gets a snapshot from the best node of a group, and leaves a node as soon as it would be harmed.
+
+use std::cell::Cell;
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use jiff::Timestamp;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::fleet::{Address, Login, Nodes, explain};
+use super::format::Server;
+use super::node::{Node, Unfit};
+use super::pipe::{Reader, Sender, pipe};
+use super::{Error, Progress, Work};
+use crate::link::client::{self, Client};
+use crate::link::snapshot::Snapshot;
+use crate::types::explanation::span;
+
+/// The longest time without progress, of the server or of the store. The server's fork waits meanwhile.
+const STALL: Duration = Duration::from_secs(30);
+/// How often the server's INFO is read during a transfer.
+const WATCH_PERIOD: Duration = Duration::from_millis(100);
+/// The pause before each attempt. Together they outlast a failover.
+const ATTEMPTS: [Duration; 3] = [Duration::ZERO, Duration::from_secs(2), Duration::from_secs(8)];
+
+/// Where a snapshot may come from.
+pub(crate) struct Source {
+    pub(crate) nodes: Nodes,
+    pub(crate) login: Login,
+    pub(crate) only_replicas: bool,
+    /// Limit for all attempts together.
+    pub(crate) timeout: Duration,
+}
+
+/// Where and when a snapshot was begun.
+pub(super) struct Origin {
+    pub(super) server: Server,
+    pub(super) time: Timestamp,
+    pub(super) replication_id: String,
+    pub(super) offset: u64,
+}
+
+/// Why there is no snapshot from a node.
+enum Miss {
+    /// Another node may work, and later this one.
+    ForNow(Error),
+    /// Only another node may work.
+    ForGood(Error),
+    /// No other node helps.
+    Fatal(Error),
+}
+
+impl Source {
+    /// Passes the RDB file of a node to `consume`. If the node fails, that future is dropped, and another one begins.
+    pub(super) async fn receive<T>(
+        &self,
+        progress: &dyn Progress,
+        consume: impl AsyncFn(Origin, Reader) -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        let limit = span(u64::try_from(self.timeout.as_millis()).unwrap_or(u64::MAX));
+        let late =
+            || Error::Timeout(format!("the snapshot wasn't complete after {limit}; --timeout allows more"));
+        timeout(self.timeout, self.attempts(progress, &consume)).await.map_err(|_| late())?
+    }
+
+    async fn attempts<T>(
+        &self,
+        progress: &dyn Progress,
+        consume: &impl AsyncFn(Origin, Reader) -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        let (mut failed, mut errors): (BTreeSet<String>, Vec<Error>) = Default::default();
+        for pause in ATTEMPTS {
+            sleep(pause).await;
+            let (mut fit, mut misses) = self.examine().await?;
+            fit.sort_by_key(|(_, node)| (node.is_primary(), failed.contains(&node.address)));
+            for (client, node) in fit {
+                if node.is_primary() {
+                    misses
+                        .iter()
+                        .for_each(|miss| progress.note(&format!("Using the primary: {}", miss.error())));
+                }
+                let miss = match transfer(client, &node, progress, consume).await {
+                    Ok(result) => return Ok(result),
+                    Err(Miss::Fatal(error)) => return Err(error),
+                    Err(miss) => miss,
+                };
+                failed.insert(node.address);
+                // The node may have forked. One fork for each attempt is enough.
+                let has_begun = matches!(miss, Miss::ForNow(_));
+                misses.push(miss);
+                if has_begun {
+                    break;
+                }
+            }
+            errors = misses.iter().map(|miss| miss.error().clone()).collect();
+            let Some(passing) = misses.iter().rfind(|miss| matches!(miss, Miss::ForNow(_))) else { break };
+            if pause != ATTEMPTS[ATTEMPTS.len() - 1] {
+                progress.note(&format!("Trying again: {}", passing.error()));
+            }
+        }
+        let causes: Vec<String> = errors.iter().map(Error::to_string).collect();
+        let text = format!("no snapshot was taken: {}", causes.join("; "));
+        let is_silence = errors.iter().all(|error| matches!(error, Error::NoAnswer(_)));
+        Err(if is_silence { Error::NoAnswer(text) } else { Error::Failed(text) })
+    }
+
+    /// The nodes that can send a snapshot, those with the newest data first; and why the others can't.
+    async fn examine(&self) -> Result<(Vec<(Client, Node)>, Vec<Miss>), Error> {
+        let primary = self.nodes.primary().await?;
+        let addresses: BTreeSet<Address> =
+            self.nodes.replicas().await?.into_iter().chain([primary.clone()]).collect();
+        let answers = join_all(addresses.iter().map(|address| self.login.examine(address))).await;
+        let named = addresses.iter().zip(&answers).find(|(address, _)| **address == primary);
+        let named = named.and_then(|(_, answer)| answer.as_ref().ok()).map(|(_, node)| node.clone());
+        let (mut fit, mut misses) = (Vec::new(), Vec::new());
+        for answer in answers {
+            match answer.map(|(client, node)| (self.judge(&node, named.as_ref()), client, node)) {
+                Ok((None, client, node)) => fit.push((client, node)),
+                Ok((Some(unfit), _, node)) => misses.push(Miss::unfit(&node, &unfit)),
+                // A failover may be under way.
+                Err(error) if addresses.len() > 1 && matches!(error.1, client::Error::Silent(_)) => {
+                    misses.push(Miss::ForNow(error.into()));
+                }
+                Err(error) => misses.push(Miss::ForGood(error.into())),
+            }
+        }
+        fit.sort_by_key(|(_, node)| Reverse(node.number("master_repl_offset")));
+        Ok((fit, misses))
+    }
+
+    /// `named` is the daemon's primary, if that answers.
+    fn judge(&self, node: &Node, named: Option<&Node>) -> Option<Unfit> {
+        let id = |node: &Node| node.text("master_replid").map(str::to_owned);
+        if let Some(unfit) = node.unfit() {
+            Some(unfit)
+        } else if node.is_primary() && named.is_none_or(|named| named.address != node.address) {
+            Some(Unfit::ForNow("is a primary, but not the group's"))
+        } else if named.is_some_and(|named| id(named) != id(node)) {
+            Some(Unfit::ForNow("doesn't follow the group's primary"))
+        } else {
+            (node.is_primary() && self.only_replicas)
+                .then_some(Unfit::ForGood("is the primary, and --only-replicas is given"))
+        }
+    }
+}
+
+impl Miss {
+    fn unfit(node: &Node, unfit: &Unfit) -> Self {
+        match unfit {
+            Unfit::ForNow(why) => Self::ForNow(Error::Failed(format!("{} {why}", node.address))),
+            Unfit::ForGood(why) => Self::ForGood(Error::Failed(format!("{} {why}", node.address))),
+        }
+    }
+
+    fn broken(node: &Node, error: &std::io::Error) -> Self {
+        Self::ForNow(Error::Failed(format!("the transfer from {} broke off: {error}", node.address)))
+    }
+
+    fn refused(node: &Node, error: client::Error) -> Self {
+        let text = match &error {
+            client::Error::Silent(error) => return Self::broken(node, error),
+            client::Error::Refused(text) => text,
+        };
+        let refusal = explain(&node.address, "to send a snapshot", &error);
+        if text.starts_with("NOPERM") {
+            Self::ForGood(refusal.map(|text| text + " (the user needs +psync +replconf +info +ping)"))
+        } else if text.to_ascii_lowercase().starts_with("err unknown command") {
+            Self::ForGood(
+                refusal.map(|text| {
+                    text + " (PSYNC and REPLCONF are renamed, or the provider has turned them off)"
+                }),
+            )
+        } else {
+            Self::ForNow(refusal)
+        }
+    }
+
+    const fn error(&self) -> &Error {
+        let (Self::ForNow(error) | Self::ForGood(error) | Self::Fatal(error)) = self;
+        error
+    }
+}
+
+/// One attempt with one node.
+async fn transfer<T>(
+    mut client: Client,
+    node: &Node,
+    progress: &dyn Progress,
+    consume: &impl AsyncFn(Origin, Reader) -> Result<T, Error>,
+) -> Result<T, Miss> {
+    progress.begin(&format!("Waiting for {} to begin", node.address), Work::Wait);
+    let wire = client.wire(STALL).await.map_err(|error| Miss::refused(node, error))?;
+    let waited = Cell::new(Duration::ZERO);
+    let snapshot = tokio::select! {
+        begun = Snapshot::request(wire, node.text("valkey_version")) => begun.map_err(|error| Miss::refused(node, error))?,
+        miss = watch(&mut client, node, &waited) => return Err(miss),
+    };
+    let time = super::now();
+    let reply = client.ask(&["INFO"]).await.map_err(|error| Miss::refused(node, error))?;
+    let present = Node::new(&node.address, &reply);
+    // The node was chosen for the data that it had seconds ago. It may have become a replica of something else since.
+    if node.text("master_replid") != Some(&snapshot.replication_id)
+        && !(node.is_primary() && present.is_primary())
+    {
+        return Err(Miss::unfit(node, &Unfit::ForNow("has changed its role or its primary")));
+    }
+    let (replication_id, offset) = (snapshot.replication_id.clone(), snapshot.offset);
+    let (sender, reader) = pipe();
+    let receiving = async {
+        tokio::select! {
+            biased;
+            result = pump(snapshot, node, &sender, &waited) => result,
+            miss = watch(&mut client, node, &waited) => Err(miss),
+        }
+    };
+    let origin = Origin { server: present.server(), time, replication_id, offset };
+    let consuming = async { consume(origin, reader).await.map_err(Miss::Fatal) };
+    tokio::try_join!(receiving, consuming).map(|((), result)| result)
+}
+
+/// Passes the snapshot on, and closes the connection. `waited` sums the time that the consumer has held the server up.
+async fn pump(
+    mut snapshot: Snapshot,
+    node: &Node,
+    sender: &Sender,
+    waited: &Cell<Duration>,
+) -> Result<(), Miss> {
+    loop {
+        let piece = snapshot.next().await.map_err(|error| Miss::broken(node, &error))?;
+        let (is_end, start) = (piece.is_none(), Instant::now());
+        let stalled = || {
+            format!("the store has taken no data for {} s, so {} was let go", STALL.as_secs(), node.address)
+        };
+        let sent = timeout(STALL, sender.send(Ok(piece)))
+            .await
+            .map_err(|_| Miss::Fatal(Error::Timeout(stalled())))?;
+        waited.set(waited.get() + start.elapsed());
+        // A consumer that has ended has an error of its own.
+        if is_end || sent.is_err() {
+            return Ok(());
+        }
+    }
+}
+
+/// Ends when the node must be left.
+async fn watch(client: &mut Client, node: &Node, waited: &Cell<Duration>) -> Miss {
+    loop {
+        sleep(WATCH_PERIOD).await;
+        // If the node is gone, the transfer fails by itself.
+        let Ok(reply) = client.ask(&["INFO"]).await else { continue };
+        let present = Node::new(&node.address, &reply);
+        if let Some(why) = present.is_needed() {
+            return Miss::unfit(node, &Unfit::ForNow(why));
+        }
+        if let Some(harm) = present.suffers().filter(|_| waited.get() > STALL) {
+            return Miss::Fatal(Error::Timeout(format!("the store is too slow: {} {harm}", node.address)));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::backup::node::tests::node;
+
+    #[test]
+    fn only_nodes_with_the_data_of_the_primary_are_fit() {
+        let nodes = Nodes::One((String::new(), 1));
+        let mut source = Source { nodes, login: Login::default(), only_replicas: false, timeout: STALL };
+        let primary = node("p", "role:master master_replid:a");
+        let replica =
+            |more: &str| node("r", &format!("{more} role:slave master_link_status:up master_replid:a"));
+        assert_eq!(source.judge(&primary, Some(&primary)), None);
+        assert_eq!(source.judge(&replica(""), Some(&primary)), None);
+        assert_eq!(source.judge(&replica(""), None), None);
+        for other in
+            ["master_replid:b", "master_link_status:down", "slave_read_only:0", "loading:1", "role:master"]
+        {
+            assert!(source.judge(&replica(other), Some(&primary)).is_some(), "{other}");
+        }
+        assert!(source.judge(&replica("role:master"), None).is_some());
+        source.only_replicas = true;
+        assert!(source.judge(&primary, Some(&primary)).is_some());
+    }
+}

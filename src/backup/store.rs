@@ -1,0 +1,352 @@
+//! A folder in a store, and the objects in it.
+
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::StreamExt as _;
+use jiff::Timestamp;
+use object_store::local::LocalFileSystem;
+use object_store::path::{Path, PathPart};
+use object_store::{GetResultPayload, MultipartUpload, ObjectStore, ObjectStoreExt as _};
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use tokio_util::task::TaskTracker;
+
+pub(crate) use super::cloud::Allowed;
+use super::format::LARGEST_DOCUMENT;
+use super::pipe::pipe;
+use super::{Error, cloud};
+
+/// Most objects in one folder.
+const MOST_OBJECTS: usize = 200_000;
+/// Parts that are sent at the same time.
+const PARALLEL_PARTS: usize = 3;
+/// How long the end of a command waits for the store to discard an upload.
+const ABORT_TIMEOUT: Duration = Duration::from_secs(10);
+
+#[derive(Clone)]
+pub(crate) struct Store {
+    objects: Arc<dyn ObjectStore>,
+    prefix: Path,
+    /// The folder or its URL.
+    place: String,
+    is_local: bool,
+    aborts: TaskTracker,
+}
+
+/// An object in a listing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Object {
+    pub(super) name: String,
+    pub(super) bytes: u64,
+    pub(super) written: Timestamp,
+}
+
+/// Where a store is.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Location {
+    Folder(PathBuf),
+    Bucket { scheme: String, bucket: String, prefix: Path },
+}
+
+impl Location {
+    pub(crate) fn parse(text: &str) -> Result<Self, Error> {
+        let folder = |path: &str| {
+            let absolute = std::path::absolute(path).map(|path| path.components().collect());
+            absolute
+                .map(Self::Folder)
+                .map_err(|error| Error::Usage(format!("the store '{path}' is no folder: {error}")))
+        };
+        let Some((scheme, rest)) = text.split_once("://") else {
+            return match ["s3:", "gs:", "az:"]
+                .iter()
+                .find(|start| text.to_ascii_lowercase().starts_with(**start))
+            {
+                Some(start) => {
+                    Err(Error::Usage(format!("the store must begin with {start}//, with two slashes")))
+                }
+                None => folder(text),
+            };
+        };
+        let scheme = scheme.to_ascii_lowercase();
+        if scheme == "file" && rest.starts_with('/') {
+            return folder(rest);
+        }
+        if rest.contains(['@', '?']) {
+            let text =
+                "the store's URL must have no login and no query: keys and options come from the environment";
+            return Err(Error::Usage(text.to_owned()));
+        }
+        let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));
+        let is_name = bucket.starts_with(|first: char| first.is_ascii_alphanumeric())
+            && bucket.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
+        match Path::parse(prefix) {
+            Ok(prefix) if is_name => Ok(Self::Bucket { scheme, bucket: bucket.to_owned(), prefix }),
+            Ok(_) | Err(_) => Err(Error::Usage(format!(
+                "the store '{text}' must be a folder, or a URL such as s3://BUCKET/PREFIX; the address of a server \
+                 that is compatible with S3 belongs in AWS_ENDPOINT_URL"
+            ))),
+        }
+    }
+}
+
+impl std::fmt::Display for Location {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Folder(path) => write!(out, "{}", path.display()),
+            Self::Bucket { scheme, bucket, prefix } if prefix.as_ref().is_empty() => {
+                write!(out, "{scheme}://{bucket}")
+            }
+            Self::Bucket { scheme, bucket, prefix } => write!(out, "{scheme}://{bucket}/{prefix}"),
+        }
+    }
+}
+
+/// Checks the name of a group's folder.
+pub(crate) fn check_name(name: &str) -> Result<PathPart<'_>, Error> {
+    let is_plain = (1..=200).contains(&name.len()) && !name.contains("..") && !name.contains('\\');
+    PathPart::parse(name).ok().filter(|_| is_plain).ok_or_else(|| {
+        Error::Usage(format!(
+            "'{name}' can't be a group's name in a store: that has 1 to 200 bytes, and no '/', '\\', '..' or control \
+             character; 'vedette backup take --as NAME' gives it another"
+        ))
+    })
+}
+
+impl Store {
+    /// Opens no connection yet. `create`: a missing folder is made.
+    pub(crate) fn open(location: &Location, allowed: Allowed, create: bool) -> Result<Self, Error> {
+        let (objects, prefix): (Arc<dyn ObjectStore>, Path) = match location {
+            Location::Bucket { scheme, bucket, prefix } => {
+                (cloud::connect(scheme, bucket, allowed)?, prefix.clone())
+            }
+            Location::Folder(path) => {
+                let unusable =
+                    |why: String| Error::Failed(format!("failed to open the store {location}: {why}"));
+                let made = if create { fs::create_dir_all(path) } else { Ok(()) };
+                made.and_then(|()| fs::read_dir(path)).map_err(|error| unusable(error.to_string()))?;
+                let folder =
+                    LocalFileSystem::new_with_prefix(path).map_err(|error| unusable(cloud::cause(&error)))?;
+                (Arc::new(folder.with_fsync(true)), Path::default())
+            }
+        };
+        let is_local = matches!(location, Location::Folder(_));
+        Ok(Self { objects, prefix, place: location.to_string(), is_local, aborts: TaskTracker::new() })
+    }
+
+    /// A folder in this one.
+    pub(crate) fn folder(&self, name: &str) -> Result<Self, Error> {
+        let prefix = self.prefix.clone().join(check_name(name)?);
+        Ok(Self { prefix, place: self.locate(name), ..self.clone() })
+    }
+
+    pub(crate) fn place(&self) -> &str {
+        &self.place
+    }
+
+    /// The path or URL of an object.
+    pub(super) fn locate(&self, name: &str) -> String {
+        format!("{}/{name}", self.place)
+    }
+
+    /// The names of the folders in this one.
+    pub(crate) async fn folders(&self) -> Result<Vec<String>, Error> {
+        let listed = self.objects.list_with_delimiter(Some(&self.prefix)).await;
+        let folders = listed.map_err(|error| self.failed("list", "", &error))?.common_prefixes;
+        Ok(folders.iter().filter_map(|folder| Some(folder.filename()?.to_owned())).collect())
+    }
+
+    /// The objects in this folder, but not those in folders below it.
+    pub(super) async fn list(&self) -> Result<Vec<Object>, Error> {
+        let (mut listing, mut found) = (self.objects.list(Some(&self.prefix)).enumerate(), Vec::new());
+        while let Some((count, object)) = listing.next().await {
+            let object = object.map_err(|error| self.failed("list", "", &error))?;
+            if count == MOST_OBJECTS {
+                return Err(Error::Failed(format!("{} has more than {MOST_OBJECTS} objects", self.place)));
+            }
+            let Some(name) = object.location.filename().filter(|name| self.path(name) == object.location)
+            else {
+                continue;
+            };
+            let written = Timestamp::from_second(object.last_modified.timestamp()).unwrap_or(Timestamp::MAX);
+            found.push(Object { name: name.to_owned(), bytes: object.size, written });
+        }
+        Ok(found)
+    }
+
+    /// The files that killed commands have left in a local folder. Listings hide them. An object storage has unfinished
+    /// uploads instead, which only its own rules remove.
+    pub(super) fn unfinished_files(&self) -> Vec<(PathBuf, Object)> {
+        let entries = self.is_local.then(|| fs::read_dir(&self.place).ok()).flatten();
+        let unfinished = |entry: fs::DirEntry| {
+            let (name, metadata) = (entry.file_name().into_string().ok()?, entry.metadata().ok()?);
+            let (name, number) = name.split_once('#')?;
+            number.parse::<u32>().ok()?;
+            let written = metadata.modified().ok()?.try_into().ok()?;
+            Some((entry.path(), Object { name: name.to_owned(), bytes: metadata.len(), written }))
+        };
+        entries.into_iter().flatten().flatten().filter_map(unfinished).collect()
+    }
+
+    /// Reads a small object. `None` if it doesn't exist.
+    pub(super) async fn read(&self, name: &str) -> Result<Option<Bytes>, Error> {
+        let failed = |error| self.failed("read", name, &error);
+        match self.objects.get(&self.path(name)).await {
+            Ok(object) if object.meta.size > LARGEST_DOCUMENT => {
+                Err(Error::Damaged(format!("{} is damaged: it is larger than 1 MiB", self.locate(name))))
+            }
+            Ok(object) => object.bytes().await.map(Some).map_err(failed),
+            Err(object_store::Error::NotFound { .. }) => Ok(None),
+            Err(error) => Err(failed(error)),
+        }
+    }
+
+    /// Opens a large object for a thread that blocks. The reader's errors hold an [`Error`].
+    pub(super) async fn download(&self, name: &str) -> Result<Box<dyn Read + Send>, Error> {
+        let object =
+            self.objects.get(&self.path(name)).await.map_err(|error| self.failed("read", name, &error))?;
+        let mut pieces = match object.payload {
+            GetResultPayload::File(file, _) => return Ok(Box::new(LocalFile(file, self.locate(name)))),
+            GetResultPayload::Stream(pieces) => pieces,
+        };
+        let ((sender, reader), store, name) = (pipe(), self.clone(), name.to_owned());
+        tokio::spawn(async move {
+            loop {
+                let piece =
+                    pieces.next().await.transpose().map_err(|error| store.failed("read", &name, &error));
+                let is_last = !matches!(piece, Ok(Some(_)));
+                if sender.send(piece).await.is_err() || is_last {
+                    return;
+                }
+            }
+        });
+        Ok(Box::new(reader))
+    }
+
+    pub(super) async fn write(&self, name: &str, bytes: Vec<u8>) -> Result<(), Error> {
+        let written = self.objects.put(&self.path(name), bytes.into()).await;
+        written.map(drop).map_err(|error| self.failed("write", name, &error))
+    }
+
+    /// Writes a large object. It appears only after [`Part::Last`].
+    pub(super) async fn upload(&self, name: &str, mut parts: mpsc::Receiver<Part>) -> Result<(), Error> {
+        let failed = |error| self.failed("write", name, &error);
+        let interrupted = || Error::Failed(format!("the upload of {} was interrupted", self.locate(name)));
+        let mut part = match parts.recv().await.ok_or_else(interrupted)? {
+            Part::Last(whole) => return self.write(name, whole).await,
+            first @ Part::More(_) => first,
+        };
+        let upload = self.objects.put_multipart(&self.path(name)).await.map_err(failed)?;
+        let mut unfinished = Unfinished { upload: Some(upload), aborts: self.aborts.clone() };
+        let upload = unfinished.upload.as_mut().ok_or_else(interrupted)?;
+        let mut sending = JoinSet::new();
+        loop {
+            let is_last = matches!(part, Part::Last(_));
+            let (Part::More(bytes) | Part::Last(bytes)) = part;
+            sending.spawn(upload.put_part(bytes.into()));
+            // A part that has failed ends the upload, also while there is room for more.
+            while let Some(sent) = if is_last || sending.len() >= PARALLEL_PARTS {
+                sending.join_next().await
+            } else {
+                sending.try_join_next()
+            } {
+                sent.map_err(|_| interrupted())?.map_err(failed)?;
+            }
+            if is_last {
+                upload.complete().await.map_err(failed)?;
+                unfinished.upload = None;
+                return Ok(());
+            }
+            part = parts.recv().await.ok_or_else(interrupted)?;
+        }
+    }
+
+    pub(super) async fn delete(&self, name: &str) -> Result<(), Error> {
+        match self.objects.delete(&self.path(name)).await {
+            Ok(()) | Err(object_store::Error::NotFound { .. }) => Ok(()),
+            Err(error) => Err(self.failed("delete", name, &error)),
+        }
+    }
+
+    /// Waits until the store has discarded the uploads that were given up.
+    pub(crate) async fn settle(&self) {
+        self.aborts.close();
+        let _ = tokio::time::timeout(ABORT_TIMEOUT, self.aborts.wait()).await;
+    }
+
+    fn path(&self, name: &str) -> Path {
+        self.prefix.clone().join(name)
+    }
+
+    fn failed(&self, action: &str, name: &str, error: &object_store::Error) -> Error {
+        let text = format!("failed to {action} {}: {}", self.locate(name), cloud::cause(error));
+        if cloud::is_out_of_reach(error) { Error::NoAnswer(text) } else { Error::Failed(text) }
+    }
+}
+
+/// A piece of an upload. All but the last have the same size, as some storages require.
+pub(super) enum Part {
+    More(Vec<u8>),
+    Last(Vec<u8>),
+}
+
+/// Aborts an upload when it is dropped.
+struct Unfinished {
+    upload: Option<Box<dyn MultipartUpload>>,
+    aborts: TaskTracker,
+}
+
+impl Drop for Unfinished {
+    fn drop(&mut self) {
+        if let Some(mut upload) = self.upload.take() {
+            // If this fails, too, the parts stay. They never become an object.
+            self.aborts.spawn(async move { upload.abort().await });
+        }
+    }
+}
+
+/// A file with its path.
+struct LocalFile(File, String);
+
+impl Read for LocalFile {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.0
+            .read(buffer)
+            .map_err(|error| Error::Failed(format!("failed to read {}: {error}", self.1)).into())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_store_is_a_folder_or_a_bucket() {
+        let shown = |text| Location::parse(text).map(|location| location.to_string());
+        for (text, expected) in [
+            ("/var/backups/", "/var/backups"),
+            ("file:///var/my backups", "/var/my backups"),
+            ("S3://bucket/a/b/", "s3://bucket/a/b"),
+            ("gs://bucket", "gs://bucket"),
+        ] {
+            assert_eq!(shown(text).unwrap(), expected);
+        }
+        for text in
+            ["", "s3:/b", "s3://", "s3://host:9000/b", "s3://b/../c", "s3://id:hid/den@b", "az://b?sig=hid"]
+        {
+            assert!(!shown(text).unwrap_err().to_string().contains("hid"), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_name_cannot_leave_its_folder() {
+        for name in ["", ".", "..", "a/b", "a..b", "a\\b", "a\n", &"x".repeat(201)] {
+            assert!(check_name(name).is_err(), "{name}");
+        }
+        assert_eq!(check_name("shop: #1 ü%20").unwrap().as_ref(), "shop: #1 ü%20");
+    }
+}

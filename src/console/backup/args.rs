@@ -1,0 +1,301 @@
+//! The arguments of `vedette backup` and `vedette restore`.
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use clap::{ArgGroup, Args, Subcommand, ValueEnum};
+
+use crate::agent::options::{TlsWith, address};
+use crate::backup::fleet::{Address, Fleet, Login, Nodes};
+use crate::backup::keys::Identities;
+use crate::backup::restore::Loader;
+use crate::backup::scratch::Program;
+use crate::backup::source::Source;
+use crate::backup::store::{Allowed, Location, Store};
+use crate::console::change_args::duration;
+use crate::console::{ConnectArgs, Failure, Output};
+
+const DEFAULT_STORE: &str = "/var/lib/vedette/backups";
+/// `prune` relies on this limit.
+const LONGEST_TIMEOUT: Duration = Duration::from_hours(24);
+
+/// Arguments of `vedette backup`.
+#[derive(Args, Clone, Debug)]
+pub struct BackupArgs {
+    #[command(subcommand)]
+    pub(super) command: BackupCommand,
+}
+
+#[derive(Clone, Debug, Subcommand)]
+pub(super) enum BackupCommand {
+    /// Store a snapshot of a group, and verify it
+    ///
+    /// The snapshot comes from a replica if one has the primary's data. The user on the data nodes needs the rights
+    /// +psync +replconf +info +ping. The daemons are told the result.
+    Take(Box<TakeArgs>),
+    /// List the snapshots in a store
+    ///
+    /// Exit status: 1 if an object is known to be damaged, or --max-age isn't met.
+    List(ListArgs),
+    /// Read a snapshot back, and compare it with its checksum; with --load, let a server load it
+    Verify(Box<VerifyArgs>),
+    /// Delete all but the newest snapshots
+    ///
+    /// The newest verified snapshot always stays, and so does the newest one that has keys.
+    Prune(PruneArgs),
+    /// Run a scratch server that ends with its parent
+    #[command(hide = true)]
+    RunServer {
+        parent: i32,
+        #[arg(last = true)]
+        command: Vec<OsString>,
+    },
+}
+
+#[derive(Args, Clone, Debug)]
+pub(super) struct TakeArgs {
+    /// The group.
+    pub(super) group: String,
+    /// The group's name in the store. [default: GROUP]
+    #[arg(long = "as", value_name = "NAME")]
+    pub(super) name: Option<String>,
+    /// Encrypt the snapshot to this public key of age. May be given several times.
+    #[arg(long, value_name = "KEY", value_delimiter = ',')]
+    pub(super) encrypt_to: Vec<String>,
+    /// How the new snapshot is verified.
+    #[arg(long, value_enum, default_value_t)]
+    pub(super) verify: Depth,
+    /// After the verification, delete all but this many snapshots.
+    #[arg(long, value_name = "COUNT", value_parser = count)]
+    pub(super) keep: Option<usize>,
+    /// Mark the snapshot with this text. Only snapshots of the same owner are pruned.
+    #[arg(long, value_name = "ID", value_parser = owner)]
+    pub(super) owner: Option<String>,
+    #[command(flatten)]
+    pub(super) source: SourceArgs,
+    #[command(flatten)]
+    pub(super) common: Common,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub(super) enum Depth {
+    /// Only the RDB file's CRC is checked, while it is received.
+    None,
+    /// The stored bytes are read back. This needs no private key.
+    #[default]
+    Checksum,
+    /// A scratch server loads the stored snapshot.
+    Load,
+}
+
+#[derive(Args, Clone, Debug)]
+pub(super) struct ListArgs {
+    /// The group's name in the store. Without it, all groups are listed.
+    pub(super) name: Option<String>,
+    /// Exit with 1 unless a verified snapshot is newer than this, such as 26h.
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    pub(super) max_age: Option<Duration>,
+    #[command(flatten)]
+    pub(super) store: StoreArgs,
+}
+
+#[derive(Args, Clone, Debug)]
+pub(super) struct VerifyArgs {
+    /// The group's name in the store.
+    pub(super) name: String,
+    /// Verify this snapshot instead of the newest.
+    #[arg(long, value_name = "NAME")]
+    pub(super) snapshot: Option<String>,
+    /// Verify all snapshots.
+    #[arg(long, conflicts_with = "snapshot")]
+    pub(super) all: bool,
+    /// Let a scratch server load the snapshot.
+    #[arg(long)]
+    pub(super) load: bool,
+    #[command(flatten)]
+    pub(super) common: Common,
+}
+
+#[derive(Args, Clone, Debug)]
+pub(super) struct PruneArgs {
+    /// The group's name in the store.
+    pub(super) name: String,
+    /// The number of snapshots that stay. Damaged ones don't count.
+    #[arg(long, value_name = "COUNT", value_parser = count)]
+    pub(super) keep: usize,
+    /// Prune the snapshots of this owner, instead of those without one.
+    #[arg(long, value_name = "ID", value_parser = owner)]
+    pub(super) owner: Option<String>,
+    /// Only say what would be deleted.
+    #[arg(long)]
+    pub(super) dry_run: bool,
+    #[command(flatten)]
+    pub(super) store: StoreArgs,
+}
+
+/// Arguments of `vedette restore`.
+#[derive(Args, Clone, Debug)]
+#[command(group(ArgGroup::new("where").required(true).args(["into", "into_group", "into_node"])))]
+pub struct RestoreArgs {
+    /// The group's name in the store.
+    pub(super) name: String,
+    /// Restore this snapshot instead of the newest.
+    #[arg(long, value_name = "NAME")]
+    pub(super) snapshot: Option<String>,
+    /// Write the files for a new server into this folder. With --server, first check that this program can load them.
+    #[arg(long, value_name = "FOLDER")]
+    pub(super) into: Option<PathBuf>,
+    /// If the folder has data, change nothing and exit with 0.
+    #[arg(long, conflicts_with_all = ["into_group", "into_node"])]
+    pub(super) skip_if_data: bool,
+    /// Copy the keys to the primary of this running group.
+    #[arg(long, value_name = "GROUP")]
+    pub(super) into_group: Option<String>,
+    /// Copy the keys to this running server.
+    #[arg(long, value_name = "HOST:PORT", value_parser = address)]
+    pub(super) into_node: Option<Address>,
+    /// Copy only the keys that match this pattern, such as 'user:42:*', and no functions.
+    #[arg(long, value_name = "PATTERN", conflicts_with = "into")]
+    pub(super) keys: Option<OsString>,
+    /// Overwrite keys and functions that exist already.
+    #[arg(long, conflicts_with = "into")]
+    pub(super) replace: bool,
+    /// Don't ask for confirmation.
+    #[arg(short, long)]
+    pub(super) yes: bool,
+    /// Use no store: take a new snapshot of the running group NAME, or of --node.
+    #[arg(long, conflicts_with_all = ["into_group", "into_node", "snapshot", "store"])]
+    pub(super) live: bool,
+    #[command(flatten)]
+    pub(super) source: SourceArgs,
+    #[command(flatten)]
+    pub(super) common: Common,
+}
+
+/// Where a new snapshot comes from.
+#[derive(Args, Clone, Debug)]
+pub(super) struct SourceArgs {
+    /// Take the snapshot from this server, and ask no daemon for one.
+    #[arg(long, value_name = "HOST:PORT", value_parser = address)]
+    pub(super) node: Option<Address>,
+    /// Fail rather than take the snapshot from the primary.
+    #[arg(long)]
+    only_replicas: bool,
+    /// The longest time for receiving and storing the snapshot. At most 1d.
+    #[arg(long, value_name = "TIME", default_value = "1h", value_parser = timeout)]
+    timeout: Duration,
+}
+
+#[derive(Args, Clone, Debug)]
+pub(super) struct StoreArgs {
+    /// A folder, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX. Keys and endpoint come from the
+    /// variables AWS_*, GOOGLE_* or AZURE_*. [default: the environment variable VEDETTE_STORE, or
+    /// /var/lib/vedette/backups]
+    #[arg(long, value_name = "STORE")]
+    store: Option<String>,
+    /// Accept an endpoint without TLS.
+    #[arg(long)]
+    allow_http: bool,
+    /// Without keys in the environment, use the role of this machine or Pod, from the cloud's metadata address.
+    #[arg(long)]
+    instance_credentials: bool,
+    /// Form of the output.
+    #[arg(long, value_enum, default_value_t)]
+    pub(super) output: Output,
+}
+
+/// The options of the commands that open snapshots.
+#[derive(Args, Clone, Debug)]
+pub(super) struct Common {
+    #[command(flatten)]
+    pub(super) store: StoreArgs,
+    /// File with the private key of age, as age-keygen writes it.
+    #[arg(long, value_name = "FILE")]
+    identity: Option<PathBuf>,
+    /// The program of the scratch server. [default: redis-server or valkey-server]
+    #[arg(long, value_name = "PROGRAM")]
+    server: Option<PathBuf>,
+    /// Also write the result as JSON into this file, even after a failure.
+    #[arg(long, value_name = "FILE")]
+    pub(super) report_file: Option<PathBuf>,
+    #[command(flatten)]
+    connect: ConnectArgs,
+    /// User on the data nodes.
+    #[arg(long, value_name = "NAME")]
+    node_user: Option<String>,
+    /// File with the data nodes' password. [default: the environment variable REDISCLI_AUTH]
+    #[arg(long, value_name = "FILE")]
+    node_pass_file: Option<PathBuf>,
+    /// Where --cacert turns TLS on. [default: both]
+    #[arg(long, value_name = "SERVER", num_args = 0..=1, default_missing_value = "both", requires = "cacert")]
+    tls: Option<TlsWith>,
+    /// Directives of the scratch server, such as --loadmodule FILE.
+    #[arg(last = true, value_name = "DIRECTIVES")]
+    directives: Vec<OsString>,
+}
+
+impl StoreArgs {
+    pub(super) fn location(&self) -> Result<Location, Failure> {
+        let given = self
+            .store
+            .clone()
+            .or_else(|| std::env::var("VEDETTE_STORE").ok().filter(|text| !text.is_empty()));
+        Ok(Location::parse(given.as_deref().unwrap_or(DEFAULT_STORE))?)
+    }
+
+    pub(super) fn open(&self, create: bool) -> Result<Store, Failure> {
+        let allowed = Allowed { http: self.allow_http, instance_credentials: self.instance_credentials };
+        Ok(Store::open(&self.location()?, allowed, create)?)
+    }
+}
+
+impl Common {
+    pub(super) fn loader(&self) -> Result<Loader, Failure> {
+        let identities = self.identity.as_deref().map(Identities::read).transpose()?.unwrap_or_default();
+        let program = Program { given: self.server.clone(), arguments: self.directives.clone() };
+        Ok(Loader { identities: Arc::new(identities), program })
+    }
+
+    /// Whether the user has named a daemon.
+    pub(super) fn names_daemon(&self) -> bool {
+        self.connect.at.is_some() || std::env::var_os("VEDETTE_AT").is_some_and(|at| !at.is_empty())
+    }
+
+    pub(super) fn fleet(&self) -> Result<Fleet, Failure> {
+        Ok(Fleet { at: self.connect.address()?, login: self.login(&self.connect, TlsWith::Vedettes)? })
+    }
+
+    pub(super) fn node_login(&self) -> Result<Login, Failure> {
+        let (sentinel_user, sentinel_pass_file) = (self.node_user.clone(), self.node_pass_file.clone());
+        self.login(&ConnectArgs { sentinel_user, sentinel_pass_file, ..self.connect.clone() }, TlsWith::Node)
+    }
+
+    fn login(&self, connect: &ConnectArgs, server: TlsWith) -> Result<Login, Failure> {
+        let client = connect.client()?;
+        let has_tls = self.tls.is_none_or(|with| [TlsWith::Both, server].contains(&with));
+        Ok(Login { user: client.user, passwords: client.passwords, tls: client.tls.filter(|_| has_tls) })
+    }
+}
+
+impl SourceArgs {
+    pub(super) fn source(&self, group: &str, fleet: Fleet, login: Login) -> Source {
+        let nodes = self.node.clone().map_or_else(|| Nodes::OfGroup(fleet, group.to_owned()), Nodes::One);
+        Source { nodes, login, only_replicas: self.only_replicas, timeout: self.timeout }
+    }
+}
+
+fn count(text: &str) -> Result<usize, &'static str> {
+    text.parse().ok().filter(|count| *count > 0).ok_or("expected a number from 1 on")
+}
+
+fn owner(text: &str) -> Result<String, &'static str> {
+    if (1..=253).contains(&text.len()) { Ok(text.to_owned()) } else { Err("expected 1 to 253 bytes") }
+}
+
+fn timeout(text: &str) -> Result<Duration, &'static str> {
+    Some(duration(text)?)
+        .filter(|time| !time.is_zero() && *time <= LONGEST_TIMEOUT)
+        .ok_or("expected 1s to 1d")
+}

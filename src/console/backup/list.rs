@@ -1,0 +1,132 @@
+//! `vedette backup list` and `vedette backup prune`.
+
+use std::time::Duration;
+
+use serde::Serialize;
+
+use super::args::{ListArgs, PruneArgs};
+use super::counted;
+use crate::backup::catalog::{Catalog, Snapshot};
+use crate::backup::prune::Retention;
+use crate::backup::store::check_name;
+use crate::backup::{self, Error};
+use crate::console::table::Terminal;
+use crate::console::{Exit, Failure, Output};
+use crate::types::backup::{Summary, Verdict};
+use crate::types::explanation::{grouped, short_span, size, span};
+
+/// A snapshot may seem to be from the future by this many milliseconds, because clocks differ.
+const CLOCK_ERROR: u64 = 3_600_000;
+
+#[derive(Serialize)]
+struct Listed {
+    name: String,
+    snapshots: Vec<Summary>,
+    problems: Vec<String>,
+}
+
+pub(super) async fn list(args: &ListArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
+    args.name.as_deref().map(check_name).transpose()?;
+    let store = args.store.open(false)?;
+    let names = match &args.name {
+        Some(name) => vec![name.clone()],
+        None => store
+            .folders()
+            .await?
+            .into_iter()
+            .filter(|name| check_name(name).is_ok() && name != "lost+found")
+            .collect(),
+    };
+    let (mut groups, now) = (Vec::new(), backup::millis(backup::now()));
+    for name in names {
+        let (snapshots, mut problems) = match Catalog::read(&store.folder(&name)?).await {
+            Ok(catalog) if catalog.is_unused() && args.name.is_none() => continue,
+            Ok(catalog) => (catalog.snapshots.iter().map(Snapshot::summary).collect(), catalog.problems()),
+            // One group must not hide the others.
+            Err(Error::Failed(why) | Error::Damaged(why)) if args.name.is_none() => (Vec::new(), vec![why]),
+            Err(error) => return Err(error.into()),
+        };
+        problems.extend(args.max_age.and_then(|limit| too_old(&name, &snapshots, limit, now)));
+        groups.push(Listed { name, snapshots, problems });
+    }
+    match args.store.output {
+        Output::Json => terminal.json(&groups)?,
+        Output::Text if groups.is_empty() => {
+            terminal.paragraph("", &format!("{} has no backups.", store.place()))?;
+        }
+        Output::Text => {
+            for (index, group) in groups.iter().enumerate() {
+                if index > 0 {
+                    terminal.line("")?;
+                }
+                terminal.line(&format!("{}/{}", store.place(), group.name))?;
+                table(group, now, terminal)?;
+            }
+        }
+    }
+    let is_fine = groups.iter().all(|group| group.problems.is_empty())
+        && !(groups.is_empty() && args.max_age.is_some());
+    Ok(if is_fine { Exit::Done } else { Exit::Found })
+}
+
+fn too_old(name: &str, snapshots: &[Summary], limit: Duration, now: u64) -> Option<String> {
+    let limit = u64::try_from(limit.as_millis()).unwrap_or(u64::MAX);
+    let is_verified = |one: &&Summary| one.verified.is_some_and(|last| last.result != Verdict::Damaged);
+    let mut verified = snapshots.iter().filter(is_verified).filter(|one| one.taken_ms < now + CLOCK_ERROR);
+    match verified.next_back().map(|newest| now.saturating_sub(newest.taken_ms)) {
+        Some(age) if age <= limit => None,
+        Some(age) => Some(format!("The newest verified snapshot of '{name}' is {} old.", span(age))),
+        None => Some(format!("'{name}' has no verified snapshot.")),
+    }
+}
+
+fn table(group: &Listed, now: u64, terminal: &mut Terminal) -> std::io::Result<()> {
+    let row = |one: &Summary| {
+        let verified = one.verified.map_or_else(
+            || "no".to_owned(),
+            |last| match (last.result, short_span(now.saturating_sub(last.at_ms))) {
+                (Verdict::Checksum, age) => format!("checksum, {age} ago"),
+                (Verdict::Loaded, age) => format!("loaded, {age} ago"),
+                (Verdict::Damaged, _) => "DAMAGED".to_owned(),
+            },
+        );
+        vec![one.name.clone(), grouped(one.keys), size(one.stored_bytes), one.server.clone(), verified]
+    };
+    if group.snapshots.is_empty() {
+        terminal.line("No snapshot can be listed.")?;
+    } else {
+        let head = ["SNAPSHOT", "KEYS", "STORED", "SERVER", "VERIFIED"].map(str::to_owned).to_vec();
+        let rows: Vec<_> = [head].into_iter().chain(group.snapshots.iter().map(row)).collect();
+        terminal.columns(&rows, &[1, 2])?;
+    }
+    group.problems.iter().try_for_each(|problem| terminal.paragraph("! ", problem))
+}
+
+pub(super) async fn prune(args: &PruneArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
+    check_name(&args.name)?;
+    let store = args.store.open(false)?.folder(&args.name)?;
+    let mut catalog = Catalog::read(&store).await?;
+    if catalog.is_unused() {
+        return Err(Failure::Refused(format!("there is no backup in {}", store.place())));
+    }
+    let owner = args.owner.as_deref();
+    let pruned =
+        backup::prune::prune(&mut catalog, Retention { keep: args.keep, owner, taken: None }, args.dry_run)
+            .await?;
+    if args.store.output == Output::Json {
+        terminal.json(&pruned)?;
+        return Ok(Exit::Done);
+    }
+    for name in &pruned.deleted {
+        terminal.line(&format!("{} {name}", if args.dry_run { "Would delete" } else { "Deleted" }))?;
+    }
+    terminal.line(&format!("Kept: {}.", counted(pruned.kept.len() as u64, "snapshot")))?;
+    let others = catalog.snapshots.iter().filter(|one| one.manifest.owner.as_deref() != owner).count() as u64;
+    if others > 0 {
+        terminal.paragraph("", &format!("Of these, another --owner has {}.", grouped(others)))?;
+    }
+    for why in catalog.unreadable.values() {
+        terminal.paragraph("! ", &format!("{why}; delete that snapshot's objects yourself"))?;
+    }
+    Ok(Exit::Done)
+}

@@ -1,0 +1,43 @@
+//! `vedette backup` and `vedette restore`: what the user gives and reads. `crate::backup` does the work.
+
+mod args;
+mod bar;
+mod list;
+mod restore;
+mod session;
+mod take;
+
+use self::args::BackupCommand;
+pub(super) use self::args::{BackupArgs, RestoreArgs};
+pub(super) use self::restore::restore;
+use super::table::Terminal;
+use super::{Exit, Failure};
+use crate::backup::{Error, scratch};
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        match error {
+            Error::Usage(text) => Self::Usage(text),
+            Error::NoAnswer(text) => Self::NoAnswer(text),
+            Error::Timeout(text) => Self::Timeout(text),
+            Error::Damaged(text) | Error::Failed(text) => Self::Refused(text),
+        }
+    }
+}
+
+pub(super) async fn run(args: &BackupArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
+    match &args.command {
+        BackupCommand::Take(args) => take::take(args, terminal).await,
+        BackupCommand::Verify(args) => take::verify(args, terminal).await,
+        BackupCommand::List(args) => list::list(args, terminal).await,
+        BackupCommand::Prune(args) => list::prune(args, terminal).await,
+        BackupCommand::RunServer { parent, command } => {
+            Err(Failure::Refused(scratch::run_server(*parent, command).to_string()))
+        }
+    }
+}
+
+/// `1 key`, `1,200 keys`.
+fn counted(count: u64, thing: &str) -> String {
+    format!("{} {thing}{}", crate::types::explanation::grouped(count), if count == 1 { "" } else { "s" })
+}

@@ -1,0 +1,165 @@
+//! `vedette restore`.
+
+use std::io::IsTerminal as _;
+use std::os::unix::ffi::OsStringExt as _;
+use std::path::Path;
+
+use super::args::RestoreArgs;
+use super::counted;
+use super::session::Session;
+use crate::backup;
+use crate::backup::catalog::{Catalog, Snapshot};
+use crate::backup::copy::{Copied, Copier, Plan, Request};
+use crate::backup::fleet::Nodes;
+use crate::backup::format::Manifest;
+use crate::backup::restore::{Folder, Opened};
+use crate::console::confirm::confirmed;
+use crate::console::table::Terminal;
+use crate::console::{Exit, Failure, Output};
+use crate::types::backup::Operation;
+use crate::types::explanation::{grouped, size, span};
+
+pub(in crate::console) async fn restore(
+    args: &RestoreArgs,
+    terminal: &mut Terminal,
+) -> Result<Exit, Failure> {
+    let session = Session::new(Operation::Restore, &args.name, &args.name, &args.common);
+    let work = async |session: &mut Session<'_>, terminal: &mut Terminal| {
+        if args.source.node.is_some() && !args.live {
+            return Err(Failure::Usage(
+                "--node is the source for --live; the target belongs in --into-node".to_owned(),
+            ));
+        }
+        match &args.into {
+            Some(path) => into_folder(args, path, session).await,
+            None => into_server(args, session, terminal).await,
+        }
+    };
+    session.run(terminal, work).await
+}
+
+/// The catalog, and the index of the snapshot to restore.
+async fn chosen(args: &RestoreArgs, session: &mut Session<'_>) -> Result<(Catalog, usize), Failure> {
+    let catalog = session.catalog().await?;
+    let index = catalog.choose(args.snapshot.as_deref())?;
+    session.describe(&catalog, index);
+    Ok((catalog, index))
+}
+
+async fn into_folder(args: &RestoreArgs, path: &Path, session: &mut Session<'_>) -> Result<(), Failure> {
+    let place = path.display();
+    let folder = match Folder::open(path)? {
+        Opened::Empty(folder) => folder,
+        Opened::HasData(file) if args.skip_if_data => {
+            session.sentences.push(format!("Nothing was restored: {place} has data already ({file})."));
+            return Ok(());
+        }
+        Opened::HasData(file) => {
+            return Err(Failure::Refused(format!(
+                "{place} has data already ({file}): move it away, or name another folder"
+            )));
+        }
+    };
+    let loader = args.common.loader()?;
+    let (what, manifest) = if args.live {
+        session.report.store.clear();
+        let source = args.source.source(&args.name, args.common.fleet()?, args.common.node_login()?);
+        let manifest = loader.clone_files(&source, folder, &session.screen).await?;
+        session.report.snapshot = Some(Snapshot::from(manifest.clone()).summary());
+        (format!("the data of {} {}", manifest.server.role, manifest.server.address), manifest)
+    } else {
+        let (catalog, index) = chosen(args, session).await?;
+        let manifest = catalog.snapshots[index].manifest.clone();
+        let written = loader.write_files(&catalog, index, folder, &session.screen).await;
+        written.map_err(|error| catalog.with_alternative(&manifest.name, error))?;
+        (described(&manifest), manifest)
+    };
+    let (server, needed) = (&manifest.server, manifest.server.databases_needed());
+    let databases = if needed > 16 { format!(" and 'databases {needed}' or more") } else { String::new() };
+    session.sentences.push(format!(
+        "Restored {what} into {place}: about {}, {}. Start {} or later with this folder as its 'dir'{databases}.",
+        counted(server.keys(), "key"),
+        size(manifest.rdb_bytes),
+        server.program(),
+    ));
+    Ok(())
+}
+
+fn described(manifest: &Manifest) -> String {
+    let age = backup::millis(backup::now()).saturating_sub(backup::millis(manifest.time));
+    format!("snapshot {} ({} old)", manifest.name, span(age))
+}
+
+async fn into_server(
+    args: &RestoreArgs,
+    session: &mut Session<'_>,
+    terminal: &mut Terminal,
+) -> Result<(), Failure> {
+    if !args.yes && (args.common.store.output == Output::Json || !std::io::stdin().is_terminal()) {
+        return Err(Failure::Usage(
+            "it can't ask for confirmation without a terminal, or with --output json: add --yes".to_owned(),
+        ));
+    }
+    let nodes = match &args.into_node {
+        Some(address) => Nodes::One(address.clone()),
+        None => Nodes::OfGroup(args.common.fleet()?, args.into_group.clone().unwrap_or_default()),
+    };
+    let pattern = args.keys.clone().map(std::ffi::OsString::into_vec);
+    let request = Request { nodes, login: args.common.node_login()?, pattern, replace: args.replace };
+    let loader = args.common.loader()?;
+    let (catalog, index) = chosen(args, session).await?;
+    let manifest = &catalog.snapshots[index].manifest;
+    let copier = Copier::prepare(&request, &catalog, index, &loader, &session.screen).await;
+    let copier = copier.map_err(|error| catalog.with_alternative(&manifest.name, error))?;
+    if let Some(pattern) = args.keys.as_ref().filter(|_| copier.plan.selected == 0) {
+        let (pattern, name) = (pattern.display(), &manifest.name);
+        return Err(Failure::Refused(format!(
+            "snapshot {name} has no key that matches '{pattern}' and hasn't expired"
+        )));
+    }
+    session.clear();
+    if args.common.store.output == Output::Text {
+        terminal.paragraph(
+            "",
+            &format!("Loaded {}. {}", described(manifest), consequences(&copier.plan, args)),
+        )?;
+    }
+    if !args.yes {
+        // On a thread of its own, so that Ctrl-C works.
+        let answer =
+            tokio::task::spawn_blocking(|| confirmed("Copy them?")).await.map_err(std::io::Error::other)?;
+        if !answer? {
+            return Err(Failure::Refused("nothing was copied".to_owned()));
+        }
+    }
+    let screen = session.screen.clone();
+    let copied = session.copied.insert(Copied::default());
+    copier.run(copied, &screen).await?;
+    let Copied { keys, existed, expired, functions } = *copied;
+    let functions =
+        if functions > 0 { format!(" Libraries of functions: {functions}.") } else { String::new() };
+    session.sentences.push(format!(
+        "Copied {}. {} existed already, and {} have expired since.{functions}",
+        counted(keys, "key"),
+        grouped(existed),
+        grouped(expired)
+    ));
+    Ok(())
+}
+
+fn consequences(plan: &Plan, args: &RestoreArgs) -> String {
+    let group = args.into_group.as_ref().map(|group| format!(" of '{group}'")).unwrap_or_default();
+    let functions = if plan.libraries > 0 { ", and functions" } else { "" };
+    let fate =
+        if args.replace { "will be OVERWRITTEN" } else { "keep their values; --replace overwrites them" };
+    let shared = match plan.existing {
+        0 => "none of them is changed".to_owned(),
+        existing => format!("{} of them are in the snapshot, too, and {fate}", grouped(existing)),
+    };
+    format!(
+        "It has {} to copy{functions}. The primary {}{group} has {}; {shared}.",
+        counted(plan.selected, "key"),
+        plan.primary,
+        counted(plan.present, "key"),
+    )
+}

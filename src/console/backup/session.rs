@@ -1,0 +1,150 @@
+//! What `take`, `verify` and `restore` share: they can be interrupted, and they always end with a report.
+
+use std::sync::Arc;
+
+use rustix::fs::Mode;
+use serde::Serialize;
+use tokio::signal::unix::{SignalKind, signal};
+
+use super::args::Common;
+use super::bar::Bar;
+use crate::backup::catalog::Catalog;
+use crate::backup::copy::Copied;
+use crate::backup::fleet::Fleet;
+use crate::backup::store::Store;
+use crate::backup::{self, Screen};
+use crate::console::table::Terminal;
+use crate::console::{Exit, Failure, Output};
+use crate::types::backup::{LARGEST_REPORT, Operation, Report};
+
+pub(super) struct Session<'a> {
+    common: &'a Common,
+    bar: Arc<Bar>,
+    pub(super) screen: Screen,
+    pub(super) report: Report,
+    pub(super) copied: Option<Copied>,
+    /// The daemons that get the report.
+    pub(super) fleet: Option<Fleet>,
+    /// What is printed at the end, also after a failure.
+    pub(super) sentences: Vec<String>,
+    store: Option<Store>,
+}
+
+#[derive(Serialize)]
+struct Printed<'a> {
+    #[serde(flatten)]
+    report: &'a Report,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    copied: Option<Copied>,
+}
+
+impl<'a> Session<'a> {
+    pub(super) fn new(command: Operation, group: &str, stored_as: &str, common: &'a Common) -> Self {
+        // Snapshots and restored files hold all the data.
+        let given = rustix::process::umask(Mode::empty());
+        rustix::process::umask(given | Mode::WGRP | Mode::RWXO);
+        let report = Report {
+            command,
+            group: group.to_owned(),
+            store: common.store.location().map(|location| location.to_string()).unwrap_or_default(),
+            stored_as: stored_as.to_owned(),
+            ended_ms: 0,
+            error: None,
+            snapshot: None,
+            previous_keys: None,
+            oldest: None,
+        };
+        let bar = Arc::new(Bar::new());
+        Self {
+            common,
+            screen: bar.clone(),
+            bar,
+            report,
+            copied: None,
+            fleet: None,
+            sentences: Vec::new(),
+            store: None,
+        }
+    }
+
+    /// Reads what the store has of the group.
+    pub(super) async fn catalog(&mut self) -> Result<Catalog, Failure> {
+        backup::store::check_name(&self.report.stored_as)?;
+        let store = self.store.insert(self.common.store.open(self.report.command == Operation::Take)?);
+        Ok(Catalog::read(&store.folder(&self.report.stored_as)?).await?)
+    }
+
+    /// Makes the report describe this snapshot.
+    pub(super) fn describe(&mut self, catalog: &Catalog, index: usize) {
+        let snapshot = &catalog.snapshots[index];
+        let mut earlier =
+            catalog.snapshots[..index].iter().filter(|one| one.manifest.owner == snapshot.manifest.owner);
+        self.report.previous_keys = earlier.next_back().map(|previous| previous.manifest.server.keys());
+        self.report.snapshot = Some(snapshot.summary());
+        self.note_oldest(catalog);
+    }
+
+    pub(super) fn note_oldest(&mut self, catalog: &Catalog) {
+        self.report.oldest = catalog.snapshots.iter().map(|one| &one.manifest.name).min().cloned();
+    }
+
+    /// Makes room on the terminal for a question.
+    pub(super) fn clear(&self) {
+        self.bar.clear();
+    }
+
+    /// Runs `work` until it ends or a signal arrives, and reports.
+    pub(super) async fn run(
+        mut self,
+        terminal: &mut Terminal,
+        work: impl AsyncFnOnce(&mut Self, &mut Terminal) -> Result<(), Failure>,
+    ) -> Result<Exit, Failure> {
+        let (mut interrupt, mut terminate) =
+            (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+        let outcome = tokio::select! {
+            outcome = work(&mut self, terminal) => outcome,
+            _ = interrupt.recv() => Err(Failure::Refused("interrupted by SIGINT".to_owned())),
+            _ = terminate.recv() => Err(Failure::Refused("interrupted by SIGTERM".to_owned())),
+        };
+        self.bar.clear();
+        self.report.error = outcome.as_ref().err().map(ToString::to_string);
+        self.report.ended_ms = backup::millis(backup::now());
+        let short = shortened(self.report.clone());
+        let saved = self.common.report_file.as_ref().map_or(Ok(()), |path| {
+            let failed = |error| {
+                Failure::Refused(format!("failed to write the report to '{}': {error}", path.display()))
+            };
+            std::fs::write(path, &short).map_err(failed)
+        });
+        if let Some(fleet) = &self.fleet {
+            fleet.report(&self.report.group, &short, &*self.screen).await;
+        }
+        if let Some(store) = &self.store {
+            store.settle().await;
+        }
+        let printed = match self.common.store.output {
+            Output::Json => terminal.json(&Printed { report: &self.report, copied: self.copied }),
+            Output::Text => self.sentences.iter().try_for_each(|sentence| terminal.paragraph("", sentence)),
+        };
+        outcome.and(saved).and(printed.map_err(Failure::from)).map(|()| Exit::Done)
+    }
+}
+
+/// The report as JSON, with as much of its error as the limit allows.
+fn shortened(mut report: Report) -> String {
+    loop {
+        let json = serde_json::to_string(&report).unwrap_or_default();
+        let longest = [
+            report.error.as_mut(),
+            Some(&mut report.store),
+            Some(&mut report.group),
+            Some(&mut report.stored_as),
+        ];
+        match longest.into_iter().flatten().max_by_key(|text| text.len()) {
+            Some(text) if json.len() > LARGEST_REPORT && !text.is_empty() => {
+                text.truncate(text.floor_char_boundary(text.len() * 3 / 4));
+            }
+            Some(_) | None => return json,
+        }
+    }
+}
