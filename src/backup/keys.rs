@@ -118,6 +118,7 @@ impl Identities {
 }
 
 #[cfg(test)]
+#[expect(deprecated, reason = "age-keygen makes such keys by default")]
 pub(super) mod tests {
     use age::secrecy::ExposeSecret as _;
 
