@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use super::args::DemoArgs;
 use super::error::Error;
+use crate::types::explanation::shell_word;
 
 pub(super) struct Programs {
     /// Program of the data nodes.
@@ -44,7 +45,7 @@ fn own_name(folders: &[PathBuf]) -> Option<String> {
     const LONGEST: usize = 45;
     let path = env::current_exe().ok().filter(|_| first(&["vedette"], folders).is_none())?;
     let below = path.strip_prefix(env::current_dir().ok()?).map(|below| Path::new(".").join(below));
-    let quoted = shlex::try_quote(below.as_ref().unwrap_or(&path).to_str()?).ok()?.into_owned();
+    let quoted = shell_word(below.as_ref().unwrap_or(&path).to_str()?);
     (quoted.len() <= LONGEST).then_some(quoted)
 }
 

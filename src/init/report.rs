@@ -8,6 +8,7 @@ use super::args::{DEFAULT_ADMIN, DEFAULT_FILE, DEFAULT_PORT};
 use super::connect::Place;
 use super::settings::Setting;
 use super::{InitArgs, Survey};
+use crate::types::explanation::shell_word;
 
 /// The widest line of text. A command stays on one line.
 const WIDTH: usize = 80;
@@ -31,20 +32,15 @@ pub(super) fn text(args: &InitArgs, survey: &Survey, tokens: &Path) -> String {
     report.text
 }
 
-/// A word for a shell. Only a zero byte can't be quoted, and no argument or working address contains one.
-fn quote(word: &str) -> String {
-    shlex::try_quote(word).unwrap_or_default().into_owned()
-}
-
 /// An option of vedette with a blank in front. Nothing without a value.
 fn option(name: &str, value: Option<&str>) -> String {
     let join = |value: &str| if value.starts_with('-') { '=' } else { ' ' };
-    value.map(|value| format!(" --{name}{}{}", join(value), quote(value))).unwrap_or_default()
+    value.map(|value| format!(" --{name}{}{}", join(value), shell_word(value))).unwrap_or_default()
 }
 
 /// A path that no program takes for an option or a command.
 fn path(file: &str) -> String {
-    quote(&if file.starts_with(['/', '.']) { file.to_owned() } else { format!("./{file}") })
+    shell_word(&if file.starts_with(['/', '.']) { file.to_owned() } else { format!("./{file}") })
 }
 
 fn count(number: usize, thing: &str) -> String {
@@ -148,7 +144,7 @@ impl Report<'_> {
             option("fleet-key-file", args.fleet_key_file.as_deref()),
             self.tls_options(),
         ];
-        let primary = quote(&self.survey.primary.node.place.to_string());
+        let primary = shell_word(&self.survey.primary.node.place.to_string());
         format!("vedette init {primary}{} && {}", options.concat(), start(file))
     }
 
@@ -180,7 +176,7 @@ impl Report<'_> {
             let settings = [password, tls, Some(Setting::Persistence), Some(Setting::WriteGuard)];
             settings.into_iter().flatten().for_each(|setting| self.set(&client, setting));
             let Place { host, port } = &primary.node.place;
-            self.command(&format!("{client} replicaof {} {port}", quote(host)));
+            self.command(&format!("{client} replicaof {} {port}", shell_word(host)));
             self.command(&format!("{client} config rewrite"));
         }
         if missing.is_empty() {
@@ -201,7 +197,7 @@ impl Report<'_> {
         }
         self.paragraph(&text);
         for lack in missing {
-            let client = self.client(&quote(&lack.place.host), &lack.place.port.to_string());
+            let client = self.client(&shell_word(&lack.place.host), &lack.place.port.to_string());
             lack.settings.iter().for_each(|setting| self.set(&client, *setting));
             if lack.has_file {
                 self.command(&format!("{client} config rewrite"));
@@ -214,7 +210,8 @@ impl Report<'_> {
         let is_valkey = !self.survey.primary.node.info("valkey_version").is_empty();
         let program = if is_valkey { "valkey-cli" } else { "redis-cli" };
         let tls = if self.args.cacert.is_some() { " --tls" } else { "" };
-        let user = self.args.user.as_ref().map(|user| format!(" --user {}", quote(user))).unwrap_or_default();
+        let user =
+            self.args.user.as_ref().map(|user| format!(" --user {}", shell_word(user))).unwrap_or_default();
         format!("{program} -h {host} -p {port}{tls}{}{user}", self.tls_options())
     }
 
@@ -222,7 +219,7 @@ impl Report<'_> {
         let words = match setting {
             Setting::ReplicationPassword => {
                 if let Some(user) = &self.args.user {
-                    self.command(&format!("{client} config set masteruser {}", quote(user)));
+                    self.command(&format!("{client} config set masteruser {}", shell_word(user)));
                 }
                 // Standard input keeps the password out of the list of processes.
                 return self
@@ -265,8 +262,12 @@ mod tests {
 
     #[test]
     fn values_stay_one_word_and_are_no_options() {
-        let words = |text: String| shlex::split(&text).unwrap();
-        assert_eq!(words(option("name", Some("a;touch x;'b"))), ["--name", "a;touch x;'b"]);
+        let words = |text: String| {
+            let script = format!("printf '%s\\n' {text}");
+            let output = std::process::Command::new("bash").args(["-c", &script]).output().unwrap();
+            String::from_utf8(output.stdout).unwrap().lines().map(str::to_owned).collect::<Vec<_>>()
+        };
+        assert_eq!(words(option("name", Some("a;echo x;'b"))), ["--name", "a;echo x;'b"]);
         assert_eq!(words(option("name", Some("-$(x)"))), ["--name=-$(x)"]);
         assert_eq!(words(start("status")), ["vedette", "./status"]);
     }
