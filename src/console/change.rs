@@ -185,11 +185,11 @@ fn is_loopback(host: &str) -> bool {
 
 /// The first line of a file.
 fn password(content: std::io::Result<Vec<u8>>, place: &str) -> Result<String, Failure> {
-    let text = content.and_then(|bytes| files::text::decode_string(&bytes));
-    let text =
-        text.map_err(|error| Failure::Usage(format!("failed to read the password from {place}: {error}")))?;
-    let line = files::secret::lines(&text).next().map(|line| files::text::trim(line).to_owned());
-    line.ok_or_else(|| Failure::Usage(format!("{place} contains no password")))
+    let unreadable = |why: String| Failure::Usage(format!("failed to read the password from {place}: {why}"));
+    let passwords = content.and_then(|bytes| files::secret::passwords(&bytes));
+    let first = passwords.map_err(|error| unreadable(error.to_string()))?.into_iter().next();
+    let first = first.ok_or_else(|| Failure::Usage(format!("{place} contains no password")))?;
+    String::from_utf8(first).map_err(|_| unreadable("it is not UTF-8".to_owned()))
 }
 
 fn accepts_quorum(
