@@ -161,9 +161,7 @@ async fn copy_settings(
     let reply = client.ask(&["SENTINEL", "MASTER", &fleet.name]).await;
     let reply = reply.map_err(|error| connector.failure(daemon, &error))?;
     for (name, value) in &mut fleet.settings {
-        let mut pairs = reply.elements().unwrap_or_default().chunks_exact(2);
-        let found =
-            pairs.find(|pair| pair[0].text() == Some(name)).and_then(|pair| pair[1].text()?.parse().ok());
+        let found = reply.field(name).and_then(|text| text.parse().ok());
         *value = found.ok_or_else(|| Error(format!("{daemon} doesn't report its {name}")))?;
     }
     let explained = client.ask(&["SENTINEL", "EXPLAIN", &fleet.name]).await;
