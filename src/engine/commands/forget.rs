@@ -27,9 +27,9 @@ pub(crate) fn forget(
     now: Time,
     out: &mut Actions,
 ) -> Outcome {
-    let id = outcome::named_id(state, words, 2);
-    let (mut cx, groups) = state.split(now, out);
-    let Some(group) = id.and_then(|id| groups.get_mut(&id)) else { return Reply::NO_SUCH_GROUP.into() };
+    let Some((group, mut cx)) = outcome::named_mut(state, words, now, out) else {
+        return Reply::NO_SUCH_GROUP.into();
+    };
     if !group.duties.discover {
         return Reply::err("ERR On Kubernetes the Pods of the group are its replicas: delete the Pod").into();
     }

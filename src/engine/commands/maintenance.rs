@@ -47,9 +47,9 @@ pub(crate) fn command(
     now: Time,
     out: &mut Actions,
 ) -> Outcome {
-    let id = outcome::named_id(state, words, 2);
-    let (mut cx, groups) = state.split(now, out);
-    let Some(group) = id.and_then(|id| groups.get_mut(&id)) else { return Reply::NO_SUCH_GROUP.into() };
+    let Some((group, mut cx)) = outcome::named_mut(state, words, now, out) else {
+        return Reply::NO_SUCH_GROUP.into();
+    };
     let round = match words.lower(1).as_slice() {
         b"pause-state" => return exchange(group, coordination, client, words, &mut cx),
         b"pause" => length(words).and_then(|length| prepare(group, coordination, Some(length), &cx)),

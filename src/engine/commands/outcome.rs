@@ -7,6 +7,7 @@ use crate::engine::state::group::Group;
 use crate::protocol::resp::Reply;
 use crate::types::action::{Action, Actions};
 use crate::types::ids::{ClientId, GroupId};
+use crate::types::time::Time;
 
 const NOT_SAVED: Reply = Reply::err("ERR Failed to save config file. Check server logs.");
 
@@ -29,6 +30,18 @@ impl From<Reply> for Outcome {
 /// The group with the name at `index`.
 pub(crate) fn named<'a>(state: &'a State, words: &Words<'_>, index: usize) -> Option<&'a Group> {
     state.groups.get(&named_id(state, words, index)?)
+}
+
+/// The group that a subcommand's first argument names, with the context for changing it.
+pub(crate) fn named_mut<'a>(
+    state: &'a mut State,
+    words: &Words<'_>,
+    now: Time,
+    out: &'a mut Actions,
+) -> Option<(&'a mut Group, Context<'a>)> {
+    let id = named_id(state, words, 2)?;
+    let (cx, groups) = state.split(now, out);
+    Some((groups.get_mut(&id)?, cx))
 }
 
 pub(crate) fn named_id(state: &State, words: &Words<'_>, index: usize) -> Option<GroupId> {
