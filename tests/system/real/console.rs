@@ -162,7 +162,8 @@ fn the_console_commands_work_with_a_genuine_sentinel() {
     assert!(status == 1 && text.contains(&format!("sentinel reset {NAME}")), "{text}");
     let to = format!("127.0.0.1:{}", group.nodes[1].port());
     let (status, text) = ask(first, &["switchover", NAME, "--yes", "--to", &to]);
-    assert!(status == 1 && text.contains("replica-priority"), "{text}");
+    let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(status == 1 && text.ends_with("config set replica-priority 1"), "{text}");
     let (status, text) = ask(first, &["switchover", NAME, "--yes"]);
     assert!(status == 0 && text.contains("the last writes can be lost") && text.contains("Done"), "{text}");
 }
