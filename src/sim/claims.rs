@@ -23,7 +23,7 @@ pub(super) struct Claims {
     pub(super) primary: String,
     pub(super) can_write: bool,
     pub(super) would_fail_over: bool,
-    pub(super) needs_nobody: bool,
+    pub(super) needs_no_action: bool,
     /// The answers, for the report of a failure.
     pub(super) lines: [String; 3],
 }
@@ -37,7 +37,7 @@ impl Claims {
             primary: explanation.facts.primary.address.clone(),
             can_write: lines[0].starts_with("yes"),
             would_fail_over: lines[1].contains("a failover would work"),
-            needs_nobody: lines[2].starts_with("do nothing"),
+            needs_no_action: lines[2].starts_with("do nothing"),
             lines,
         })
     }
@@ -54,7 +54,7 @@ pub(super) fn check_all(run: fn(u64) -> Result<Vec<Claims>, String>) {
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
     let kinds: [fn(&Claims) -> bool; 3] =
-        [|one| one.can_write, |one| one.would_fail_over, |one| one.needs_nobody];
+        [|one| one.can_write, |one| one.would_fail_over, |one| one.needs_no_action];
     for is_made in kinds {
         let count = confirmed.iter().filter(|claims| is_made(claims)).count();
         assert!(

@@ -67,7 +67,7 @@ fn run(seed: u64) -> Result<Vec<Claims>, String> {
             return Err(wrong(claims, "a write fails"));
         }
         let all_work = world.pods.iter().all(|pod| !pod.frozen) && all.len() == SIZE;
-        if claims.needs_nobody && !(all_work && primary.is_some_and(|pod| world.agree_on(pod))) {
+        if claims.needs_no_action && !(all_work && primary.is_some_and(|pod| world.agree_on(pod))) {
             return Err(wrong(claims, "the group has not healed"));
         }
     }

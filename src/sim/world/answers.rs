@@ -85,7 +85,7 @@ fn run(seed: u64) -> Result<Vec<Claims>, String> {
         if claims.can_write && !is_written {
             return Err(wrong(claims, "a write fails"));
         }
-        if claims.needs_nobody && !(is_written && world.is_whole(primary)) {
+        if claims.needs_no_action && !(is_written && world.is_whole(primary)) {
             return Err(wrong(claims, "the group has not healed"));
         }
     }
