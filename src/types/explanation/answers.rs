@@ -179,10 +179,11 @@ pub(super) fn activity(facts: &Facts) -> Answer {
         }
         Some(Outage::NoQuorum) if facts.activity != Activity::Observing => {
             let why = facts.why_no_quorum();
-            let line = Text::new("unable to fail over: ").then(&Text::new(why.clone()).continued());
+            let what = if facts.needs_another_leader() { "lead a failover" } else { "fail over" };
+            let line = Text::new(format!("unable to {what}: ")).then(&Text::new(why.clone()).continued());
             return answer(
                 Tone::Warning,
-                Text::new("Unable to fail over: no quorum"),
+                Text::new(format!("Unable to {what}: no quorum")),
                 Text::new(format!("{why}.")),
                 line,
             );
@@ -334,12 +335,23 @@ fn watching(facts: &Facts) -> Answer {
         "the daemons disagree"
     };
     let why = facts.api_problem().or(facts.problems.first()).map_or(why, String::as_str);
+    let effect = failure(facts);
     answer(
         Tone::Plain,
-        Text::new("Watching; a failover would fail"),
+        Text::new(format!("Watching; {effect}")),
         detail,
-        Text::new(format!("watching; a failover would fail: {why}")),
+        Text::new(format!("watching; {effect}: {why}")),
     )
+}
+
+/// What follows from a finding that prevents this daemon's failovers.
+fn failure(facts: &Facts) -> &'static str {
+    let is_possible = facts.needs_another_leader() && facts.fit().next().is_some() && !facts.all_fit_refuse();
+    if is_possible && facts.paused.is_none() {
+        "this daemon can't lead a failover"
+    } else {
+        "a failover would fail"
+    }
 }
 
 /// What should you do?
@@ -357,11 +369,8 @@ pub(super) fn advice(facts: &Facts, remedies: &[Remedy], findings: &[Finding]) -
         );
     }
     if let Some(fatal) = findings.iter().find(|finding| finding.severity == Severity::Fails) {
-        let effect = if fatal.is_disagreement() {
-            "clients may write to different nodes"
-        } else {
-            "a failover would fail"
-        };
+        let effect =
+            if fatal.is_disagreement() { "clients may write to different nodes" } else { failure(facts) };
         return answer(
             Tone::Warning,
             Text::new(fatal.short.clone()),

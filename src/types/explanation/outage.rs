@@ -95,6 +95,13 @@ impl Facts {
         self.voters().count() >= self.votes_needed() && self.problems.is_empty()
     }
 
+    /// Whether only a daemon that refuses its vote can collect enough votes: its own, and those of the voters.
+    pub(super) fn needs_another_leader(&self) -> bool {
+        self.problems.is_empty()
+            && self.voters().count() + 1 == self.votes_needed()
+            && self.daemons.iter().any(|daemon| daemon.cannot_vote == Some(NoVote::Refuses))
+    }
+
     /// The daemons that are up, and for which the primary is down.
     pub(super) fn daemons_agreeing(&self) -> usize {
         self.daemons.iter().filter(|daemon| !daemon.down && daemon.reports_down).count()
@@ -137,8 +144,10 @@ impl Facts {
             return problem.clone();
         }
         if let Some((_, why)) = self.without_vote() {
+            let hope = ". A daemon that refuses its vote may still lead a failover itself";
+            let hope = if self.needs_another_leader() { hope } else { "" };
             return format!(
-                "{} of {known} daemons can vote; {needed} are needed. {why}",
+                "{} of {known} daemons can vote; {needed} are needed. {why}{hope}",
                 self.voters().count()
             );
         }

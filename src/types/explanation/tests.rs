@@ -261,3 +261,15 @@ fn the_server_is_read_from_info() {
     let young = info.replace("seconds:8000", "seconds:8000\r\nuptime_in_seconds:60");
     assert_eq!(Server::parse(young.as_bytes()).persistent, None, "it is too early to tell");
 }
+
+#[test]
+fn a_daemon_that_refuses_its_vote_may_still_lead() {
+    let mut facts = healthy();
+    facts.daemons[1].cannot_vote = Some(NoVote::Refuses);
+    facts.daemons[2].down = true;
+    let explanation = Explanation::new(facts.clone());
+    assert!(lines(&explanation)[1].contains("this daemon can't lead a failover"));
+    assert!(explanation.checkup.findings[0].why.contains("may still lead a failover itself"));
+    facts.daemons[1].cannot_vote = Some(NoVote::NoHello);
+    assert!(lines(&Explanation::new(facts))[1].contains("a failover would fail"));
+}

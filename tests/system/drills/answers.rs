@@ -86,7 +86,10 @@ fn daemons_that_are_up_but_do_not_vote_are_named() {
     group.sentinels[2].ok(&["SENTINEL", "REMOVE", NAME]);
     says(&group, ["yes", "watching", &format!("let 127.0.0.1:{port} monitor {NAME} again")]);
     group.node(primary).kill();
-    says(&group, ["no", "unable to fail over: 1 of 3 daemons can vote", "give the daemons' user the right"]);
+    says(
+        &group,
+        ["no", "unable to lead a failover: 1 of 3 daemons can vote", "give the daemons' user the right"],
+    );
     group.sentinels[1].ok(&["ACL", "SETUSER", "default", "+sentinel|is-master-down-by-addr"]);
     eventually("a failover follows", || {
         group.sentinels[0].address(NAME).is_some_and(|(_, port)| port != primary)
