@@ -297,7 +297,10 @@ impl Selector {
             used.push(category);
             text.push_str(&format!(" {}@{}", sign(adding), category.name()));
         }
-        for spec in listed(identity) {
+        // An unlisted command with its own permission appears only after a rule that names it.
+        for spec in
+            commands::all().filter(|spec| spec.listing.by(identity) || spec.covered_by == spec.full_name)
+        {
             let allowed = self.has(spec);
             if allowed != given.has(spec) {
                 given.set(spec, allowed);

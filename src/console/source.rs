@@ -4,7 +4,7 @@ use super::args::ConnectArgs;
 use super::{Failure, sentinel};
 use crate::link::client::{Client, Error};
 use crate::protocol::resp::Reply;
-use crate::types::explanation::{Access, Explanation};
+use crate::types::explanation::{Access, Explanation, GroupDetails};
 use crate::types::history::FailoverRecord;
 use crate::types::text::with_port;
 
@@ -51,6 +51,11 @@ impl Source {
 
     /// The explanation of one group, or of all.
     pub(super) async fn explain(&mut self, group: Option<&str>) -> Result<Vec<Explanation>, Failure> {
+        Ok(self.details(group).await?.into_iter().map(|details| details.explanation).collect())
+    }
+
+    /// The same, with the backups. A genuine Sentinel and an older vedette say nothing about them.
+    pub(super) async fn details(&mut self, group: Option<&str>) -> Result<Vec<GroupDetails>, Failure> {
         if !self.is_genuine {
             let words = ["SENTINEL", "EXPLAIN", group.unwrap_or_default()];
             match self.ask(&words[..2 + usize::from(group.is_some())]).await? {
@@ -63,12 +68,17 @@ impl Source {
         if found.is_empty() && group.is_some() {
             return Err(self.unknown_group(group, "").await);
         }
-        Ok(found)
+        Ok(found.into_iter().map(|explanation| GroupDetails { explanation, backup: None }).collect())
     }
 
     /// The explanation of one group.
     pub(super) async fn explain_one(&mut self, group: &str) -> Result<Explanation, Failure> {
-        let found = self.explain(Some(group)).await?.pop();
+        Ok(self.details_of(group).await?.explanation)
+    }
+
+    /// The explanation of one group, with its backups.
+    pub(super) async fn details_of(&mut self, group: &str) -> Result<GroupDetails, Failure> {
+        let found = self.details(Some(group)).await?.pop();
         found.ok_or_else(|| Failure::Usage(format!("no group is named '{group}'")))
     }
 
@@ -90,7 +100,7 @@ impl Source {
         }
     }
 
-    fn explanations(&self, reply: &Reply) -> Result<Vec<Explanation>, Failure> {
+    fn explanations(&self, reply: &Reply) -> Result<Vec<GroupDetails>, Failure> {
         let all = reply.elements().unwrap_or(std::slice::from_ref(reply));
         let texts = all.iter().filter_map(Reply::text);
         texts.map(serde_json::from_str).collect::<Result<_, _>>().map_err(|error| self.unreadable(&error))

@@ -4,7 +4,9 @@ use super::args::{Output, StatusArgs};
 use super::source::Source;
 use super::table::{Terminal, sentence};
 use super::{Exit, Failure, history};
-use crate::types::explanation::{Explanation, Fleet, Obstacle, Row, Status, shell_word, short_span, size};
+use crate::types::explanation::{
+    BackupStatus, Explanation, Fleet, GroupDetails, Obstacle, Row, Status, shell_word, short_span, size,
+};
 use crate::types::history::{CHECK as HISTORY_CHECK, FailoverRecord};
 
 /// Groups that are listed without `--all`, unless more need attention.
@@ -13,17 +15,19 @@ const LISTED: usize = 10;
 pub(super) async fn run(args: &StatusArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let mut source = Source::new(&args.connect)?;
     if let Some(name) = &args.group {
-        let explanation = source.explain_one(name).await?;
+        let details = source.details_of(name).await?;
         match args.output {
-            Output::Json => terminal.json(&explanation)?,
-            Output::Text => one(&explanation, terminal)?,
+            Output::Json => terminal.json(&details)?,
+            Output::Text => one(&details, terminal)?,
         }
-        return Ok(exit(explanation.status));
+        return Ok(exit(details.explanation.status));
     }
-    let explanations = source.explain(None).await?;
+    let details = source.details(None).await?;
     if args.output == Output::Json {
-        terminal.json(&explanations)?;
-    } else {
+        terminal.json(&details)?;
+    }
+    let explanations: Vec<Explanation> = details.into_iter().map(|details| details.explanation).collect();
+    if args.output == Output::Text {
         let records = source.history(None).await?;
         all(&explanations, records.as_deref(), args.all, terminal)?;
     }
@@ -94,7 +98,8 @@ const fn place(status: Status) -> u8 {
     }
 }
 
-fn one(explanation: &Explanation, terminal: &mut Terminal) -> Result<(), Failure> {
+fn one(details: &GroupDetails, terminal: &mut Terminal) -> Result<(), Failure> {
+    let explanation = &details.explanation;
     let facts = &explanation.facts;
     terminal.explanation(explanation)?;
     terminal.line("")?;
@@ -135,6 +140,9 @@ fn one(explanation: &Explanation, terminal: &mut Terminal) -> Result<(), Failure
         rows.push(vec!["  daemon".to_owned(), daemon.address.clone(), state, own.to_owned(), String::new()]);
     }
     terminal.columns(&rows, &[])?;
+    if let Some(backup) = &details.backup {
+        backups(backup, terminal)?;
+    }
     if !explanation.remedies.is_empty() {
         terminal.line("")?;
         terminal.line(&format!("vedette explain {} says why, and what helps.", shell_word(&facts.group)))?;
@@ -143,6 +151,18 @@ fn one(explanation: &Explanation, terminal: &mut Terminal) -> Result<(), Failure
     if explanation.status == Status::AtRisk && !note.is_empty() {
         terminal.line("")?;
         terminal.line(&note)?;
+    }
+    Ok(())
+}
+
+fn backups(backup: &BackupStatus, terminal: &mut Terminal) -> Result<(), Failure> {
+    const INDENT: &str = "           ";
+    terminal.paragraph("  backup   ", &backup.text)?;
+    if let Some(snapshot) = &backup.snapshot {
+        terminal.paragraph(INDENT, &format!("{} in {}", snapshot.summary.name, snapshot.store))?;
+    }
+    for failure in &backup.failures {
+        terminal.paragraph(INDENT, &failure.text())?;
     }
     Ok(())
 }

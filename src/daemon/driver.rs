@@ -1,9 +1,10 @@
 //! The event loop: passes inputs to the engine and carries out the resulting actions in order.
 
+mod backup_reports;
 pub(crate) mod handle;
 
 use std::cell::{Cell, OnceCell, RefCell};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::{Rc, Weak};
 use std::time::Duration;
@@ -11,6 +12,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 use self::handle::AdminState;
+use super::backups::Backups;
 use super::clock::Clock;
 use super::ports::{Api, Journal, Saver};
 use super::rate_limiter::{PERIOD, RateLimiter, Verdict};
@@ -57,6 +59,8 @@ pub struct Driver {
     batch: Batch,
     metrics: Metrics,
     admin: AdminState,
+    /// The groups that had a report about a backup.
+    backups: RefCell<BTreeMap<String, Backups>>,
     /// The state at the start isn't saved yet.
     unsaved_start: Cell<bool>,
     started: Cell<bool>,
@@ -115,6 +119,7 @@ impl Driver {
                 batch: Batch::default(),
                 metrics: parts.metrics,
                 admin: AdminState::new(Clock.since_1970()),
+                backups: RefCell::default(),
                 unsaved_start: Cell::new(false),
                 started: Cell::new(false),
                 write_error: RefCell::default(),

@@ -1,6 +1,7 @@
 //! The event loop that drives the engine, with its clock, timer, random numbers, name resolution, log and
 //! saved state.
 
+mod backups;
 pub mod clock;
 mod credential;
 mod driver;

@@ -21,7 +21,7 @@ use crate::daemon::Driver;
 use crate::metrics::{Exposition, Snapshot};
 use crate::protocol::resp::Reply;
 use crate::types::action::Level;
-use crate::types::explanation::Explanation;
+use crate::types::explanation::{Explanation, GroupDetails};
 use crate::types::history::FailoverRecord;
 
 /// Queries that may wait for the event loop.
@@ -56,6 +56,8 @@ enum Query {
     Names(oneshot::Sender<Vec<String>>),
     /// The explanations of the groups with these names.
     Explain(Vec<String>, oneshot::Sender<Vec<Explanation>>),
+    /// The explanation of one group, with its backups.
+    Details(String, oneshot::Sender<Option<GroupDetails>>),
     /// The groups with an event since the last query of this kind.
     Changed(oneshot::Sender<Vec<String>>),
     /// The failovers of one group or of all.
@@ -137,6 +139,9 @@ impl Bound {
                     Query::Snapshot(answer) => drop(answer.send(Box::new(driver.snapshot()))),
                     Query::Names(answer) => drop(answer.send(driver.group_names())),
                     Query::Explain(groups, answer) => drop(answer.send(driver.explain(&groups))),
+                    Query::Details(group, answer) => {
+                        drop(answer.send(driver.explain(&[group]).pop().map(|one| driver.details(one))));
+                    }
                     Query::Changed(answer) => drop(answer.send(driver.take_changed())),
                     Query::History(group, mut answer) => {
                         tokio::task::spawn_local(async move {

@@ -49,6 +49,7 @@ impl Port {
             Query::Snapshot(answer) => answer.send(Box::new(snapshot(ready))).unwrap(),
             Query::Explain(_, answer) => answer.send(Vec::new()).unwrap(),
             Query::Names(answer) | Query::Changed(answer) => answer.send(Vec::new()).unwrap(),
+            Query::Details(_, answer) => answer.send(None).unwrap(),
             Query::History(_, answer) => answer.send(Vec::new()).unwrap(),
             Query::HistoryProblem(_, answer) => answer.send(None).unwrap(),
             Query::Command { answer, .. } => answer.send(Reply::OK).unwrap(),

@@ -3,6 +3,7 @@
 //! Values that other parts of the daemon hold already, such as the state of groups and the number of clients,
 //! aren't kept here again. Each scrape reads them from a [`Snapshot`].
 
+mod backups;
 mod groups;
 mod kubernetes;
 mod nodes;
@@ -11,6 +12,7 @@ mod process;
 
 use prometheus::{Registry, TextEncoder};
 
+use self::backups::BackupMetrics;
 pub use self::kubernetes::ClusterMetrics;
 use crate::types::view::View;
 pub use own::{CoreMetrics, LinkMetrics, LinkState, LoopMetrics, StoreMetrics};
@@ -26,6 +28,8 @@ pub struct Metrics {
     pub store: StoreMetrics,
     /// The event loop.
     pub turns: LoopMetrics,
+    /// The reports of backup commands.
+    pub(crate) backups: BackupMetrics,
 }
 
 /// Values that a scrape reads from the event loop.
@@ -59,6 +63,7 @@ impl Metrics {
             links: LinkMetrics::new(&registry)?,
             store: StoreMetrics::new(&registry)?,
             turns: LoopMetrics::new(&registry)?,
+            backups: BackupMetrics::new(&registry)?,
             registry,
         })
     }

@@ -31,6 +31,7 @@ pub(crate) struct Report {
 
 /// The commands that report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Operation {
     Take,
@@ -38,8 +39,20 @@ pub(crate) enum Operation {
     Restore,
 }
 
+impl Operation {
+    /// The name in JSON.
+    pub(crate) const fn word(self) -> &'static str {
+        match self {
+            Self::Take => "take",
+            Self::Verify => "verify",
+            Self::Restore => "restore",
+        }
+    }
+}
+
 /// One snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
 pub(crate) struct Summary {
     /// Such as `20270104T030000Z-7f3a`.
     pub(crate) name: String,
@@ -60,6 +73,7 @@ pub(crate) struct Summary {
 
 /// One verification of a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
 pub(crate) struct Verified {
     pub(crate) result: Verdict,
     /// In milliseconds since 1970.
@@ -68,6 +82,7 @@ pub(crate) struct Verified {
 
 /// What a verification has shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Verdict {
     /// The store returned the bytes that were written.

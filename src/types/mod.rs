@@ -2,6 +2,7 @@
 //! objects.
 
 pub mod action;
+#[cfg_attr(not(feature = "daemon"), allow(dead_code))]
 pub(crate) mod backup;
 pub mod explanation;
 pub mod history;

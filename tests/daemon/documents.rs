@@ -58,7 +58,9 @@ fn shown_metrics() -> BTreeSet<String> {
     };
     let text = metrics.exposition().text(&snapshot, true).unwrap();
     let types = text.lines().filter_map(|line| line.strip_prefix("# TYPE "));
-    types.filter_map(|rest| rest.split(' ').next().map(str::to_owned)).collect()
+    // The system test `backup_reports` compares this list with a daemon's metrics.
+    let backups = crate::support::documents::BACKUP_METRICS;
+    types.filter_map(|rest| rest.split(' ').next()).chain(backups).map(str::to_owned).collect()
 }
 
 fn is_metric(word: &&str) -> bool {

@@ -12,3 +12,14 @@ pub(crate) fn printed(page: &str, text: &str) -> String {
     assert_eq!(found.len(), 1, "expected exactly one code block with '{text}': {found:?}");
     found[0].to_owned()
 }
+
+/// The metrics that a daemon has only after reports about backups.
+pub(crate) const BACKUP_METRICS: [&str; 7] = [
+    "vedette_backup_failure_timestamp_seconds",
+    "vedette_backup_failures_total",
+    "vedette_backup_previous_snapshot_keys",
+    "vedette_backup_snapshot_keys",
+    "vedette_backup_snapshot_timestamp_seconds",
+    "vedette_backup_success_timestamp_seconds",
+    "vedette_backup_verified_timestamp_seconds",
+];

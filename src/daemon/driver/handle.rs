@@ -94,6 +94,11 @@ impl Driver {
     #[must_use]
     pub fn explain(&self, groups: &[String]) -> Vec<Explanation> {
         let mut explanations = self.machine.borrow_mut().explain(groups, self.clock.now());
+        for one in &mut explanations {
+            if let Some(backups) = self.backup_status(&one.facts) {
+                one.check_backups(&backups);
+            }
+        }
         if let Some(notifier) = self.admin.notifier.get() {
             explanations.iter_mut().for_each(|one| notifier.check(&one.facts.group, &mut one.checkup));
         }
@@ -116,9 +121,9 @@ impl Driver {
     }
 
     /// Converts the explanation of each group.
-    async fn explain_each<T>(&self, convert: fn(&Explanation) -> T) -> Vec<T> {
+    async fn explain_each<T>(&self, convert: impl Fn(Explanation) -> T) -> Vec<T> {
         let mut all = Vec::new();
-        in_turns(self.group_names(), |some| all.extend(self.explain(&some).iter().map(convert))).await;
+        in_turns(self.group_names(), |some| all.extend(self.explain(&some).into_iter().map(&convert))).await;
         all
     }
 
@@ -199,7 +204,7 @@ impl Driver {
         tokio::task::spawn_local(async move {
             let mut failed = FailedChecks::default();
             while let Some(driver) = me.upgrade() {
-                let reports = driver.explain_each(CheckReport::all).await;
+                let reports = driver.explain_each(|one| CheckReport::all(&one)).await;
                 drop(driver);
                 let checks = failed.update(reports.into_iter().flatten().collect());
                 notifier.send(&Notice { checks, ..Notice::default() });
@@ -262,9 +267,17 @@ impl Driver {
             }
         }
         drop(recorder);
+        if event.name == "-monitor" {
+            self.forget_backups(group.as_str());
+        }
+        self.mark_changed(group.as_str());
+    }
+
+    /// Makes the web page show a group again.
+    pub(super) fn mark_changed(&self, group: &str) {
         let mut changed = self.admin.changed.borrow_mut();
         if changed.len() < MOST_CHANGED {
-            changed.insert(group.to_string());
+            changed.insert(group.to_owned());
         }
         self.admin.events.send_modify(|count| *count += 1);
     }
@@ -273,11 +286,11 @@ impl Driver {
     fn send_explanation(&self, client: ClientId, group: Option<String>) {
         if let Some(name) = group {
             let found = self.explain(&[name]).pop();
-            return self.reply(client, found.map_or(Reply::NO_SUCH_GROUP, |explanation| json(&explanation)));
+            return self.reply(client, found.map_or(Reply::NO_SUCH_GROUP, |one| json(&self.details(one))));
         }
         let Some(driver) = self.me.upgrade() else { return };
         tokio::task::spawn_local(async move {
-            driver.reply(client, Reply::Array(driver.explain_each(json).await));
+            driver.reply(client, Reply::Array(driver.explain_each(|one| json(&driver.details(one))).await));
         });
     }
 
@@ -310,6 +323,7 @@ impl Backend for Driver {
         let group = || args.get(2).map(|group| String::from_utf8_lossy(group).into_owned());
         match name {
             "sentinel|explain" => self.send_explanation(client, group()),
+            "sentinel|backup-report" => self.reply(client, self.receive_backup_report(&args)),
             "sentinel|history" => self.send_history(client, group()),
             _ => self.handle(Input::Command { client, name, args }),
         }

@@ -28,7 +28,9 @@ pub(super) use self::stream::Hub;
 use super::Query;
 use super::routes::State;
 use crate::daemon::PER_TURN;
-use crate::types::explanation::{Aftermath, Explanation, Finding, Fleet, Lost, Moment, Row, Status};
+use crate::types::explanation::{
+    Aftermath, Explanation, Finding, Fleet, GroupDetails, Lost, Moment, Row, Status,
+};
 use crate::types::history::{FailoverRecord, incomplete};
 
 /// The largest timestamp in a parameter: the OpenAPI document declares it as `int64`.
@@ -110,7 +112,7 @@ impl State {
 
     async fn explain_one(&self, name: &str) -> Result<Explanation, Problem> {
         let found = self.explain(&[name.to_owned()]).await?.pop();
-        found.ok_or_else(|| Problem::not_found(&format!("no group is named '{name}'")))
+        found.ok_or_else(|| no_such_group(name))
     }
 
     /// Calls `each` for every group. The event loop runs other tasks in between.
@@ -135,6 +137,10 @@ impl State {
             None => Ok(records),
         }
     }
+}
+
+fn no_such_group(name: &str) -> Problem {
+    Problem::not_found(&format!("no group is named '{name}'"))
 }
 
 /// The answers for all groups together.
@@ -239,17 +245,18 @@ fn status(text: &str) -> Result<Status, Problem> {
     serde_json::from_value(text.into()).map_err(unknown)
 }
 
-/// One group with its explanation and findings
+/// One group with its explanation, findings and backups
 #[utoipa::path(
     get,
     path = "/api/v1/groups/{name}",
     params(("name" = String, Path, description = "The group's name")),
-    responses((status = 200, description = "The group. The ETag is its config epoch", body = Explanation), Problem)
+    responses((status = 200, description = "The group. The ETag is its config epoch", body = GroupDetails), Problem)
 )]
 async fn group(Shared(state): Shared<State>, Path(name): Path<String>) -> Result<Response, Problem> {
-    let explanation = state.explain_one(&name).await?;
-    let tag = format!("\"{}\"", explanation.facts.epoch);
-    let mut response = json(&explanation);
+    let details = state.ask(|answer| Query::Details(name.clone(), answer)).await?;
+    let details = details.ok_or_else(|| no_such_group(&name))?;
+    let tag = format!("\"{}\"", details.explanation.facts.epoch);
+    let mut response = json(&details);
     if let Ok(tag) = tag.parse() {
         response.headers_mut().insert(header::ETAG, tag);
     }

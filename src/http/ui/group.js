@@ -116,6 +116,17 @@ function findings(group) {
   return [heading("Doctor", `${checkup.findings.length + checkup.passed + checkup.not_checked} checks`), h("ul", { class: "findings" }, found, passed)];
 }
 
+/** The newest snapshot, and the command that restores it. Doctor lists what is wrong with it. */
+function backup({ text, snapshot, failures, restore_command: command }) {
+  const verdict = snapshot?.verified?.result;
+  const state = !snapshot ? "unknown" : verdict === "damaged" ? "at_risk" : verdict ? "ok" : "advice";
+  const line = (kind, words, detail) => h("li", {}, mark(kind, ""), h("div", {}, h("p", {}, words), detail && h("p", { class: "muted small" }, detail)));
+  return [heading("Backup", "as reported to this daemon"), h("ul", { class: "findings backup" },
+    line(state, text[0].toUpperCase() + text.slice(1), snapshot && `${snapshot.name} in ${snapshot.store}, ${snapshot.server}${snapshot.encrypted ? ", encrypted" : ""}`),
+    failures.map((failure) => line("at_risk", `'${failure.command}' failed ${span(failure.age_ms)} ago`, failure.error))),
+  ...(command ? [h("p", { class: "muted small" }, "To restore it, without deleting a key:"), code(command)] : [])];
+}
+
 export default function (main, name) {
   const [top, chart, left, right] = [h("div"), h("div"), h("div", { class: "left" }), h("aside")];
   const act = h("button", { class: "button", type: "button" }, "Switch over …");
@@ -143,7 +154,7 @@ export default function (main, name) {
     const past = records.filter((record) => record.result).slice(0, 10);
     left.replaceChildren(heading("Topology"), topology(group),
       ...(refused && group.replicas.length && group.replicas.every((replica) => replica.obstacle) ? [heading("Why no replica may be promoted"), obstacles(group)] : []),
-      ...(past.length ? [heading("Failovers", "as this daemon saw them"), failoverTable(past)] : []));
+      ...(past.length ? [heading("Failovers", "as this daemon saw them"), failoverTable(past)] : []), ...backup(group.backup));
     lost.offer(group);
     right.replaceChildren(...[refused ? remedies(group) : order(group, lost.element), !refused && (!waits && group.daemons.some((daemon) => daemon.reports_down) ? evidence(group) : findings(group))].flat().filter(Boolean));
     main.classList.toggle("refused", refused);

@@ -15,7 +15,17 @@ const fn sentinel(full_name: &'static str, arity: i8) -> CommandSpec {
     row("sentinel", full_name, arity, Flags::ADMIN, Categories::SLOW_ADMIN)
 }
 
-const SUBCOMMANDS: [CommandSpec; 34] = [
+const SUBCOMMANDS: [CommandSpec; 35] = [
+    // It has a right of its own, so that the user of a backup needs none that changes a group.
+    sentinel("sentinel|backup-report", 4)
+        .doc("8.0.0", "O(N), N groups", "Receive the result of a backup command")
+        .arguments(&[text("master-name"), text("json")])
+        .help(&[
+            "BACKUP-REPORT <master-name> <json>",
+            "    Used by 'vedette backup' to report its result. The Sentinel shows it, and",
+            "    decides nothing by it.",
+        ])
+        .listed_by(Listing::Own, "sentinel|backup-report"),
     sentinel("sentinel|check-failover", 3)
         .doc("8.0.0", "O(1)", "Check whether the primary would hold back writes for a switchover")
         .arguments(&[text("master-name")])

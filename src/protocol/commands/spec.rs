@@ -34,7 +34,7 @@ pub struct CommandSpec {
     /// The identities that list it.
     pub listing: Listing,
     /// Full name of the command whose ACL permission also covers this one where it isn't listed. Empty: it
-    /// needs no permission.
+    /// needs no permission. Its own name: it has its own permission.
     pub covered_by: &'static str,
     /// Its group in COMMAND DOCS.
     pub group: &'static str,

@@ -72,7 +72,11 @@ fn the_permission_for_a_listed_command_covers_an_unlisted_one() {
     for identity in [Identity::Redis70, Identity::Redis80, Identity::Valkey80, Identity::Valkey91] {
         for spec in all().filter(|spec| spec.name != "quit") {
             let listed = acl_command(spec, identity);
-            assert!(listed.listing.by(identity), "{}", spec.full_name);
+            assert!(
+                listed.listing.by(identity) || listed.covered_by == listed.full_name,
+                "{}",
+                spec.full_name
+            );
             assert_eq!(listed.categories, spec.categories, "{}", spec.full_name);
         }
     }

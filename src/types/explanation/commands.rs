@@ -59,12 +59,12 @@ pub fn daemon_cli_at(address: &str) -> String {
 }
 
 /// Stops the commands after it, with a hint, if a variable is not set.
-fn needs(variable: &str, what: &str) -> String {
+pub(super) fn needs(variable: &str, what: &str) -> String {
     format!(": \"${{{variable}:?export the {what}}}\"")
 }
 
 /// One command of the shell, so that it stops at the first error.
-fn chain(lines: impl IntoIterator<Item = String>) -> String {
+pub(super) fn chain(lines: impl IntoIterator<Item = String>) -> String {
     lines.into_iter().collect::<Vec<_>>().join(" &&\n")
 }
 
@@ -79,11 +79,11 @@ impl Facts {
         format!("{} {}", redis_cli(address), joined(&words))
     }
 
-    fn node_login(&self) -> Option<String> {
+    pub(super) fn node_login(&self) -> Option<String> {
         self.access.node_password.then(|| needs("REDISCLI_AUTH", "password of the data nodes"))
     }
 
-    fn daemon_login(&self) -> Option<String> {
+    pub(super) fn daemon_login(&self) -> Option<String> {
         self.access.daemon_password.then(|| needs("REDISCLI_AUTH", "password of the daemons"))
     }
 
@@ -180,10 +180,18 @@ impl Facts {
         chain(self.daemon_login().into_iter().chain([resets]))
     }
 
-    /// A command of vedette about the group, for the daemon that reports.
-    pub(super) fn vedette(&self, command: &str, options: &[&str]) -> String {
+    /// The options of vedette that reach the daemon that reports.
+    pub(super) fn daemon_options(&self) -> Vec<String> {
         let own = self.daemons.first().map_or("", |daemon| daemon.address.as_str());
         let at = if host(own).is_empty() { format!("localhost:{}", port(own)) } else { own.to_owned() };
+        let files = self.access.tls.iter().flatten().filter(|(option, _)| *option != "--cacertdir");
+        let files = files.flat_map(|(option, path)| [option.clone(), path.clone()]);
+        ["--at".to_owned(), at].into_iter().chain(files).collect()
+    }
+
+    /// A command of vedette about the group, for the daemon that reports.
+    pub(super) fn vedette(&self, command: &str, options: &[&str]) -> String {
+        let reach = self.daemon_options();
         let mut words = match &self.access.kubernetes {
             Some(names) => vec!["kubectl", "vedette", "-n", &names.namespace, command],
             None => vec!["vedette", command],
@@ -192,9 +200,7 @@ impl Facts {
         words.extend((!is_like_option).then_some(self.group.as_str()));
         words.extend(options);
         if self.access.kubernetes.is_none() {
-            words.extend(["--at", &at]);
-            let files = self.access.tls.iter().flatten().filter(|(option, _)| *option != "--cacertdir");
-            words.extend(files.flat_map(|(option, path)| [option.as_str(), path]));
+            words.extend(reach.iter().map(String::as_str));
         }
         words.extend(is_like_option.then_some(["--", &self.group]).into_iter().flatten());
         chain(self.daemon_login().into_iter().chain([joined(&words)]))

@@ -4,6 +4,8 @@
 mod access;
 mod addresses;
 mod answers;
+#[cfg(feature = "daemon")]
+mod backups;
 mod choice;
 mod commands;
 mod facts;
@@ -26,6 +28,8 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use self::access::{Access, KubernetesNames};
 pub use self::answers::{Answer, Tone};
+#[cfg(feature = "daemon")]
+pub(crate) use self::backups::{BackupFailure, BackupStatus, NewestSnapshot};
 #[cfg(feature = "daemon")]
 pub(crate) use self::commands::shell_word;
 pub use self::commands::{daemon_cli_at, redis_cli};
@@ -69,6 +73,17 @@ pub struct Explanation {
     pub checkup: Checkup,
 }
 
+/// The explanation of a group, with what the daemon knows about its backups.
+#[cfg(feature = "daemon")]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub(crate) struct GroupDetails {
+    #[serde(flatten)]
+    pub(crate) explanation: Explanation,
+    /// The backups, by the reports that this daemon has received since its start.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) backup: Option<BackupStatus>,
+}
+
 impl Explanation {
     /// Explains what is known.
     #[must_use]
@@ -87,6 +102,17 @@ impl Explanation {
             checkup,
             facts,
         }
+    }
+
+    /// Adds the checks of the backups. They give advice only: a backup changes nothing about a failover.
+    #[cfg(feature = "daemon")]
+    pub(crate) fn check_backups(&mut self, backups: &BackupStatus) {
+        let found = backups.findings(&self.facts);
+        self.checkup.passed += usize::from(found.is_empty());
+        self.checkup.findings.extend(found);
+        self.status = status(&self.facts, &self.checkup);
+        self.advice = answers::advice(&self.facts, &self.remedies, &self.checkup.findings);
+        self.note = answers::note(&self.facts, &self.doing, &self.checkup.findings);
     }
 
     /// What a list shows of the group.

@@ -273,3 +273,38 @@ fn a_daemon_that_refuses_its_vote_may_still_lead() {
     facts.daemons[1].cannot_vote = Some(NoVote::NoHello);
     assert!(lines(&Explanation::new(facts))[1].contains("a failover would fail"));
 }
+
+#[cfg(feature = "daemon")]
+#[test]
+fn problems_of_backups_are_advice_only() {
+    use crate::types::backup::{Summary, Verdict, Verified};
+    let check = |verdict: Option<Verdict>, hours: u64, keys: u64, previous_keys: u64| {
+        let summary = Summary {
+            name: "20270104T030000Z-7f3a".to_owned(),
+            taken_ms: 0,
+            keys,
+            bytes: 0,
+            stored_bytes: 0,
+            server: String::new(),
+            encrypted: true,
+            verified: verdict.map(|result| Verified { result, at_ms: 0 }),
+        };
+        let (store, stored_as) = ("-a $b".to_owned(), "cache".to_owned());
+        let previous_keys = Some(previous_keys);
+        let snapshot = NewestSnapshot { summary, age_ms: hours * 3_600_000, store, stored_as, previous_keys };
+        let mut explanation = Explanation::new(healthy());
+        let backups = BackupStatus::new(&explanation.facts, Some(snapshot), Vec::new());
+        explanation.check_backups(&backups);
+        assert!(lines(&explanation)[1].contains("a failover would work"));
+        let checks: Vec<String> = explanation.checkup.findings.into_iter().map(|found| found.check).collect();
+        assert_eq!(explanation.status, if checks.is_empty() { Status::Ok } else { Status::Advice });
+        (checks.join(" "), backups.restore_command)
+    };
+    let (checks, command) = check(Some(Verdict::Checksum), 26, 50, 100);
+    assert_eq!(checks, "");
+    assert!(command.contains("\nvedette restore cache '--store=-a $b' --snapshot 2027"), "{command}");
+    assert!(command.ends_with(" --at 10.0.1.10:26379 --identity \"$IDENTITY\""), "{command}");
+    assert_eq!(check(Some(Verdict::Loaded), 0, 0, 99).0, "");
+    assert_eq!(check(None, 27, 50, 101).0, "backup-old backup-shrank backup-unverified");
+    assert_eq!(check(Some(Verdict::Damaged), 0, 1, 1), ("backup-damaged".to_owned(), String::new()));
+}

@@ -4,6 +4,7 @@
 mod acl;
 mod addressing;
 mod attack;
+mod backup_reports;
 mod compose;
 mod console;
 pub(crate) mod disk;
