@@ -116,6 +116,31 @@ groups:
           summary: "{{ $labels.instance }} can't save {{ $value }} failovers in its history"
           runbook_url: docs/alerts.md#vedettehistorynotsaved
 
+      # A restarted daemon has no report, so the rules about backups look back.
+      - alert: VedetteBackupOld
+        expr: time() - max by (master_name) (max_over_time(vedette_backup_snapshot_timestamp_seconds[7d])) > 26 * 3600 and on (master_name) last_over_time(redis_sentinel_master_status[1h])
+        labels:
+          severity: warning
+        annotations:
+          summary: "The newest backup of {{ $labels.master_name }} is {{ $value | humanizeDuration }} old"
+          runbook_url: docs/alerts.md#vedettebackupold
+
+      - alert: VedetteBackupFailed
+        expr: max by (master_name, command) (max_over_time(vedette_backup_failure_timestamp_seconds[1d])) unless max by (master_name, command) (max_over_time(vedette_backup_success_timestamp_seconds[1d])) >= max by (master_name, command) (max_over_time(vedette_backup_failure_timestamp_seconds[1d]))
+        labels:
+          severity: warning
+        annotations:
+          summary: "The backup command '{{ $labels.command }}' of {{ $labels.master_name }} has failed"
+          runbook_url: docs/alerts.md#vedettebackupfailed
+
+      - alert: VedetteBackupShrank
+        expr: min by (master_name) (vedette_backup_snapshot_keys / (vedette_backup_previous_snapshot_keys >= 100) < 0.5 and topk by (master_name) (1, vedette_backup_snapshot_timestamp_seconds))
+        labels:
+          severity: warning
+        annotations:
+          summary: "The newest backup of {{ $labels.master_name }} has {{ $value | humanizePercentage }} of the keys of the one before"
+          runbook_url: docs/alerts.md#vedettebackupshrank
+
       - alert: VedetteLate
         expr: sum by (instance) (rate(vedette_loop_lateness_seconds_count[5m])) - sum by (instance) (rate(vedette_loop_lateness_seconds_bucket{le="0.25"}[5m])) > 0
         for: 5m

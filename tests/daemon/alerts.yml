@@ -133,3 +133,45 @@ tests:
     promql_expr_test:
       - {eval_time: 2m, expr: *firing, exp_samples: [{labels: '{alertname="VedettePaused"}', value: 1}]}
       - {eval_time: 6m, expr: *firing, exp_samples: []}
+
+  # The daemon restarts after 20 hours, and has no report until the next backup after 30 hours. The group "gone" is
+  # removed.
+  - interval: 30m
+    input_series:
+      - {series: 'vedette_backup_snapshot_timestamp_seconds{master_name="m",instance="1"}', values: '0x40 stale _x18 108000x4'}
+      - {series: 'redis_sentinel_master_status{master_name="m",master_address="a",instance="1"}', values: '1x64'}
+      - {series: 'vedette_backup_snapshot_timestamp_seconds{master_name="gone",instance="1"}', values: '0x4'}
+      - {series: 'redis_sentinel_master_status{master_name="gone",master_address="b",instance="1"}', values: '1x4'}
+    promql_expr_test:
+      - {eval_time: 25h, expr: *firing, exp_samples: []}
+      - {eval_time: 27h, expr: *firing, exp_samples: [{labels: '{alertname="VedetteBackupOld"}', value: 1}]}
+      - {eval_time: 31h, expr: *firing, exp_samples: []}
+
+  # The very first backup fails. Daemon 1 restarts, and daemon 2 misses the report of the next success.
+  - interval: 1m
+    input_series:
+      - {series: 'vedette_backup_failure_timestamp_seconds{master_name="m",command="take",instance="1"}', values: '_x2 100x2 stale'}
+      - {series: 'vedette_backup_failure_timestamp_seconds{master_name="m",command="take",instance="2"}', values: '_x2 100x2 stale _x4 100x20'}
+      - {series: 'vedette_backup_success_timestamp_seconds{master_name="m",command="verify",instance="1"}', values: '_x7 400x20'}
+      - {series: 'vedette_backup_success_timestamp_seconds{master_name="m",command="take",instance="1"}', values: '_x15 900x10'}
+    promql_expr_test:
+      - {eval_time: 1m, expr: *firing, exp_samples: []}
+      - {eval_time: 3m, expr: *firing, exp_samples: [{labels: '{alertname="VedetteBackupFailed"}', value: 1}]}
+      - {eval_time: 8m, expr: *firing, exp_samples: [{labels: '{alertname="VedetteBackupFailed"}', value: 1}]}
+      - {eval_time: 17m, expr: *firing, exp_samples: []}
+
+  # Daemon 2 misses the report of the next snapshot. A group with few keys doesn't count.
+  - interval: 1m
+    input_series:
+      - {series: 'vedette_backup_snapshot_keys{master_name="m",instance="1"}', values: '0x4 900x4'}
+      - {series: 'vedette_backup_previous_snapshot_keys{master_name="m",instance="1"}', values: '1000x4 0x4'}
+      - {series: 'vedette_backup_snapshot_timestamp_seconds{master_name="m",instance="1"}', values: '0x4 300x4'}
+      - {series: 'vedette_backup_snapshot_keys{master_name="m",instance="2"}', values: '0x9'}
+      - {series: 'vedette_backup_previous_snapshot_keys{master_name="m",instance="2"}', values: '1000x9'}
+      - {series: 'vedette_backup_snapshot_timestamp_seconds{master_name="m",instance="2"}', values: '0x9'}
+      - {series: 'vedette_backup_snapshot_keys{master_name="few",instance="1"}', values: '1x9'}
+      - {series: 'vedette_backup_previous_snapshot_keys{master_name="few",instance="1"}', values: '99x9'}
+      - {series: 'vedette_backup_snapshot_timestamp_seconds{master_name="few",instance="1"}', values: '0x9'}
+    promql_expr_test:
+      - {eval_time: 2m, expr: *firing, exp_samples: [{labels: '{alertname="VedetteBackupShrank"}', value: 1}]}
+      - {eval_time: 7m, expr: *firing, exp_samples: []}
