@@ -2,10 +2,11 @@
 //!
 //! It starts a primary, two replicas, three daemons and a writer on free ports of 127.0.0.1. It kills the
 //! primary, prints the phases of the failover and the number of lost writes, and then moves the primary with
-//! SENTINEL FAILOVER. All processes are ended and the temporary folder is removed, also after an error, a
-//! panic or Ctrl-C.
+//! SENTINEL FAILOVER. At last it takes a backup, deletes all keys and restores them. All processes are ended and
+//! the temporary folder is removed, also after an error, a panic or Ctrl-C.
 
 mod args;
+mod backup;
 mod error;
 mod events;
 mod find;
@@ -44,7 +45,7 @@ const FAILED: u8 = 1;
 const SIGNALLED: u8 = 128;
 
 /// Runs the demo and returns its exit status: 0; 1 after an error, which is printed on standard error; 128 +
-/// n if signal n arrives before both failovers have been shown. Must not be called inside an async runtime.
+/// n if signal n arrives before all steps have been shown. Must not be called inside an async runtime.
 #[must_use]
 pub fn run(args: &DemoArgs) -> ExitCode {
     match show(args) {
@@ -94,7 +95,7 @@ fn show(args: &DemoArgs) -> Result<u8, Error> {
     })
 }
 
-/// Shows both failovers and sets `shown`. Then returns with `--once`, otherwise stays up.
+/// Shows all steps and sets `shown`. Then returns with `--once`, otherwise stays up.
 async fn run_all(processes: &mut Processes, args: &DemoArgs, shown: &Cell<bool>) -> Result<(), Error> {
     let screen = Screen::new(io::stdout(), Look::detect(args.plain));
     let mut session = Session::new(processes, screen);

@@ -24,6 +24,12 @@ pub(super) struct Process {
 impl Process {
     /// Starts `program` in `folder`. Its output goes to `folder/out.log`.
     pub(super) fn start(name: &str, program: &Path, args: &[&str], folder: &Path) -> Result<Self, Error> {
+        Self::start_command(name, Command::new(program).args(args), folder)
+    }
+
+    /// The same for a command with its own environment.
+    pub(super) fn start_command(name: &str, command: &mut Command, folder: &Path) -> Result<Self, Error> {
+        let program = PathBuf::from(command.get_program());
         let log = folder.join("out.log");
         let open = || File::options().create(true).append(true).open(&log);
         let output = open().and_then(|out| Ok((out, open()?))).map_err(|source| Error::Folder {
@@ -32,8 +38,7 @@ impl Process {
             source,
         });
         let (out, err) = output?;
-        let child = Command::new(program)
-            .args(args)
+        let child = command
             .current_dir(folder)
             .stdin(Stdio::null())
             .stdout(out)
@@ -42,7 +47,7 @@ impl Process {
             // children in order.
             .process_group(0)
             .spawn()
-            .map_err(|source| Error::Spawn { program: program.to_owned(), source })?;
+            .map_err(|source| Error::Spawn { program, source })?;
         Ok(Self { name: name.to_owned(), child, log })
     }
 

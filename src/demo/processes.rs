@@ -73,6 +73,8 @@ pub(super) struct Processes {
     map: Map,
     nodes: Vec<Member>,
     daemons: Vec<Member>,
+    /// The last command of vedette that the demo has started.
+    pub(super) command: Option<Process>,
     // Dropped last, because the processes write into it.
     folder: Folder,
     _ports: Vec<Port>,
@@ -95,7 +97,7 @@ impl Processes {
         let daemons: Result<Vec<Member>, Error> =
             map.daemons.iter().map(|daemon| member(*daemon, daemon_config(*daemon, primary))).collect();
         let (nodes, daemons) = (nodes?, daemons?);
-        Ok(Self { programs, map, nodes, daemons, folder, _ports: ports })
+        Ok(Self { programs, map, nodes, daemons, command: None, folder, _ports: ports })
     }
 
     /// Names and ports of all processes.
@@ -105,6 +107,11 @@ impl Processes {
 
     pub(super) fn programs(&self) -> &Programs {
         &self.programs
+    }
+
+    /// Creates a folder in the temporary folder.
+    pub(super) fn new_folder(&self, name: &str) -> Result<PathBuf, Error> {
+        self.folder.folder(name)
     }
 
     /// The temporary folder, if it is kept.
@@ -161,10 +168,13 @@ impl Processes {
 
     /// Sends SIGTERM to all processes, and SIGKILL to those that don't end in time.
     pub(super) async fn stop(&mut self) {
+        // A restore needs time to end its own server.
+        let mut command: Vec<Process> = self.command.take().into_iter().collect();
         // The daemons end first, so that they don't start a failover when the data nodes end.
         for members in [&mut self.daemons, &mut self.nodes] {
             let mut running: Vec<Process> =
                 members.iter_mut().filter_map(|member| member.process.take()).collect();
+            running.append(&mut command);
             running.iter_mut().for_each(Process::terminate);
             let deadline = Instant::now() + GRACE;
             while Instant::now() < deadline && running.iter_mut().any(|process| process.ended().is_none()) {

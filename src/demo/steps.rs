@@ -13,7 +13,7 @@ use super::writer;
 use super::writer::Ack;
 use crate::link::client::{self, Client};
 
-const STEPS: usize = 6;
+const STEPS: usize = 7;
 const START_LIMIT: Duration = Duration::from_secs(30);
 const WRITER_LIMIT: Duration = Duration::from_secs(15);
 const FAILOVER_LIMIT: Duration = Duration::from_secs(60);
@@ -24,13 +24,17 @@ const WARM_UP: u64 = 300;
 /// Wait before a process that ended is restarted.
 const RESTART: Duration = Duration::from_secs(5);
 
-/// Starts the processes and shows both failovers.
+/// Starts the processes and shows both failovers and the restore.
 pub(super) async fn run_steps(session: &mut Session<'_>) -> Result<(), Error> {
     start_group(session).await?;
     let first = session.map.nodes[0];
     kill_primary(session, first).await?;
     restart_old_primary(session, first).await?;
-    switch_over(session).await
+    switch_over(session).await?;
+    session.begin(7, STEPS, "a backup is taken, FLUSHALL deletes all keys, and they are restored");
+    record_writes(session).await?;
+    let acks = session.ledger.borrow_mut().close();
+    super::backup::show(session, &acks).await
 }
 
 async fn start_group(session: &mut Session<'_>) -> Result<(), Error> {
