@@ -67,6 +67,11 @@ fn check_service(debian: &Debian) {
         printed("docs/packages.md", "apt purge"),
         "if pgrep -x vedette; then exit 1; fi".to_owned(),
         format!("{FILES} | diff files -; diff passwd /etc/passwd; diff group /etc/group"),
+        // A purge keeps the backups.
+        printed("docs/packages.md", "apt install ./"),
+        "ls /usr/lib/systemd/system/vedette-backup@.{service,timer}".to_owned(),
+        "install -D /dev/null /var/lib/vedette/backups/kept; apt purge vedette".to_owned(),
+        "rm /var/lib/vedette/backups/kept; rmdir /var/lib/vedette{/backups,}; userdel vedette".to_owned(),
     ];
     let output = debian.run(&script.join("\n"));
     assert!(output.contains("\n127.0.0.1\n6379\n"), "the service answers with the primary: {output}");

@@ -5,6 +5,7 @@ mod acl;
 mod addressing;
 mod attack;
 mod backup_reports;
+mod backup_timer;
 mod compose;
 mod console;
 pub(crate) mod disk;
