@@ -196,10 +196,12 @@ fn is_master_down_by_addr_checks_its_arguments() {
 #[test]
 fn every_subcommand_of_the_table_is_answered() {
     let mut harness = Harness::new();
-    // The server answers HELP, and the daemon EXPLAIN and HISTORY.
+    // The server answers HELP, and the daemon BACKUP-REPORT, EXPLAIN and HISTORY.
     let sentinel = commands::lookup(b"sentinel").unwrap();
-    for spec in
-        sentinel.subcommands.iter().filter(|spec| !["help", "explain", "history"].contains(&spec.name))
+    for spec in sentinel
+        .subcommands
+        .iter()
+        .filter(|spec| !["help", "backup-report", "explain", "history"].contains(&spec.name))
     {
         let mut words = vec!["x"; usize::from(spec.arity.unsigned_abs())];
         words[..2].copy_from_slice(&["sentinel", spec.name]);
