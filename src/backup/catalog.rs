@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use jiff::SignedDuration;
 use serde::de::DeserializeOwned;
 
 use super::format::{self, Kind, MARKER, MARKER_TEXT, Manifest, SNAPSHOTS, Verification};
@@ -12,13 +13,15 @@ use crate::types::backup::{Summary, Verdict, Verified};
 
 /// Documents that are read at the same time.
 const PARALLEL_READS: usize = 16;
+/// Clocks may differ by this time.
+const CLOCK_ERROR: SignedDuration = SignedDuration::from_hours(1);
 
 pub(crate) struct Catalog {
     /// The folder of the snapshots.
     pub(super) store: Store,
     /// The oldest first.
     pub(crate) snapshots: Vec<Snapshot>,
-    /// Snapshots whose manifest is damaged or lost, with the reason. Nothing of them is ever deleted.
+    /// Snapshots whose manifest is damaged, lost or refused, with the reason. Nothing of them is ever deleted.
     pub(crate) unreadable: BTreeMap<String, String>,
     /// Objects of commands that were killed, or that still run.
     pub(super) leftovers: Vec<Object>,
@@ -56,6 +59,11 @@ impl Snapshot {
     pub(crate) fn damage(&self) -> Option<&str> {
         let failed = self.verification.as_ref().filter(|last| last.result == Verdict::Damaged);
         self.bad_data.as_deref().or(failed.map(|last| last.detail.as_str()))
+    }
+
+    /// A wrong clock has dated it, so its age is unknown.
+    pub(crate) fn is_from_future(&self) -> bool {
+        self.manifest.time.duration_since(super::now()) > CLOCK_ERROR
     }
 
     pub(crate) fn is_verified(&self) -> bool {
@@ -150,6 +158,12 @@ impl Catalog {
     /// The index of the named snapshot, or of the newest. An older one never stands in for one that can't be read.
     pub(crate) fn choose(&self, name: Option<&str>) -> Result<usize, Error> {
         let newest = self.snapshots.last().map(|snapshot| snapshot.manifest.name.as_str());
+        if let Some(last) = self.snapshots.last().filter(|last| name.is_none() && last.is_from_future()) {
+            return Err(Error::Failed(format!(
+                "snapshot {} is dated in the future, so a clock is wrong, and the newest snapshot is unknown: name one in --snapshot",
+                last.manifest.name
+            )));
+        }
         // Names tell only the second. One of the same second may be the newer one.
         let second = newest.and_then(|name| name.split('-').next()).unwrap_or_default();
         let unreadable =
@@ -226,7 +240,10 @@ async fn document<T: DeserializeOwned>(
     listed: &Object,
     name: impl Fn(&T) -> String,
 ) -> Result<Option<T>, Error> {
-    let Some(bytes) = store.read(&listed.name).await? else { return Ok(None) };
+    // An old object that is archived, or belongs to another user, must not stop new backups.
+    let read = store.read(&listed.name).await;
+    let read = read.map_err(|error| if let Error::Failed(why) = error { Error::Damaged(why) } else { error });
+    let Some(bytes) = read? else { return Ok(None) };
     let place = store.locate(&listed.name);
     let read = format::unseal(&bytes).map_err(|why| Error::Damaged(format!("{place} is damaged: {why}")))?;
     match name(&read) {

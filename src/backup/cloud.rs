@@ -227,6 +227,10 @@ fn chain(error: &object_store::Error) -> impl Iterator<Item = &(dyn std::error::
 
 /// Whether the store didn't answer, or refused the keys.
 pub(super) fn is_out_of_reach(error: &object_store::Error) -> bool {
+    // S3 refuses an archived object with the status of a wrong key.
+    if cause(error).contains("InvalidObjectState") {
+        return false;
+    }
     let is_silence = |error: &HttpError| error.kind() != HttpErrorKind::Decode;
     matches!(
         error,

@@ -58,7 +58,9 @@ pub(crate) struct Copied {
 /// A loaded snapshot and a primary that can take it.
 pub(crate) struct Copier<'a> {
     request: &'a Request,
+    snapshot: String,
     scratch: Scratch,
+    is_before_7: bool,
     from: Peer,
     to: Peer,
     /// The primary before the copy.
@@ -101,8 +103,20 @@ impl<'a> Copier<'a> {
         let to = Peer::connect(&client, &before.address).await?;
         let plan =
             Plan { primary: before.address.clone(), present: before.server().keys(), ..Plan::default() };
-        let mut copy =
-            Self { request, scratch, from, to, before, databases: Vec::new(), libraries: Vec::new(), plan };
+        let snapshot = catalog.snapshots[index].manifest.name.clone();
+        let is_before_7 = scratch.node.server().is_before_7();
+        let mut copy = Self {
+            request,
+            snapshot,
+            is_before_7,
+            scratch,
+            from,
+            to,
+            before,
+            databases: Vec::new(),
+            libraries: Vec::new(),
+            plan,
+        };
         copy.check_format().await?;
         copy.survey(screen).await?;
         if request.pattern.is_none() {
@@ -151,7 +165,7 @@ impl<'a> Copier<'a> {
                 if std::mem::replace(&mut selected_there, database) != database {
                     self.to.select(database).await?;
                 }
-                let exist = self.to.ask_each(&[b"EXISTS"], &keys).await?;
+                let exist = self.to.ask_each([&[b"EXISTS"], &[]], &keys).await?;
                 self.plan.selected += keys.len() as u64;
                 self.plan.existing += exist.iter().map(number).sum::<u64>();
                 if lacks_module {
@@ -180,10 +194,12 @@ impl<'a> Copier<'a> {
 
     /// The memory that these keys add to the primary.
     async fn growth(&mut self, keys: &[Bytes], exist: &[Reply]) -> Result<u64, Error> {
-        let sizes = self.from.ask_each(&[b"MEMORY", b"USAGE"], keys).await?;
+        // By default five elements stand for all.
+        let usage: [&[&[u8]]; 2] = [&[b"MEMORY", b"USAGE"], &[b"SAMPLES", b"0"]];
+        let sizes = self.from.ask_each(usage, keys).await?;
         let mut present = vec![Reply::Nil; keys.len()];
         if self.request.replace {
-            present = self.to.ask_each(&[b"MEMORY", b"USAGE"], keys).await?;
+            present = self.to.ask_each(usage, keys).await?;
         }
         let written = sizes
             .iter()
@@ -195,7 +211,7 @@ impl<'a> Copier<'a> {
 
     /// Fails if a key has a type that the primary doesn't know. `known` are the types that it has taken.
     async fn check_types(&mut self, keys: &[Bytes], known: &mut BTreeSet<String>) -> Result<(), Error> {
-        let types = self.from.ask_each(&[b"TYPE"], keys).await?;
+        let types = self.from.ask_each([&[b"TYPE"], &[]], keys).await?;
         for (key, kind) in keys.iter().zip(&types).filter_map(|(key, kind)| Some((key, kind.text()?))) {
             if known.insert(kind.to_owned()) && self.offer(key).await?.contains("Bad data format") {
                 let (primary, key) = (&self.to.name, key[..key.len().min(100)].escape_ascii());
@@ -236,6 +252,9 @@ impl<'a> Copier<'a> {
 
     /// Reads what a snapshot has besides keys.
     async fn read_the_rest(&mut self, screen: &Screen) -> Result<(), Error> {
+        if self.is_before_7 {
+            return Ok(());
+        }
         let listed = self.from.ask(&[b"FUNCTION", b"LIST", b"WITHCODE"]).await?;
         let code = |library: &Reply| {
             let mut fields = library.elements()?.chunks_exact(2);
@@ -258,24 +277,29 @@ impl<'a> Copier<'a> {
         let (client, present) = self.request.primary().await?;
         self.check_unchanged(&present)?;
         self.to = Peer::connect(&client, &present.address).await?;
-        let result = self.copy_all(copied, screen).await;
-        result.map_err(|error| {
-            error.map(|text| {
-                format!("{text}; {} keys were copied, and the same command continues", grouped(copied.keys))
-            })
-        })?;
-        let after =
-            self.request.primary().await.and_then(|(_, after)| self.check_unchanged(&after).map(|()| after));
-        let after = after.map_err(|error| {
-            error.map(|text| format!("keys may be missing, so repeat the command: {text}"))
-        })?;
-        match after.number("evicted_keys").saturating_sub(present.number("evicted_keys")) {
+        self.before = present;
+        let copy = async {
+            self.copy_all(copied, screen).await?;
+            self.check_unchanged(&self.request.primary().await?.1)
+        };
+        let result = copy.await;
+        // A later snapshot may be one of the half restored group.
+        let (keys, name) = (grouped(copied.keys), &self.snapshot);
+        let advice = format!("{keys} keys were copied; repeat the command with --snapshot {name}");
+        result.map_err(|error| error.map(|text| format!("{text}; {advice}")))
+    }
+
+    /// Fails as soon as the copy costs the primary a key.
+    async fn check_evictions(&mut self) -> Result<(), Error> {
+        if self.before.number("maxmemory") == 0 {
+            return Ok(());
+        }
+        let present = Node::new(&self.to.name.clone(), &self.to.ask(&[b"INFO", b"stats"]).await?);
+        match present.number("evicted_keys").saturating_sub(self.before.number("evicted_keys")) {
             0 => Ok(()),
-            evicted => Err(Error::Failed(format!(
-                "{} keys were copied, but {} reached its maxmemory and evicted {} keys; raise it, and repeat the command",
-                grouped(copied.keys),
-                self.to.name,
-                grouped(evicted)
+            _ => Err(Error::Failed(format!(
+                "{} has reached its maxmemory and evicts keys: raise it",
+                present.address
             ))),
         }
     }
@@ -302,6 +326,7 @@ impl<'a> Copier<'a> {
                     let now;
                     (now, rest) = rest.split_at(rest.len().min(batch));
                     let bytes = self.copy_keys(now, copied).await?;
+                    self.check_evictions().await?;
                     batch = (now.len() * BATCH_BYTES / bytes.max(1)).clamp(1, (batch * 2).min(1024));
                     screen.advance(now.len() as u64);
                 }
@@ -325,15 +350,22 @@ impl<'a> Copier<'a> {
 
     /// One pipeline. No value is held as a whole. Returns the size of the values.
     async fn copy_keys(&mut self, keys: &[Bytes], copied: &mut Copied) -> Result<usize, Error> {
+        // An older server tells only the time that is left. It runs on this machine's clock.
+        let (command, since): (&[u8], u64) =
+            if self.is_before_7 { (b"PTTL", super::millis(super::now())) } else { (b"PEXPIRETIME", 0) };
         for key in keys {
-            self.from.wire.queue(&[b"PEXPIRETIME", key]);
+            self.from.wire.queue(&[command, key]);
             self.from.wire.queue(&[b"DUMP", key]);
         }
         self.from.flush().await?;
         let options: &[&[u8]] = if self.request.replace { &[b"ABSTTL", b"REPLACE"] } else { &[b"ABSTTL"] };
         let (mut sent, mut bytes) = (Vec::new(), 0);
         for key in keys {
-            let expiry = number(&self.from.reply().await?).to_string();
+            let reply = self.from.reply().await?;
+            let Reply::Int(time) = reply else {
+                return Err(self.from.refused(command, reply.text().unwrap_or_default()));
+            };
+            let expiry = u64::try_from(time).map_or(0, |time| since + time).to_string();
             let Some(length) = self.relay([&[b"RESTORE", key, expiry.as_bytes()], options]).await? else {
                 copied.expired += 1;
                 continue;

@@ -20,6 +20,10 @@ const STAGE: &str = ".vedette-restore";
 /// A file in the stage: they are complete, and are being moved.
 const COMPLETE: &str = "complete";
 
+/// The directives that name a server's files, with the names that are written.
+pub(super) const NAMES: [(&str, &str); 3] =
+    [("dbfilename", DUMP), ("appenddirname", AOF_FOLDER), ("appendfilename", "appendonly.aof")];
+
 /// A folder without data. No other restore can use it meanwhile.
 pub(crate) struct Folder {
     path: PathBuf,
@@ -61,6 +65,8 @@ impl Folder {
                     name == AOF_FOLDER
                         || file.is_ok_and(|file| file.path().extension() == Some("manifest".as_ref()))
                 }),
+                // A server that was killed while it saved leaves such files, and never reads them.
+                Err(_) if name.starts_with("temp-") => false,
                 Err(_) => name == AOF_FOLDER || name.ends_with(".rdb") || name.ends_with(".aof"),
             };
             if is_data {
@@ -227,9 +233,13 @@ mod tests {
 
     #[test]
     fn data_under_other_names_is_found() {
-        for (file, is_data) in
-            [("x.rdb", true), ("x.aof", true), ("aof/x.aof.manifest", true), ("lost+found/x", false)]
-        {
+        for (file, is_data) in [
+            ("x.rdb", true),
+            ("x.aof", true),
+            ("temp-7.rdb", false),
+            ("aof/x.aof.manifest", true),
+            ("lost+found/x", false),
+        ] {
             let place = tempfile::tempdir().unwrap();
             let file = place.path().join(file);
             fs::create_dir_all(file.parent().unwrap()).unwrap();

@@ -85,6 +85,15 @@ impl Server {
         format!("{} {}", self.product, self.version)
     }
 
+    /// Such a server has no functions, and its AOF is one file.
+    pub(crate) fn is_before_7(&self) -> bool {
+        self.version
+            .split('.')
+            .next()
+            .and_then(|major| major.parse::<u32>().ok())
+            .is_some_and(|major| major < 7)
+    }
+
     /// The least value of the directive `databases` that holds the data.
     pub(crate) fn databases_needed(&self) -> u32 {
         self.databases.keys().next_back().map_or(1, |last| last.saturating_add(1))

@@ -53,9 +53,13 @@ impl Peer {
         self.wire.reply().await.map_err(|error| self.broken(&error))
     }
 
-    /// Sends a command for each key, in one pipeline.
-    pub(super) async fn ask_each(&mut self, command: &[&[u8]], keys: &[Bytes]) -> Result<Vec<Reply>, Error> {
-        keys.iter().for_each(|key| self.wire.queue(&[command, &[key]].concat()));
+    /// Sends a command for each key, in one pipeline. The key stands between the two parts.
+    pub(super) async fn ask_each(
+        &mut self,
+        [command, options]: [&[&[u8]]; 2],
+        keys: &[Bytes],
+    ) -> Result<Vec<Reply>, Error> {
+        keys.iter().for_each(|key| self.wire.queue(&[command, &[key], options].concat()));
         self.flush().await?;
         let mut replies = Vec::with_capacity(keys.len());
         for _ in keys {

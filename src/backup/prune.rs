@@ -31,20 +31,20 @@ pub(crate) struct Pruned {
 
 /// The names of the snapshots to delete. `snapshots` begins with the oldest.
 fn surplus(snapshots: &[Snapshot], retention: Retention<'_>) -> BTreeSet<String> {
-    let own = || snapshots.iter().rev().filter(|one| one.manifest.owner.as_deref() == retention.owner);
-    let whole = || own().filter(|one| one.damage().is_none());
-    let Some(oldest_counted) = whole().nth(retention.keep.saturating_sub(1)) else { return BTreeSet::new() };
-    // Backups of a group that has lost its data must not displace the last one from before.
-    let with_keys = whole().filter(|one| one.manifest.server.keys() > 0);
-    let with_keys = with_keys.clone().find(|one| one.is_verified()).or_else(|| with_keys.clone().next());
-    let spared =
-        [whole().find(|one| one.is_verified()), with_keys].map(|one| one.map(|one| &*one.manifest.name));
+    let own = snapshots.iter().rev().filter(|one| one.manifest.owner.as_deref() == retention.owner);
+    let own = own.filter(|one| !one.is_from_future());
+    let whole = own.clone().filter(|one| one.damage().is_none());
+    let Some(oldest_counted) = whole.clone().nth(retention.keep.saturating_sub(1)) else {
+        return BTreeSet::new();
+    };
+    // Neither snapshots that no verification has passed, nor those of a group that has lost its data, displace good ones.
+    let verified = whole.clone().filter(|one| one.is_verified());
+    let with_keys = verified.clone().chain(whole).find(|one| one.manifest.server.keys() > 0);
+    let spared = verified.take(retention.keep).chain(with_keys).map(|one| &*one.manifest.name);
+    let spared: BTreeSet<&str> = spared.chain(retention.taken).collect();
     let older =
-        own().map(|one| &*one.manifest.name).skip_while(|name| *name != oldest_counted.manifest.name).skip(1);
-    older
-        .filter(|name| !spared.contains(&Some(name)) && retention.taken != Some(name))
-        .map(str::to_owned)
-        .collect()
+        own.map(|one| &*one.manifest.name).skip_while(|name| *name != oldest_counted.manifest.name).skip(1);
+    older.filter(|name| !spared.contains(name)).map(str::to_owned).collect()
 }
 
 /// Deletes the oldest snapshots first. After each deleted object, a snapshot is whole or gone.
@@ -92,11 +92,14 @@ mod tests {
     use crate::backup::format::Verification;
     use crate::types::backup::Verdict;
 
-    /// One letter for each snapshot: verified, unverified, damaged, empty and verified, or of another owner.
+    /// One letter for each snapshot: verified, unverified, damaged, empty and verified, from the future, or of another owner.
     fn snapshots(letters: &str) -> Vec<Snapshot> {
         let snapshot = |(index, letter): (usize, char)| {
             let mut one = Snapshot::default();
             one.manifest.name = index.to_string();
+            if letter == 'f' {
+                one.manifest.time = jiff::Timestamp::MAX;
+            }
             one.manifest.owner = (letter == 'o').then(|| "other".to_owned());
             one.manifest.server.databases = [(0, u64::from(letter != 'e'))].into();
             let result = if letter == 'd' { Verdict::Damaged } else { Verdict::Checksum };
@@ -120,7 +123,8 @@ mod tests {
     fn the_newest_stay_and_so_does_the_last_good_one() {
         for (letters, expected) in [
             ("vvvv", "..vv"),
-            ("vvuuu", ".v.uu"),
+            ("vvvuuv", "..v.uv"),
+            ("fvvv", "f.vv"),
             ("dvvdvd", "..vdvd"),
             ("ddv", "ddv"),
             ("vveee", ".v.ee"),
@@ -137,7 +141,7 @@ mod tests {
             let after = pruned(&letters, keep, None);
             let count = |text: &str, kinds: &str| text.chars().filter(|letter| kinds.contains(*letter)).count();
             prop_assert!(count(&after, "vue") >= count(&letters, "vue").min(keep));
-            prop_assert!(count(&after, "vue") <= keep + 2);
+            prop_assert!(count(&after, "vue") <= 2 * keep + 1);
             prop_assert_eq!(count(&after, "o"), count(&letters, "o"));
             prop_assert_eq!(after.rfind('v'), letters.rfind('v'));
             let rest = after.replace('.', "");

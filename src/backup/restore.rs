@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::catalog::{Catalog, Snapshot};
 use super::codec::{self, Expected};
-use super::folder::Output;
+use super::folder::{self, Output};
 pub(crate) use super::folder::{Folder, Opened};
 use super::format::{Manifest, Server};
 use super::keys::Identities;
@@ -144,6 +144,15 @@ impl Loader {
             return Ok(());
         }
         let (_, mut empty) = self.choose(magic, origin, &origin.product).await?;
+        let old = empty.node.server().is_before_7().then_some(("appendonly", "no"));
+        for (directive, needed) in folder::NAMES.into_iter().chain(old) {
+            let given = self.program.arguments.windows(2).rfind(|pair| pair[0] == *format!("--{directive}"));
+            if given.is_some_and(|pair| pair[1] != needed) {
+                return Err(Error::Failed(format!(
+                    "the server wouldn't read the restored files, and would start empty: set '{directive} {needed}'"
+                )));
+            }
+        }
         let last = origin.databases_needed() - 1;
         if empty.client.ask(&["SELECT", &last.to_string()]).await.is_err() {
             return Err(Error::Failed(format!(

@@ -116,7 +116,7 @@ impl Source {
         let named = named.and_then(|(_, answer)| answer.as_ref().ok()).map(|(_, node)| node.clone());
         let (mut fit, mut misses) = (Vec::new(), Vec::new());
         for answer in answers {
-            match answer.map(|(client, node)| (self.judge(&node, named.as_ref()), client, node)) {
+            match answer.map(|(client, node)| (self.judge(&node, &primary, named.as_ref()), client, node)) {
                 Ok((None, client, node)) => fit.push((client, node)),
                 Ok((Some(unfit), _, node)) => misses.push(Miss::unfit(&node, &unfit)),
                 // A failover may be under way.
@@ -130,14 +130,16 @@ impl Source {
         Ok((fit, misses))
     }
 
-    /// `named` is the daemon's primary, if that answers.
-    fn judge(&self, node: &Node, named: Option<&Node>) -> Option<Unfit> {
+    /// `named` is the INFO of the daemon's primary, if that answers.
+    fn judge(&self, node: &Node, (host, port): &Address, named: Option<&Node>) -> Option<Unfit> {
+        let follows_address =
+            || node.text("master_host") == Some(host) && node.number("master_port") == u64::from(*port);
         let id = |node: &Node| node.text("master_replid").map(str::to_owned);
         if let Some(unfit) = node.unfit() {
             Some(unfit)
         } else if node.is_primary() && named.is_none_or(|named| named.address != node.address) {
             Some(Unfit::ForNow("is a primary, but not the group's"))
-        } else if named.is_some_and(|named| id(named) != id(node)) {
+        } else if !named.map_or_else(follows_address, |named| id(named) == id(node)) {
             Some(Unfit::ForNow("doesn't follow the group's primary"))
         } else {
             (node.is_primary() && self.only_replicas)
@@ -231,7 +233,11 @@ async fn pump(
         let piece = snapshot.next().await.map_err(|error| Miss::broken(node, &error))?;
         let (is_end, start) = (piece.is_none(), Instant::now());
         let stalled = || {
-            format!("the store has taken no data for {} s, so {} was let go", STALL.as_secs(), node.address)
+            format!(
+                "the store has taken less than 5 MiB in {} s, so {} was let go",
+                STALL.as_secs(),
+                node.address
+            )
         };
         let sent = timeout(STALL, sender.send(Ok(piece)))
             .await
@@ -267,21 +273,23 @@ mod tests {
 
     #[test]
     fn only_nodes_with_the_data_of_the_primary_are_fit() {
-        let nodes = Nodes::One((String::new(), 1));
+        let at = ("p".to_owned(), 1);
+        let nodes = Nodes::One(at.clone());
         let mut source = Source { nodes, login: Login::default(), only_replicas: false, timeout: STALL };
         let primary = node("p", "role:master master_replid:a");
         let replica =
             |more: &str| node("r", &format!("{more} role:slave master_link_status:up master_replid:a"));
-        assert_eq!(source.judge(&primary, Some(&primary)), None);
-        assert_eq!(source.judge(&replica(""), Some(&primary)), None);
-        assert_eq!(source.judge(&replica(""), None), None);
+        assert_eq!(source.judge(&primary, &at, Some(&primary)), None);
+        assert_eq!(source.judge(&replica(""), &at, Some(&primary)), None);
+        assert_eq!(source.judge(&replica("master_host:p master_port:1"), &at, None), None);
+        assert!(source.judge(&replica("master_host:p master_port:2"), &at, None).is_some());
         for other in
             ["master_replid:b", "master_link_status:down", "slave_read_only:0", "loading:1", "role:master"]
         {
-            assert!(source.judge(&replica(other), Some(&primary)).is_some(), "{other}");
+            assert!(source.judge(&replica(other), &at, Some(&primary)).is_some(), "{other}");
         }
-        assert!(source.judge(&replica("role:master"), None).is_some());
+        assert!(source.judge(&replica("role:master"), &at, None).is_some());
         source.only_replicas = true;
-        assert!(source.judge(&primary, Some(&primary)).is_some());
+        assert!(source.judge(&primary, &at, Some(&primary)).is_some());
     }
 }

@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, Read};
+use std::os::unix::fs::{MetadataExt as _, lchown};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,6 +15,7 @@ use object_store::path::{Path, PathPart};
 use object_store::{GetResultPayload, MultipartUpload, ObjectStore, ObjectStoreExt as _};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
 
 pub(crate) use super::cloud::Allowed;
@@ -23,8 +25,10 @@ use super::{Error, cloud};
 
 /// Most objects in one folder.
 const MOST_OBJECTS: usize = 200_000;
-/// Parts that are sent at the same time.
+/// Parts that are sent at the same time, while each takes less than [`QUICK_PART`]. On a slow line they would only delay
+/// each other, and look like a store that has stopped.
 const PARALLEL_PARTS: usize = 3;
+const QUICK_PART: Duration = Duration::from_secs(5);
 /// How long the end of a command waits for the store to discard an upload.
 const ABORT_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -34,7 +38,8 @@ pub(crate) struct Store {
     prefix: Path,
     /// The folder or its URL.
     place: String,
-    is_local: bool,
+    /// The folder of a local store.
+    root: Option<PathBuf>,
     aborts: TaskTracker,
 }
 
@@ -134,8 +139,8 @@ impl Store {
                 (Arc::new(folder.with_fsync(true)), Path::default())
             }
         };
-        let is_local = matches!(location, Location::Folder(_));
-        Ok(Self { objects, prefix, place: location.to_string(), is_local, aborts: TaskTracker::new() })
+        let root = if let Location::Folder(path) = location { Some(path.clone()) } else { None };
+        Ok(Self { objects, prefix, place: location.to_string(), root, aborts: TaskTracker::new() })
     }
 
     /// A folder in this one.
@@ -181,7 +186,7 @@ impl Store {
     /// The files that killed commands have left in a local folder. Listings hide them. An object storage has unfinished
     /// uploads instead, which only its own rules remove.
     pub(super) fn unfinished_files(&self) -> Vec<(PathBuf, Object)> {
-        let entries = self.is_local.then(|| fs::read_dir(&self.place).ok()).flatten();
+        let entries = self.root.as_ref().and_then(|_| fs::read_dir(&self.place).ok());
         let unfinished = |entry: fs::DirEntry| {
             let (name, metadata) = (entry.file_name().into_string().ok()?, entry.metadata().ok()?);
             let (name, number) = name.split_once('#')?;
@@ -229,7 +234,17 @@ impl Store {
 
     pub(super) async fn write(&self, name: &str, bytes: Vec<u8>) -> Result<(), Error> {
         let written = self.objects.put(&self.path(name), bytes.into()).await;
-        written.map(drop).map_err(|error| self.failed("write", name, &error))
+        written.map(|_| self.hand_over(name)).map_err(|error| self.failed("write", name, &error))
+    }
+
+    /// Gives what root has written in a local store to the store's owner, whose timer must read and prune it.
+    fn hand_over(&self, name: &str) {
+        let root = self.root.as_ref().filter(|_| rustix::process::geteuid().is_root());
+        let Some(owner) = root.and_then(|root| fs::metadata(root).ok()) else { return };
+        for path in PathBuf::from(self.locate(name)).ancestors().take(self.prefix.parts().count() + 1) {
+            // A network file system may refuse that, and then has made its own choice.
+            let _ = lchown(path, Some(owner.uid()), Some(owner.gid()));
+        }
     }
 
     /// Writes a large object. It appears only after [`Part::Last`].
@@ -243,22 +258,25 @@ impl Store {
         let upload = self.objects.put_multipart(&self.path(name)).await.map_err(failed)?;
         let mut unfinished = Unfinished { upload: Some(upload), aborts: self.aborts.clone() };
         let upload = unfinished.upload.as_mut().ok_or_else(interrupted)?;
-        let mut sending = JoinSet::new();
+        let (mut sending, mut parallel) = (JoinSet::new(), 1);
         loop {
             let is_last = matches!(part, Part::Last(_));
             let (Part::More(bytes) | Part::Last(bytes)) = part;
-            sending.spawn(upload.put_part(bytes.into()));
+            let (request, start) = (upload.put_part(bytes.into()), Instant::now());
+            sending.spawn(async move { request.await.map(|()| start.elapsed()) });
             // A part that has failed ends the upload, also while there is room for more.
-            while let Some(sent) = if is_last || sending.len() >= PARALLEL_PARTS {
+            while let Some(sent) = if is_last || sending.len() >= parallel {
                 sending.join_next().await
             } else {
                 sending.try_join_next()
             } {
-                sent.map_err(|_| interrupted())?.map_err(failed)?;
+                let took = sent.map_err(|_| interrupted())?.map_err(failed)?;
+                parallel = if took < QUICK_PART { PARALLEL_PARTS } else { 1 };
             }
             if is_last {
                 upload.complete().await.map_err(failed)?;
                 unfinished.upload = None;
+                self.hand_over(name);
                 return Ok(());
             }
             part = parts.recv().await.ok_or_else(interrupted)?;

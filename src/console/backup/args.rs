@@ -43,7 +43,7 @@ pub(super) enum BackupCommand {
     Verify(Box<VerifyArgs>),
     /// Delete all but the newest snapshots
     ///
-    /// The newest verified snapshot always stays, and so does the newest one that has keys.
+    /// As many verified snapshots always stay, and so does the newest one that has keys.
     Prune(PruneArgs),
     /// Run a scratch server that ends with its parent
     #[command(hide = true)]

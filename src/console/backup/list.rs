@@ -15,9 +15,6 @@ use crate::console::{Exit, Failure, Output};
 use crate::types::backup::{Summary, Verdict};
 use crate::types::explanation::{grouped, short_span, size, span};
 
-/// A snapshot may seem to be from the future by this many milliseconds, because clocks differ.
-const CLOCK_ERROR: u64 = 3_600_000;
-
 #[derive(Serialize)]
 struct Listed {
     name: String,
@@ -41,13 +38,13 @@ pub(super) async fn list(args: &ListArgs, terminal: &mut Terminal) -> Result<Exi
     for name in names {
         let (snapshots, mut problems) = match Catalog::read(&store.folder(&name)?).await {
             Ok(catalog) if catalog.is_unused() && args.name.is_none() => continue,
-            Ok(catalog) => (catalog.snapshots.iter().map(Snapshot::summary).collect(), catalog.problems()),
+            Ok(catalog) => (catalog.snapshots.clone(), catalog.problems()),
             // One group must not hide the others.
             Err(Error::Failed(why) | Error::Damaged(why)) if args.name.is_none() => (Vec::new(), vec![why]),
             Err(error) => return Err(error.into()),
         };
         problems.extend(args.max_age.and_then(|limit| too_old(&name, &snapshots, limit, now)));
-        groups.push(Listed { name, snapshots, problems });
+        groups.push(Listed { name, snapshots: snapshots.iter().map(Snapshot::summary).collect(), problems });
     }
     match args.store.output {
         Output::Json => terminal.json(&groups)?,
@@ -69,11 +66,10 @@ pub(super) async fn list(args: &ListArgs, terminal: &mut Terminal) -> Result<Exi
     Ok(if is_fine { Exit::Done } else { Exit::Found })
 }
 
-fn too_old(name: &str, snapshots: &[Summary], limit: Duration, now: u64) -> Option<String> {
+fn too_old(name: &str, snapshots: &[Snapshot], limit: Duration, now: u64) -> Option<String> {
     let limit = u64::try_from(limit.as_millis()).unwrap_or(u64::MAX);
-    let is_verified = |one: &&Summary| one.verified.is_some_and(|last| last.result != Verdict::Damaged);
-    let mut verified = snapshots.iter().filter(is_verified).filter(|one| one.taken_ms < now + CLOCK_ERROR);
-    match verified.next_back().map(|newest| now.saturating_sub(newest.taken_ms)) {
+    let newest = snapshots.iter().rfind(|one| one.is_verified() && !one.is_from_future());
+    match newest.map(|newest| now.saturating_sub(backup::millis(newest.manifest.time))) {
         Some(age) if age <= limit => None,
         Some(age) => Some(format!("The newest verified snapshot of '{name}' is {} old.", span(age))),
         None => Some(format!("'{name}' has no verified snapshot.")),

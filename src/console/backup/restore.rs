@@ -75,9 +75,11 @@ async fn into_folder(args: &RestoreArgs, path: &Path, session: &mut Session<'_>)
         (described(&manifest), manifest)
     };
     let (server, needed) = (&manifest.server, manifest.server.databases_needed());
-    let databases = if needed > 16 { format!(" and 'databases {needed}' or more") } else { String::new() };
+    let databases =
+        if needed > 16 { format!(" It needs 'databases {needed}' or more.") } else { String::new() };
+    let old = if server.is_before_7() { " Before Redis 7.0, start it with 'appendonly no'." } else { "" };
     session.sentences.push(format!(
-        "Restored {what} into {place}: about {}, {}. Start {} or later with this folder as its 'dir'{databases}.",
+        "Restored {what} into {place}: about {}, {}. Start {} or later with this folder as its 'dir', and with the default file names.{databases}{old}",
         counted(server.keys(), "key"),
         size(manifest.rdb_bytes),
         server.program(),
@@ -86,8 +88,9 @@ async fn into_folder(args: &RestoreArgs, path: &Path, session: &mut Session<'_>)
 }
 
 fn described(manifest: &Manifest) -> String {
-    let age = backup::millis(backup::now()).saturating_sub(backup::millis(manifest.time));
-    format!("snapshot {} ({} old)", manifest.name, span(age))
+    let age = backup::millis(backup::now()).checked_sub(backup::millis(manifest.time));
+    let age = age.map(|age| format!(" ({} old)", span(age))).unwrap_or_default();
+    format!("snapshot {}{age}", manifest.name)
 }
 
 async fn into_server(
