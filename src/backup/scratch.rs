@@ -27,6 +27,8 @@ const STALL: Duration = Duration::from_secs(300);
 pub(super) const REPLY_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_PERIOD: Duration = Duration::from_millis(20);
 const LOG: &str = "log";
+/// How the names of the variables with passwords and keys begin.
+const LOGINS: [&str; 4] = ["REDISCLI_AUTH", "AWS_", "AZURE_", "GOOGLE_"];
 /// Fewer databases would fail, and a server without the directive has so many.
 const DEFAULT_DATABASES: u32 = 16;
 
@@ -127,6 +129,12 @@ impl Program {
             .arg(&socket)
             .args(last);
         command.stdin(rdb).stderr(log.try_clone().map_err(failed)?).stdout(log);
+        // The server and its modules need no login of this command.
+        for (name, _) in env::vars_os() {
+            if LOGINS.iter().any(|start| name.as_encoded_bytes().starts_with(start.as_bytes())) {
+                command.env_remove(name);
+            }
+        }
         // Ctrl-C must reach only this process.
         let mut child = command.process_group(0).kill_on_drop(true).spawn().map_err(failed)?;
         let mut client = Client::new("", 0, REPLY_TIMEOUT);
