@@ -52,7 +52,7 @@ STATIC = $(TARGET)/$(HOST)/release/vedette
 PREFIX ?= /usr/local
 DESTDIR ?=
 
-.PHONY: help build test soak fmt fmt-check lint lint-scripts doc deny unit daemon simulation system system-servers system-kubernetes packaging conformance fuzz static-build static dynamic-build dist bench bench-table bench-console bench-static bench-kubernetes demo install clean
+.PHONY: help build test soak fmt fmt-check lint lint-scripts doc deny unit daemon simulation system system-servers system-kubernetes packaging conformance fuzz static-build static dynamic-build dist bench bench-table bench-backup bench-console bench-static bench-kubernetes demo install clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -132,6 +132,10 @@ bench: ## check that a slow disk and many subscribers delay no PING and no query
 
 bench-table: ## compare vedette with redis-sentinel and valkey-sentinel; ROWS=kill,idle measures only these
 	$(CARGO) $(call RUN,--root) bench --bench table -- $(if $(ROWS),--rows $(ROWS))
+
+bench-backup: ## compare backup and restore with redis-cli, zstd, age and rclone; VEDETTE_BENCH_PROGRAM=path measures that program
+	tests/needs bench-backup
+	$(CARGO) $(RUN) $(if $(VEDETTE_BENCH_PROGRAM),$(TEST_BUILD),bench) --bench backup
 
 bench-console: ## measure the page with 1,000 groups, and what it costs the daemon
 	$(MEMORY) $(CARGO) $(call RUN,--root) bench --bench console
