@@ -25,6 +25,8 @@ pub(crate) mod process;
 pub(crate) mod proxy;
 pub(crate) mod resp;
 pub(crate) mod sentinel;
+pub(crate) mod store_proxy;
+pub(crate) mod stores;
 pub(crate) mod tls;
 pub(crate) mod writer;
 

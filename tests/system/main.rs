@@ -10,6 +10,7 @@ mod k8s;
 #[path = "../support/mod.rs"]
 mod support;
 
+mod backup;
 mod clients;
 mod drills;
 mod field;

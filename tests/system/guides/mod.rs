@@ -34,6 +34,9 @@ fn follow(guide: &str) {
         .env("MACHINE", machine.path())
         .env("SOURCE", source)
         .env("VEDETTE", env!("CARGO_BIN_EXE_vedette"));
+    if guide == "docs/backups.md" {
+        command.env("S3_SERVER", external("s3-server").join("versitygw"));
+    }
     // A guide with kubectl gets a cluster. Nothing runs its Pods.
     let cluster = fs::read_to_string(source.join(guide)).unwrap().contains("kubectl ");
     let cluster = cluster.then(|| ControlPlane::start(Some(host)).with_controllers());
@@ -66,6 +69,8 @@ guides! {
     readme: "README.md",
     security: "SECURITY.md",
     alerts: "docs/alerts.md",
+    backup_format: "docs/backup-format.md",
+    backups: "docs/backups.md",
     console: "docs/console.md",
     install: "docs/install.md",
     kubernetes: "docs/kubernetes.md",

@@ -1,0 +1,33 @@
+//! Every version must restore the store in `tests/released/backups`. Never change its files.
+
+use super::site::{Site, server};
+use crate::support::node::{REDIS, newest_redis, newest_valkey};
+
+const FIXTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released/backups");
+
+/// DEBUG DIGEST of the server that was backed up.
+const DIGEST: &str = "8a548f9d303c3e2079d4e2c1cfd82957d713bbfd";
+
+#[test]
+fn a_store_of_format_1_is_listed_verified_and_restored() {
+    let mut site = Site::new();
+    site.shell(&format!("cp -r {FIXTURE}/. .")).ok();
+    site.store = "--store format-1".to_owned();
+    let names = site.names();
+    assert_eq!(names.len(), 2);
+    for (index, program) in [REDIS, newest_redis(), newest_valkey()].into_iter().enumerate() {
+        for name in &names {
+            let folder = format!("{name}-{index}");
+            site.run(&format!("restore mymaster --snapshot {name} --identity test-key.txt --into {folder}"))
+                .ok();
+            let node = site.serve(&folder, program, &[]);
+            assert_eq!(node.call(&["DEBUG", "DIGEST"]).text(), DIGEST, "{program}");
+            assert_eq!(node.call(&["FCALL", "answer", "0"]).text(), "42");
+        }
+    }
+    site.run("backup verify mymaster --all --load --identity test-key.txt").ok();
+
+    // A new snapshot joins the old ones.
+    site.take(&server(REDIS, &[]), "--keep 2");
+    assert_eq!(site.names()[0], names[1]);
+}

@@ -1,0 +1,137 @@
+//! Passwords, ACL users with the least rights, TLS, and secrets.
+
+use std::fs;
+use std::rc::Rc;
+
+use super::data::{assert_equal, fill, filled, slow_down_snapshots, wait_for_snapshot, wait_until_equal};
+use super::site::{NAME, NOTHING, Site, address, files, server, take};
+use crate::support::node::{NodeSpec, server_of_this_test};
+use crate::support::stores::{S3, SECRET_KEY};
+use crate::support::{Certs, Login, Node, Program, Spec};
+
+const PASSWORD: &str = "password-of-the-node";
+
+fn protected() -> Node {
+    let lines = vec![format!("requirepass {PASSWORD}")];
+    Node::start(&NodeSpec { lines, login: Login::password(PASSWORD), ..NodeSpec::default() })
+}
+
+/// The line of the guide that defines this user, with the password `secret`.
+fn documented_user(name: &str) -> String {
+    let guide = include_str!("../../../docs/backups.md");
+    let line = guide.lines().find(|line| line.starts_with(&format!("user {name} "))).unwrap();
+    line.replace(">PASSWORD", ">secret")
+}
+
+#[test]
+fn the_documented_rights_suffice_with_tls() {
+    let certs = Rc::new(Certs::new());
+    let spec = Spec {
+        replicas: 1,
+        programs: vec![Program::subject()],
+        quorum: 1,
+        node_lines: vec![documented_user("backup"), documented_user("restore")],
+        head: vec![documented_user("backup-daemon")],
+        certs: Some(Rc::clone(&certs)),
+        ..Spec::default()
+    };
+    let (site, group) = (Site::new(), spec.start_after(|group| fill(&group.nodes[0])));
+    let primary = &group.nodes[0];
+    wait_until_equal(&group.nodes[1], primary);
+    site.write("password", "secret\n");
+    let (dir, port) = (certs.dir().display(), group.sentinels[0].port());
+    let login = format!(
+        "--at 127.0.0.1:{port} --sentinel-user backup-daemon --sentinel-pass-file password --node-pass-file password \
+         --cert {dir}/node.crt --key {dir}/node.key"
+    );
+    let (trusted, stranger) = (format!("{login} --cacert {dir}/ca.crt"), Certs::new());
+
+    site.run(&format!("backup take {NAME} --node-user backup {login} --cacert {}", stranger.ca().display()))
+        .exits(3)
+        .says("certificate");
+    site.run(&format!("backup take {NAME} --node-user backup {trusted}")).ok();
+    primary.call(&["FLUSHALL"]);
+    primary.call(&["FUNCTION", "FLUSH"]);
+    let server = group.spec.server;
+    site.run(&format!(
+        "restore {NAME} --into-group {NAME} --yes --server {server} --node-user restore {trusted}"
+    ))
+    .ok();
+    assert_equal(primary, &filled());
+    for node in &group.nodes {
+        assert!(node.call(&["ACL", "LOG"]).items().is_empty(), "{:?}", node.call(&["ACL", "LOG"]));
+    }
+}
+
+#[test]
+fn a_password_comes_from_a_file_or_from_the_environment() {
+    let (mut site, node) = (Site::new(), protected());
+    site.run(&take(&node)).exits(3).says(&address(&node));
+    site.write("wrong", "not-the-password\n");
+    site.run(&format!("{} --node-pass-file wrong", take(&node))).exits(3).hides("not-the-password");
+    assert_eq!(site.objects(), NOTHING);
+
+    site.write("changing", format!("next-password\r\n{PASSWORD}\r\n"));
+    site.take(&node, "--node-pass-file changing");
+    site.variables.push(("REDISCLI_AUTH", PASSWORD.to_owned()));
+    site.take(&node, "");
+}
+
+#[test]
+fn a_server_that_refuses_psync_is_named_with_its_reply() {
+    let site = Site::new();
+    for (line, word) in
+        [("rename-command PSYNC \"\"", "PSYNC"), ("user default on nopass ~* +@all -psync", "+psync")]
+    {
+        let node = server(server_of_this_test(), &[line]);
+        let ended = site.run(&take(&node)).says(&address(&node)).says(word);
+        assert_ne!(ended.status, Some(0));
+        assert_eq!(site.objects(), NOTHING);
+    }
+}
+
+#[test]
+fn no_secret_is_shown_or_stored() {
+    let (s3, node) = (S3::start(None), protected());
+    let mut site = Site::with_s3(&s3, s3.port());
+    site.variables.push(("REDISCLI_AUTH", PASSWORD.to_owned()));
+    let public = site.key("key.txt");
+    let private = site.shell("grep AGE-SECRET-KEY key.txt").ok().out.trim().to_owned();
+    let assert_clean = |text: &[u8]| {
+        let text = String::from_utf8_lossy(text);
+        assert!([PASSWORD, SECRET_KEY, &private].iter().all(|secret| !text.contains(secret)), "{text}");
+    };
+
+    // The scratch server records what it gets from vedette.
+    let record = "#!/bin/sh\n{ echo \"$@\"; env; cat /proc/$PPID/cmdline; } >>\"$0.seen\"";
+    site.write("server", format!("{record}\nexec {} \"$@\"\n", server_of_this_test()));
+    site.shell("chmod +x server").ok();
+    let options = format!("--encrypt-to {public} --identity key.txt --verify load --server ./server");
+    let taken = site.run(&format!("{} {options} --report-file report", take(&node))).ok();
+    assert_clean(format!("{taken:?}").as_bytes());
+    assert_clean(&fs::read(site.path("report")).unwrap());
+    assert_clean(&fs::read(site.path("server.seen")).unwrap());
+    for object in files(&s3.bucket()) {
+        assert_clean(&fs::read(s3.bucket().join(object)).unwrap());
+    }
+
+    // Secrets in the wrong place.
+    site.run(&format!("{} --encrypt-to {private}", take(&node))).exits(2).hides(&private);
+    site.write("cut.txt", &private[..private.len() - 1]);
+    let cut = site
+        .run(&format!("restore {NAME} --into data --identity cut.txt"))
+        .says("cut.txt")
+        .hides(&private[16..40]);
+    assert_ne!(cut.status, Some(0));
+    let pasted = site.run(&format!("restore {NAME} --into data --identity {private}")).hides(&private);
+    assert_ne!(pasted.status, Some(0));
+    let url = site
+        .run(&format!("backup list --allow-http --store s3://tester:{SECRET_KEY}@backups/redis"))
+        .hides(SECRET_KEY);
+    assert_ne!(url.status, Some(0));
+
+    slow_down_snapshots(&node);
+    let running = site.start(&take(&node));
+    wait_for_snapshot(&node);
+    assert_clean(&fs::read(format!("/proc/{}/cmdline", running.process.pid())).unwrap());
+}

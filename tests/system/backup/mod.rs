@@ -1,0 +1,16 @@
+//! `vedette backup` and `vedette restore`, with real servers and stores.
+
+mod bad_input;
+mod copy;
+mod damage;
+mod data;
+mod faults;
+mod format_1;
+mod kills;
+mod logins;
+mod retention;
+mod round_trip;
+mod site;
+mod sources;
+mod stores;
+mod terminal;

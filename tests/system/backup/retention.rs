@@ -1,0 +1,83 @@
+//! What `prune` and `take --keep` delete.
+
+use std::fs::{self, File};
+use std::time::{Duration, SystemTime};
+
+use serde_json::json;
+
+use super::data::filled;
+use super::site::{NAME, Site, take};
+
+fn prune(site: &Site, options: &str) -> serde_json::Value {
+    site.run(&format!("backup prune {NAME} --output json {options}")).ok().json()
+}
+
+#[test]
+fn the_oldest_snapshots_are_deleted_with_all_their_objects() {
+    let (site, node) = (Site::new(), filled());
+    let names = [(); 4].map(|()| site.take(&node, ""));
+    let planned = prune(&site, "--keep 2 --dry-run");
+    assert_eq!(planned, json!({"deleted": names[..2], "kept": names[2..], "dry_run": true}));
+    assert_eq!(site.names(), names);
+    assert_eq!(prune(&site, "--keep 2")["deleted"], planned["deleted"]);
+    assert_eq!(site.names(), names[2..]);
+    assert_eq!(site.objects().len(), 6, "{:?}", site.objects());
+
+    let newest = site.take(&node, "--keep 2");
+    assert_eq!(site.names(), [names[3].clone(), newest]);
+}
+
+#[test]
+fn the_newest_verified_snapshot_is_always_kept() {
+    let (site, node) = (Site::new(), filled());
+    let [_, verified, damaged] = [(); 3].map(|()| site.take(&node, ""));
+    fs::write(site.part(&damaged, ".rdb.zst"), "garbage").unwrap();
+    site.run(&format!("backup verify {NAME}")).exits(1);
+    let [_, newest] = [(); 2].map(|()| site.take(&node, "--verify none"));
+    let kept = prune(&site, "--keep 1")["kept"].clone();
+    assert_eq!(kept, json!([verified, newest]));
+}
+
+#[test]
+fn a_failed_backup_deletes_nothing() {
+    let (site, node) = (Site::new(), filled());
+    let names = [(); 2].map(|()| site.take(&node, ""));
+    site.run(&format!("{} --keep 1 --verify load --server false", take(&node))).exits(1);
+    assert_eq!(site.names()[..2], names);
+}
+
+#[test]
+fn other_owners_groups_and_files_are_left_unchanged() {
+    let (site, node) = (Site::new(), filled());
+    let others = ["--owner other", "--owner other", "", ""].map(|owner| site.take(&node, owner));
+    site.take(&node, &format!("--owner own --as {NAME}2"));
+    fs::write(site.object("snapshots/notes.txt"), "mine").unwrap();
+    site.take(&node, "--owner own");
+    let own = site.take(&node, "--owner own --keep 1");
+    assert_eq!(site.names(), [&others[..], &[own]].concat());
+    assert_eq!(prune(&site, "--keep 1")["deleted"], json!([others[2]]));
+    assert!(site.object("snapshots/notes.txt").exists());
+    site.run(&format!("backup verify {NAME}2")).ok();
+}
+
+#[test]
+fn data_without_a_description_is_deleted_after_two_days() {
+    let site = Site::new();
+    let snapshot = site.take(&filled(), "");
+    let fresh = site.object(&format!("snapshots/{}-zzzz.rdb.zst", &snapshot[..16]).replace("zzzz", "0000"));
+    let old = site.object("snapshots/20200101T000000Z-0000.rdb.zst");
+    File::create(&fresh).unwrap();
+    File::create(&old).unwrap().set_modified(SystemTime::now() - Duration::from_secs(3 * 86_400)).unwrap();
+    assert_eq!(site.names(), [snapshot]);
+    prune(&site, "--keep 1");
+    assert_eq!((fresh.exists(), old.exists()), (true, false));
+}
+
+#[test]
+fn only_a_verified_snapshot_satisfies_max_age() {
+    let site = Site::new();
+    site.take(&filled(), "--verify none");
+    site.run("backup list --max-age 1h").exits(1).says(NAME);
+    site.run(&format!("backup verify {NAME}")).ok();
+    site.run("backup list --max-age 1h").ok();
+}
