@@ -109,3 +109,25 @@ fn a_target_that_cannot_take_the_keys_is_named_with_the_cause() {
     fails(&replica).says("replica");
     assert_eq!(replica.info("db0"), "");
 }
+
+#[test]
+fn a_key_with_few_large_fields_does_not_evict_live_keys() {
+    let (site, program) = (Site::new(), server_of_this_test());
+    let (node, target) =
+        (server(program, &[]), server(program, &["maxmemory 12mb", "maxmemory-policy allkeys-lru"]));
+    let fields =
+        "for i = 1, 2000 do redis.call('HSET', 'uneven', i, i % 1000 == 0 and string.rep('x', 8e6) or i) end";
+    node.call(&["EVAL", fields, "0"]);
+    target.call(&["SET", "live", "1"]);
+    site.take(&node, "");
+    site.run(&format!("{} --yes", restore_into(&target))).exits(1).says("maxmemory");
+    assert_eq!(target.call(&["KEYS", "*"]).texts(), ["live"]);
+}
+
+#[test]
+fn a_server_that_would_not_read_the_restored_files_is_refused() {
+    let (site, node) = (Site::new(), filled());
+    site.take(&node, "");
+    site.refuses_restore(&format!("--server {} -- --dbfilename other.rdb", server_of_this_test()))
+        .says("dump.rdb");
+}

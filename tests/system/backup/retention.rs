@@ -1,10 +1,12 @@
 //! What `prune` and `take --keep` delete.
 
 use std::fs::{self, File};
+use std::os::unix::fs::{MetadataExt as _, chown};
 use std::time::{Duration, SystemTime};
 
 use serde_json::json;
 
+use super::damage::rewrite;
 use super::data::filled;
 use super::site::{NAME, Site, take};
 
@@ -80,4 +82,27 @@ fn only_a_verified_snapshot_satisfies_max_age() {
     site.run("backup list --max-age 1h").exits(1).says(NAME);
     site.run(&format!("backup verify {NAME}")).ok();
     site.run("backup list --max-age 1h").ok();
+}
+
+#[test]
+fn a_snapshot_from_a_wrong_clock_is_not_taken_for_the_newest() {
+    let (site, node) = (Site::new(), filled());
+    let wrong = site.take(&node, "");
+    rewrite(&site, &site.part(&wrong, ".json"), r#".time = "2199-01-01T00:00:00Z""#);
+    let right = [(); 2].map(|()| site.take(&node, "--keep 2"));
+    assert_eq!(site.names(), [&right[..], &[wrong]].concat());
+    site.refuses_restore("").says("--snapshot");
+}
+
+#[test]
+fn what_root_writes_belongs_to_the_owner_of_the_store() {
+    let (site, node) = (Site::new(), filled());
+    fs::create_dir_all(site.path("store")).unwrap();
+    chown(site.path("store"), Some(1), Some(1)).unwrap();
+    let name = site.take(&node, "");
+    for path in
+        [site.object(""), site.object("snapshots"), site.part(&name, ".json"), site.part(&name, ".rdb.zst")]
+    {
+        assert_eq!(fs::metadata(&path).unwrap().uid(), 1, "{path:?}");
+    }
 }
