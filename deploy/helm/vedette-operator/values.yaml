@@ -23,7 +23,7 @@ fleet:
 # true: process only the RedisGroups of the release's namespace. The operator then has a Role and no ClusterRole.
 oneNamespace: false
 
-# Whether the release contains the CRD of RedisGroup, which all namespaces share. "helm uninstall" keeps it.
+# Whether the release contains the CRDs, which all namespaces share. "helm uninstall" keeps them.
 definition: true
 
 # A PodMonitor and alert rules for the instances of all RedisGroups. Needs the Prometheus operator.

@@ -16,6 +16,7 @@ use prometheus::{
 };
 use tokio::time::{Instant, sleep};
 
+use crate::operator::plan::BACKED_UP;
 use crate::operator::types::RedisGroup;
 
 /// How often the event loop shows that it runs, and for how long that counts.
@@ -105,7 +106,7 @@ impl Admin {
             Opts::new("vedette_operator_group_condition", "1 if this condition of a RedisGroup is true.");
         let conditions = IntGaugeVec::new(conditions, &["group_namespace", "group", "condition"])?;
         for group in self.0.groups.get().map(Store::state).unwrap_or_default() {
-            for kind in CONDITIONS {
+            for kind in CONDITIONS.into_iter().chain(group.spec.backup.as_ref().map(|_| BACKED_UP)) {
                 let holds = group.status.condition(kind).is_some_and(|condition| condition.status == "True");
                 conditions
                     .get_metric_with_label_values(&[group.namespace(), group.name(), kind])?

@@ -5,6 +5,7 @@ use kube::runtime::events::{Event, EventType, Recorder, Reporter};
 use tokio::time::timeout;
 
 use super::{LIMIT, Operator};
+use crate::operator::plan::BACKED_UP;
 use crate::operator::types::{Condition, GroupStatus, RedisGroup};
 use crate::types::action::Level;
 use crate::types::text::cut;
@@ -12,7 +13,7 @@ use crate::types::text::cut;
 /// Longest note that the API server accepts, in bytes.
 const LONGEST_NOTE: usize = 1024;
 /// The conditions whose changes are reported.
-const REPORTED: [&str; 3] = ["Ready", "Spread", "PasswordClean"];
+const REPORTED: [&str; 5] = ["Ready", "Spread", "PasswordClean", BACKED_UP, "Restored"];
 /// Reasons that need a person's attention, although they may end by themselves.
 const WARNINGS: [&str; 4] = ["NodeLost", "InstanceUnreachable", "Crowded", "LineFeed"];
 
@@ -23,7 +24,8 @@ impl Operator {
             let is_known =
                 group.status.condition(&condition.kind).is_some_and(|known| known.reason == condition.reason);
             if REPORTED.contains(&condition.kind.as_str()) && !is_known {
-                let is_stalled = condition.kind == "Ready" && new.condition("Stalled").is_some();
+                let is_stalled = condition.kind == "Ready" && new.condition("Stalled").is_some()
+                    || condition.kind == BACKED_UP && condition.status == "False";
                 self.publish(group, condition, is_stalled || WARNINGS.contains(&condition.reason.as_str()))
                     .await;
             }

@@ -4,6 +4,7 @@
 //! volumes or passwords never rests on a copy: all objects are read again before it.
 
 mod admin;
+mod backups;
 mod copies;
 mod events;
 mod leader;

@@ -29,7 +29,7 @@ pub(super) enum Source {
 }
 
 impl Operator {
-    async fn get(&self, id: &ObjectId, source: Source) -> Result<Option<Value>, Error> {
+    pub(super) async fn get(&self, id: &ObjectId, source: Source) -> Result<Option<Value>, Error> {
         match (source == Source::Copies).then(|| self.watched.copies.get(id)).flatten() {
             Some(copy) => Ok(Some(copy)),
             None => self.watched.copies.renew(id, self.documents.get(id, LIMIT)).await,
@@ -73,6 +73,7 @@ impl Operator {
         }
         group.adopted = adopted(&group, &seen);
         self.read_lists(&group, &mut seen).await?;
+        self.read_backups(&group, source, &mut seen).await;
         postpone(&mut group, &seen);
         if let Some(inquiries) = inquiries(&group, &seen) {
             seen.servers.answers = servers.ask(&inquiries).await;
@@ -100,16 +101,19 @@ impl Operator {
         for (set, pods) in [(&seen.set, &seen.pods), (&seen.fleet_set, &seen.members)] {
             let set = set.as_ref().filter(|set| lacks_pods(set, pods));
             let Some(uid) = set.and_then(|set| set.metadata.uid.as_ref()) else { continue };
-            let params = ListParams::default()
-                .fields(&format!("regarding.uid={uid},reason=FailedCreate"))
-                .limit(MOST_EVENTS);
-            let events = self
-                .documents
-                .list_as::<Event>(&id(group, "events.k8s.io/v1", "Event", ""), &params, LIMIT)
-                .await;
-            // They only explain a wait. Without them the status says where to look.
-            seen.failed_creations.extend(events.unwrap_or_default());
+            seen.failed_creations.extend(self.failed_creations(group, uid).await);
         }
         Ok(())
+    }
+
+    /// The Events about Pods that the object with this uid couldn't create.
+    pub(super) async fn failed_creations(&self, group: &RedisGroup, uid: &str) -> Vec<Event> {
+        let params = ListParams::default()
+            .fields(&format!("regarding.uid={uid},reason=FailedCreate"))
+            .limit(MOST_EVENTS);
+        let events =
+            self.documents.list_as(&id(group, "events.k8s.io/v1", "Event", ""), &params, LIMIT).await;
+        // They only explain a wait. Without them the status says where to look.
+        events.unwrap_or_default()
     }
 }

@@ -12,13 +12,14 @@ use crate::kubernetes::{Error, FIELD_MANAGER, Failure, Leases, ObjectId};
 use crate::operator::plan::{
     Observed, Plan, Step, TRIED, commands, has_two_budgets, is_certificate, plan, refused,
 };
+use crate::operator::render::backups::RECORDED;
 use crate::operator::types::{GroupStatus, RedisGroup};
 use crate::types::action::Level;
 use crate::types::objects::LEAVING;
 
 /// While a group isn't ready, it is read again after this time. The cause may be an object that the operator
 /// doesn't watch.
-const NOT_READY_INTERVAL: Duration = Duration::from_secs(10);
+pub(super) const NOT_READY_INTERVAL: Duration = Duration::from_secs(10);
 /// The wait after a failed request.
 const RETRY: Duration = Duration::from_secs(1);
 
@@ -29,7 +30,10 @@ impl Operator {
         if decided.as_ref().is_some_and(|(.., plan)| !plan.steps.iter().all(Step::is_reversible)) {
             decided = self.decide(watched, Source::ApiServer).await?;
         }
-        let Some((group, seen, Plan { steps, status, again })) = decided else { return Ok(None) };
+        let Some((group, seen, Plan { steps, backup_steps, mut status, again })) = decided else {
+            return Ok(None);
+        };
+        let retry = self.write_backups(&group, &seen, &backup_steps, &mut status).await;
         for step in &steps {
             if let Err(error) = self.carry_out(&group, step).await {
                 let (status, wait) = after_refusal(&group, &seen, status, step, error)?;
@@ -42,7 +46,7 @@ impl Operator {
         let is_at_rest = is_well("Ready") && (is_well("Available") || group.spec.replicas == 0);
         let poll =
             if steps.is_empty() { (!is_at_rest).then_some(NOT_READY_INTERVAL) } else { Some(Duration::ZERO) };
-        Ok(again.into_iter().chain(poll).min())
+        Ok(again.into_iter().chain(poll).chain(retry).min())
     }
 
     /// Reads a group, sends its servers their commands, and makes its plan. `None` if the group is gone.
@@ -111,7 +115,7 @@ impl Operator {
         Ok(())
     }
 
-    async fn carry_out(&self, group: &RedisGroup, step: &Step) -> Result<(), Error> {
+    pub(super) async fn carry_out(&self, group: &RedisGroup, step: &Step) -> Result<(), Error> {
         let text = match step {
             Step::Create(object) => {
                 let id = ObjectId::of(object);
@@ -164,6 +168,23 @@ impl Operator {
                 self.watched.copies.renew(set, async { deletion.await.map(|()| None) }).await?;
                 format!("deleted the {} without its Pods, to create it again", described(set))
             }
+            Step::Delete(id, uid) => {
+                let deletion = self.documents.delete(id, uid, PropagationPolicy::Background, LIMIT);
+                self.watched.copies.renew(id, async { deletion.await.map(|()| None) }).await?;
+                format!("deleted the {}", described(id))
+            }
+            Step::MarkRecorded(job) => {
+                self.documents
+                    .patch(job, &json!({"metadata": {"annotations": {RECORDED: "yes"}}}), LIMIT)
+                    .await?;
+                format!("noted that the {} has its RedisBackup", described(job))
+            }
+            Step::SetResult(backup, version, status) => {
+                self.documents
+                    .patch_status_of_version(backup, version.as_deref(), &json!(status), LIMIT)
+                    .await?;
+                format!("wrote the status of the {}: {:?}", described(backup), status.phase)
+            }
         };
         self.log_for_group(group, Level::Notice, &text);
         Ok(())
@@ -172,6 +193,14 @@ impl Operator {
 
 fn described(id: &ObjectId) -> String {
     format!("{} '{}'", id.kind, id.name)
+}
+
+/// Whether the same request would fail again.
+pub(super) fn is_refusal(error: &Error) -> bool {
+    // The API server answers an unknown field, a value of a wrong type, and two budgets with status 500.
+    let is_malformed =
+        error.message.contains("failed to create typed patch object") || has_two_budgets(&error.message);
+    is_malformed || matches!(error.failure, Failure::Invalid | Failure::Refused)
 }
 
 /// The status after a step has failed, and the time until the next attempt. The error is one that says nothing about
@@ -191,10 +220,7 @@ fn after_refusal(
         return Ok((status, error.retry_after.unwrap_or(RETRY)));
     }
     let is_unknown = error.failure == Failure::NotFound && is_certificate(step);
-    // The API server answers an unknown field, a value of a wrong type, and two budgets with status 500.
-    let is_malformed =
-        error.message.contains("failed to create typed patch object") || has_two_budgets(&error.message);
-    if !is_unknown && !is_malformed && !matches!(error.failure, Failure::Invalid | Failure::Refused) {
+    if !is_unknown && !is_refusal(&error) {
         return Err(error);
     }
     // For example a wrong field in spec.template, or volumes that can't grow.

@@ -118,12 +118,20 @@ async fn tell(
     let Some(before) = &answer.report else { return Ok(()) };
     let mut changed = Vec::new();
     for command in commands {
+        // A server that has refused the login of `spec.source.address` would send the group's own there.
+        let has_failed = |name| answer.errors.contains_key(name);
+        if matches!(command, Command::Follow(..))
+            && (has_failed("masterauth") || has_failed("tls-replication"))
+        {
+            continue;
+        }
         let words: Vec<&str> = match command {
             Command::SetUser(name, rules) => {
                 ["ACL", "SETUSER", name].into_iter().chain(rules.split_whitespace()).collect()
             }
             Command::DeleteUser(name) => vec!["ACL", "DELUSER", name],
             Command::Set(name, value) => vec!["CONFIG", "SET", name, value],
+            Command::Follow(host, port) => vec!["REPLICAOF", host, port],
         };
         match (client.ask(&words).await, command) {
             // The server may have had this value in another notation, such as bytes for `1gb`.
@@ -133,6 +141,7 @@ async fn tell(
                     (value.as_ref() != before.settings.get(name)).then(|| format!("the setting '{name}'")),
                 );
             }
+            (Ok(_), Command::Follow(..)) => changed.push("the source of replication".to_owned()),
             (Ok(_), Command::SetUser(..) | Command::DeleteUser(_)) => {}
             (Err(Error::Refused(text)), _) => drop(answer.errors.insert(command.subject(), text)),
             (Err(error), _) => return Err(error),

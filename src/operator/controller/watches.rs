@@ -4,9 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::future::ready;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures_util::stream::{self, BoxStream, Stream, StreamExt as _};
 use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::batch::v1::{CronJob, Job};
 use k8s_openapi::api::core::v1::{ConfigMap, Node, NodeSpec, NodeStatus, Pod, Secret, Service};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
@@ -23,8 +25,9 @@ use serde_json::Value;
 use super::copies::Copies;
 use crate::kubernetes::ObjectId;
 use crate::operator::plan::{changes_fleet, is_managed, is_ready_node, keeper};
+use crate::operator::render::backups::{BACKUP_OF, cron_job_name};
 use crate::operator::render::{GROUP_LABEL, MANAGED_BY, fleet};
-use crate::operator::types::{KIND, RedisGroup};
+use crate::operator::types::{BACKUP_KIND, KIND, RedisBackup, RedisGroup};
 use crate::telemetry::Telemetry;
 use crate::types::action::Level;
 
@@ -32,6 +35,10 @@ use crate::types::action::Level;
 const OTHER_SECRETS: [&str; 2] = ["helm.sh/release.v1", "kubernetes.io/service-account-token"];
 /// An annotation with a copy of the whole object.
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
+
+/// What is said while the RedisBackups can't be listed.
+const WITHOUT_RECORDS: &str = "The operator can't list RedisBackups yet. If this lasts, install the definitions and the \
+    permissions of its version";
 
 type Groups = Vec<Arc<RedisGroup>>;
 type Due = BoxStream<'static, Groups>;
@@ -42,6 +49,10 @@ pub(super) struct Watched {
     pub(super) groups: Store<RedisGroup>,
     pub(super) copies: Copies,
     nodes: Store<Node>,
+    cron_jobs: Store<PartialObjectMeta<CronJob>>,
+    records: Store<RedisBackup>,
+    /// Whether the RedisBackups were listed. Their definition may not be installed.
+    has_records: Arc<AtomicBool>,
 }
 
 impl Watched {
@@ -59,6 +70,18 @@ impl Watched {
         self.nodes.state()
     }
 
+    pub(super) fn has_cron_job(&self, group: &RedisGroup) -> bool {
+        self.cron_jobs.get(&ObjectRef::new(&cron_job_name(group)).within(group.namespace())).is_some()
+    }
+
+    /// The RedisBackups that the plan of a group depends on.
+    pub(super) fn records_of(&self, group: &RedisGroup) -> Result<Vec<Arc<RedisBackup>>, String> {
+        if !self.has_records.load(Ordering::Relaxed) {
+            return Err(WITHOUT_RECORDS.to_owned());
+        }
+        Ok(self.records.state_filter(|backup| concerns(backup, group)))
+    }
+
     /// The group with this name, if it exists, and the one that writes the fleet of its namespace.
     fn with_keeper(&self, namespace: &str, name: &str) -> Groups {
         let all = self.groups_in(namespace);
@@ -72,18 +95,25 @@ impl Watched {
     fn concerned_by(&self, object: &ObjectMeta, is_shared: bool) -> Groups {
         let namespace = object.namespace.as_deref().unwrap_or_default();
         let label = |label: &str| object.labels.as_ref()?.get(label).map(String::as_str);
+        let owner = label(GROUP_LABEL).or_else(|| label(BACKUP_OF));
         // The Pods of the fleet have only the labels of its manifests.
         let is_managed =
             label(MANAGED_BY.0) == Some(MANAGED_BY.1) || label("app.kubernetes.io/name") == Some(fleet::NAME);
-        if is_managed && label(GROUP_LABEL).is_none() && !is_shared {
+        if is_managed && owner.is_none() && !is_shared {
             return self.with_keeper(namespace, "");
         }
         let reads = |group: &Arc<RedisGroup>| {
-            is_managed && label(GROUP_LABEL).is_none_or(|name| name == group.name())
+            is_managed && owner.is_none_or(|name| name == group.name())
                 || object.name.as_ref().is_some_and(|name| group.named_secrets().contains(name))
         };
         self.groups_in(namespace).into_iter().filter(reads).collect()
     }
+}
+
+fn concerns(backup: &RedisBackup, group: &RedisGroup) -> bool {
+    let source = group.spec.source.as_ref().and_then(|source| source.backup.as_deref());
+    backup.metadata.namespace == group.metadata.namespace
+        && (backup.spec.group == group.name() || source == Some(backup.name()))
 }
 
 /// What all watches need.
@@ -102,8 +132,15 @@ pub(super) fn begin(
     log: &Telemetry,
 ) -> (Watched, impl Stream<Item = ObjectRef<RedisGroup>> + Send + use<>) {
     let (groups, nodes) = (Writer::default(), Writer::default());
-    let watched =
-        Watched { groups: groups.as_reader(), copies: Copies::new(is_selected), nodes: nodes.as_reader() };
+    let (cron_jobs, records) = (Writer::default(), Writer::default());
+    let watched = Watched {
+        groups: groups.as_reader(),
+        copies: Copies::new(is_selected),
+        nodes: nodes.as_reader(),
+        cron_jobs: cron_jobs.as_reader(),
+        records: records.as_reader(),
+        has_records: Arc::default(),
+    };
     let watches = Watches { client, namespace, log, watched: watched.clone() };
     let managed = || Config::default().labels(&format!("{}={}", MANAGED_BY.0, MANAGED_BY.1));
     let secrets = OTHER_SECRETS.map(|name| format!("type!={name}")).join(",");
@@ -116,6 +153,9 @@ pub(super) fn begin(
         watches.objects::<ConfigMap>(managed(), false),
         watches.objects::<PodDisruptionBudget>(managed(), false),
         watches.objects::<NetworkPolicy>(managed(), false),
+        watches.objects::<Job>(managed(), false),
+        watches.cron_jobs(managed(), cron_jobs),
+        watches.records(records),
         // The user's Secrets have no label of the operator.
         watches.objects::<Secret>(Config::default().fields(&secrets), true),
     ];
@@ -171,7 +211,10 @@ impl Watches<'_> {
                 Ok(Event::Init) => {}
                 Ok(_) => logged.clear(),
                 Err(error) => {
-                    let text = format!("The watch of {} is interrupted: {error}", K::plural(&()));
+                    let mut text = format!("The watch of {} is interrupted: {error}", K::plural(&()));
+                    if K::kind(&()) == BACKUP_KIND && matches!(error, watcher::Error::InitialListFailed(_)) {
+                        text = format!("{WITHOUT_RECORDS}. All else works without them. {text}");
+                    }
                     if std::mem::replace(&mut logged, text.clone()) != text {
                         log.line(Level::Warning, None, &text);
                     }
@@ -221,6 +264,39 @@ impl Watches<'_> {
             // An object may have been deleted while the watch was interrupted.
             Event::InitDone => watched.groups.state(),
             Event::Init | Event::InitApply(_) => Vec::new(),
+        });
+        due.boxed()
+    }
+
+    fn cron_jobs(&self, config: Config, mut store: Writer<PartialObjectMeta<CronJob>>) -> Due {
+        let watched = self.watched.clone();
+        let due = self.events(self.api::<PartialObjectMeta<CronJob>>(), config).map(move |event| {
+            let event = event.modify(|object| trim(&mut object.metadata));
+            store.apply_watcher_event(&event);
+            match event {
+                Event::Apply(object) | Event::Delete(object) => watched.concerned_by(&object.metadata, false),
+                Event::InitDone => watched.groups.state(),
+                Event::Init | Event::InitApply(_) => Vec::new(),
+            }
+        });
+        due.boxed()
+    }
+
+    fn records(&self, mut store: Writer<RedisBackup>) -> Due {
+        let watched = self.watched.clone();
+        let due = self.events(self.api::<RedisBackup>(), Config::default()).map(move |event| {
+            let event = event.modify(|backup| trim(&mut backup.metadata));
+            store.apply_watcher_event(&event);
+            match event {
+                Event::Apply(backup) | Event::Delete(backup) => {
+                    watched.groups.state_filter(|group| concerns(&backup, group))
+                }
+                Event::InitDone => {
+                    watched.has_records.store(true, Ordering::Relaxed);
+                    watched.groups.state()
+                }
+                Event::Init | Event::InitApply(_) => Vec::new(),
+            }
         });
         due.boxed()
     }

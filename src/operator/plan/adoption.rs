@@ -37,12 +37,12 @@ pub(super) enum Takeover {
 
 /// The StatefulSet of `spec.source`, until the operator has replaced it.
 pub(super) fn theirs<'s>(group: &RedisGroup, seen: &'s Observed) -> Option<&'s StatefulSet> {
-    seen.set.as_ref().filter(|set| group.spec.source.is_some() && !objects::has_owner(&set.metadata, group))
+    seen.set.as_ref().filter(|set| group.source_set().is_some() && !objects::has_owner(&set.metadata, group))
 }
 
 /// What the group keeps of its former StatefulSet. The ConfigMap records it, because that StatefulSet is deleted.
 pub(in crate::operator) fn adopted(group: &RedisGroup, seen: &Observed) -> Option<Adopted> {
-    group.spec.source.as_ref()?;
+    group.source_set()?;
     let existing =
         || seen.objects.get(&id(group, "apps/v1", "StatefulSet", group.set_name())).map(Adopted::from_set);
     let recorded = || serde_json::from_str(seen.recorded(group, ADOPTED)?).ok();
@@ -66,7 +66,7 @@ pub(super) fn source_image<'s>(group: &RedisGroup, seen: &'s Observed) -> Option
 /// Refuses a group without `spec.source` whose volumes are those of a StatefulSet that it took over: it would get new,
 /// empty ones.
 pub(super) fn check_source(group: &RedisGroup, seen: &Observed) -> Result<(), Problem> {
-    if group.spec.source.is_some() || seen.set.is_some() || seen.recorded(group, ADOPTED).is_none() {
+    if group.source_set().is_some() || seen.set.is_some() || seen.recorded(group, ADOPTED).is_none() {
         return Ok(());
     }
     let message = "An earlier RedisGroup of this name took over a StatefulSet, whose volumes have the data. Create the group \
@@ -95,8 +95,8 @@ pub(super) fn left_behind(group: &RedisGroup, seen: &Observed) -> Vec<String> {
 
 /// Decides what the takeover needs next.
 pub(super) fn takeover(group: &RedisGroup, seen: &Observed) -> Takeover {
-    let Some(source) = &group.spec.source else { return Takeover::Done };
-    let (name, set_name) = (group.name(), &source.stateful_set.name);
+    let Some(source) = group.source_set() else { return Takeover::Done };
+    let (name, set_name) = (group.name(), &source.name);
     let problem = |reason, message| Takeover::Wait(Problem { reason, message, is_stalled: false });
     let invalid = |message| Takeover::Wait(Problem { reason: "SourceUnsuitable", message, is_stalled: true });
     let Some(adopted) = &group.adopted else {

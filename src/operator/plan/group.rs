@@ -6,7 +6,7 @@ use super::adoption::{self, Takeover};
 use super::certificates::{self, Certificates};
 use super::model::{Observed, Problem, Step};
 use super::set::{self, POLL_INTERVAL};
-use super::{causes, data, formats, live, objects, passwords, recovery, volumes};
+use super::{causes, data, formats, live, moving, objects, passwords, recovery, source, volumes};
 use crate::kubernetes::ObjectId;
 use crate::operator::render::{self, Inputs, Passwords, Wanted};
 use crate::operator::settings::Settings;
@@ -38,6 +38,9 @@ pub(super) fn plan(
     replicas: i32,
 ) -> Result<Outcome, Problem> {
     adoption::check_source(group, seen)?;
+    source::check(group, seen)?;
+    moving::check(group, seen)?;
+    let origin = source::origin(group, seen)?;
     let certificates = match certificates::certificates(group, seen) {
         Ok(certificates) => certificates,
         // Without the certificate, nothing is created but the request for it.
@@ -48,7 +51,8 @@ pub(super) fn plan(
     };
     let passwords = passwords::passwords(group, seen, fleet_password);
     let again = due_in(seen, &passwords, certificates.as_ref());
-    let inputs = Inputs { passwords, replicas, ..inputs(group, seen, settings, certificates.as_ref()) };
+    let inputs =
+        Inputs { passwords, replicas, origin, ..inputs(group, seen, settings, certificates.as_ref()) };
     let takeover = adoption::takeover(group, seen);
     let replaced = passwords::replaced(group, seen);
     let mut wanted = render::objects(group, &inputs);
@@ -80,7 +84,8 @@ pub(super) fn plan(
         return Ok(Outcome { steps, again, ..problem.into() });
     }
 
-    let is_new = seen.service.is_none() && group.spec.source.is_none() && seen.lease.is_none();
+    let is_new =
+        seen.service.is_none() && group.source_set().is_none() && !inputs.is_moving && seen.lease.is_none();
     let mut steps = Vec::from_iter(is_new.then(|| Step::Create(render::first_lease(group))));
     steps.extend(writes(group, seen, wanted)?);
     let problem = match takeover {
@@ -90,7 +95,10 @@ pub(super) fn plan(
                 .or_else(|| certificates::member_without_certificate(group, seen))
                 .or_else(|| data::full_volume(seen))
                 .or_else(|| formats::problem(group, seen))
-                .or_else(|| live::unreachable(group, seen));
+                .or_else(|| live::unreachable(group, seen))
+                .or_else(|| source::problem(group, seen));
+            let again =
+                again.into_iter().chain(moving::is_changing(group, seen).then_some(POLL_INTERVAL)).min();
             return Ok(Outcome { steps, problem, frees_instances: true, again });
         }
         Takeover::Wait(problem) => causes::refused_pod(seen).unwrap_or(problem),
@@ -125,11 +133,20 @@ fn inputs<'s>(
     certificates: Option<&'s Certificates>,
 ) -> Inputs<'s> {
     let adopted_size = || Some(group.adopted.as_ref()?.claim.as_ref()?.1.clone());
+    let is_moving = moving::pending(group, seen).is_some();
+    let mut held = data::held(group, seen);
+    if is_moving {
+        held.extend([(moving::PRIORITY, Some("0".to_owned())), ("slave-priority", None)]);
+    }
     Inputs {
+        progress: source::progress(group, seen).map(|progress| serde_json::json!(progress).to_string()),
+        is_moving,
+        awaits_cutover: is_moving && !moving::cuts_over(group, seen),
+        source_authority: moving::authority(group, seen),
         settings: settings.clone(),
         source_image: adoption::source_image(group, seen),
         claims: objects::claims_as_owners(group, seen),
-        held: data::held(group, seen),
+        held,
         awaits_last_primary: data::awaited_primary(group, seen).is_some(),
         needs_restart: live::needs_restart(group, seen),
         record: seen.record(group),

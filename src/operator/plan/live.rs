@@ -7,9 +7,9 @@ use k8s_openapi::api::core::v1::Pod;
 use super::certificates::{self, Certificates};
 use super::model::{Observed, Problem};
 use super::servers::{Command, Failure, Report};
-use super::{adoption, data, formats, passwords, pods};
+use super::{adoption, data, formats, moving, passwords, pods};
 use crate::operator::render::{
-    self, APPENDONLY, AUTH_CLIENTS, MAX_LAG, MAXMEMORY, MIN_REPLICAS, OPERATOR_USER, directives,
+    self, APPENDONLY, AUTH_CLIENTS, BACKUP_USER, MAX_LAG, MAXMEMORY, MIN_REPLICAS, OPERATOR_USER, directives,
 };
 use crate::operator::types::{PLAIN_PORT, RedisGroup, TLS_PORT};
 
@@ -55,6 +55,7 @@ pub(in crate::operator) fn inquiries(group: &RedisGroup, seen: &Observed) -> Opt
     let mut directives: BTreeSet<String> = settings(group).into_keys().collect();
     directives
         .extend([CERT_FILE, MAXMEMORY, data::DATABASES, "save"].into_iter().chain(LOGIN).map(str::to_owned));
+    directives.extend(moving::address(group).into_iter().flat_map(|_| moving::DIRECTIVES.map(str::to_owned)));
     let inquiry = |pod: &Pod| {
         let certificates = certificates.clone().filter(|_| certificates::has_certificates(pod));
         let own = Inquiry {
@@ -96,7 +97,8 @@ pub(super) fn commands(group: &RedisGroup, seen: &Observed) -> BTreeMap<String, 
             let user =
                 if formats::is_unreadable(group, seen, report) { "vedette-stopped" } else { "vedette" };
             settings.extend(LOGIN.map(str::to_owned).into_iter().zip([user.to_owned(), fleet.clone()]));
-            for_own(&users, settings, report)
+            let (before, after) = moving::adjust(group, seen, pod, report, &mut settings);
+            before.into_iter().chain(for_own(&users, settings, report)).chain(after).collect()
         };
         (!commands.is_empty()).then(|| (pods::name(pod).to_owned(), commands))
     };
@@ -119,7 +121,8 @@ fn for_own(
     in_order.sort_by_key(|(name, _)| *name != OPERATOR_USER);
     commands.extend(in_order.into_iter().map(|(name, rules)| Command::SetUser(name.clone(), rules.clone())));
     let known = report.users.iter().filter_map(|line| line.split(' ').nth(1));
-    let surplus = known.filter(|name| !users.contains_key(*name) && !name.starts_with("vedette"));
+    let surplus = known
+        .filter(|name| !users.contains_key(*name) && (!name.starts_with("vedette") || *name == BACKUP_USER));
     commands.extend(surplus.map(|name| Command::DeleteUser(name.to_owned())));
     let differs = settings.into_iter().filter(|(name, value)| report.setting(name) != Some(value));
     commands.extend(differs.map(|(name, value)| Command::Set(name, value)));

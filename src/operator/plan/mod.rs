@@ -4,6 +4,7 @@
 //! continues.
 
 mod adoption;
+mod backups;
 mod causes;
 mod certificates;
 mod data;
@@ -11,16 +12,20 @@ mod fleet;
 mod formats;
 mod group;
 mod instances;
+mod jobs;
 mod live;
 mod model;
+mod moving;
 mod objects;
 mod ownership;
 mod passwords;
 mod pods;
+mod records;
 mod recovery;
 mod rivals;
 mod servers;
 mod set;
+mod source;
 mod spread;
 mod status;
 #[cfg(test)]
@@ -29,13 +34,16 @@ mod volumes;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 pub(super) use self::adoption::adopted;
+pub(super) use self::backups::{BACKED_UP, cron_job_id};
 pub(super) use self::causes::lacks_pods;
 pub(super) use self::certificates::Certificates;
 pub(super) use self::fleet::{changes_fleet, keeper};
 use self::group::Outcome;
 use self::instances::{Next, Waiting};
+pub(super) use self::jobs::{ended, pods_of};
 pub(super) use self::live::{Inquiry, inquiries};
 use self::model::Problem;
 pub(super) use self::model::{NewPasswords, Observed, Plan, Step, id};
@@ -47,6 +55,9 @@ use super::render::{self, Inputs, Password};
 use super::settings::Settings;
 use super::types::{GroupStatus, RedisGroup};
 use crate::kubernetes::ObjectId;
+
+/// How often a running backup is looked at. No watch reports that its Pod is refused or late.
+const JOB_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The objects that the plan of a group depends on. `groups` are those of its namespace.
 pub(super) fn ids(group: &RedisGroup, groups: &[Arc<RedisGroup>]) -> Vec<ObjectId> {
@@ -79,7 +90,7 @@ pub(super) fn commands(group: &RedisGroup, seen: &Observed) -> BTreeMap<String, 
 /// Decides the next writes for a group.
 pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> Plan {
     let instances = set::instances(group, seen);
-    let mut next = instances.next();
+    let mut next = source::next(group, seen, &instances).unwrap_or_else(|| instances.next());
     let replicas = if let Next::Scale(replicas) = next { replicas } else { instances.replicas };
     let Outcome { mut steps, problem, frees_instances, again } = rivals::problem(seen)
         .map_or_else(|| plan_objects(group, seen, settings, replicas), Err)
@@ -91,7 +102,9 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
         next = Next::Wait(Waiting::Controller);
     }
     let again = again.into_iter().chain(set::due_in(seen, next).filter(|_| frees_instances)).min();
-    Plan { steps, status: status::status(group, &instances, seen, next, problem), again }
+    let again = again.into_iter().chain(seen.backups.need_polling().then_some(JOB_INTERVAL)).min();
+    let status = status::status(group, &instances, seen, next, problem);
+    Plan { steps, backup_steps: backups::steps(group, seen, settings), status, again }
 }
 
 /// The writes for the fleet, and then those for the group's own objects.
@@ -141,7 +154,25 @@ pub(super) fn refused(
     } else {
         Problem::stalled("WriteRefused", format!("The API server refuses a write of the operator: {why}"))
     };
-    GroupStatus { conditions: status::conditions(group, seen, Some(problem)), ..status }
+    let mut conditions = status::conditions(group, seen, Some(problem));
+    // A refusal for a backup stays.
+    conditions.retain(|condition| condition.kind != BACKED_UP);
+    conditions.extend(status.condition(BACKED_UP).cloned());
+    GroupStatus { conditions, ..status }
+}
+
+/// Changes the status after the API server refused one of [`Plan::backup_steps`].
+pub(super) fn backup_refused(
+    group: &RedisGroup,
+    seen: &Observed,
+    status: &mut GroupStatus,
+    step: &Step,
+    why: &str,
+) {
+    let (reason, message) = backups::refusal(step, why);
+    let words = [BACKED_UP, "False", reason, &message];
+    status.conditions.retain(|condition| condition.kind != BACKED_UP);
+    status.conditions.push(status::condition(&group.metadata, &group.status.conditions, seen.now, words));
 }
 
 /// Whether a step requests a certificate, whose kind may be unknown to the API server.

@@ -11,10 +11,11 @@ use k8s_openapi::api::core::v1::{Node, PersistentVolumeClaim, Pod, Service};
 use k8s_openapi::api::events::v1::Event;
 use serde_json::Value;
 
+use super::backups::Backups;
 use super::servers::Servers;
 use crate::kubernetes::{Error, ObjectId};
 use crate::operator::render::{fleet, lease_name};
-use crate::operator::types::{GroupStatus, Quantity, RedisGroup};
+use crate::operator::types::{BackupStatus, GroupStatus, Quantity, RedisGroup};
 use crate::types::objects::POD_KEY;
 
 /// What exists, read after the last write.
@@ -40,10 +41,12 @@ pub(in crate::operator) struct Observed {
     pub(in crate::operator) claims: Vec<PersistentVolumeClaim>,
     /// The Pods of the namespace's fleet.
     pub(in crate::operator) members: Vec<Pod>,
-    /// The Events about Pods that one of the StatefulSets couldn't create.
+    /// The Events about Pods that a StatefulSet or a Job couldn't create.
     pub(in crate::operator) failed_creations: Vec<Event>,
     /// The nodes, as a watch has shown them. Empty if the operator may not read them.
     pub(in crate::operator) nodes: Vec<Arc<Node>>,
+    /// The objects of the backups.
+    pub(in crate::operator) backups: Backups,
     /// What the servers have replied.
     pub(in crate::operator) servers: Servers,
     /// The present time.
@@ -143,6 +146,12 @@ pub(in crate::operator) enum Step {
     Grow(ObjectId, Quantity),
     /// Delete the StatefulSet with this id and uid, but not its Pods. The next plan creates it again.
     Replace(ObjectId, String),
+    /// Delete the CronJob, Job or RedisBackup with this id and uid.
+    Delete(ObjectId, String),
+    /// Note on this Job that it has got its RedisBackup.
+    MarkRecorded(ObjectId),
+    /// Write the status of a RedisBackup, if it still has this resourceVersion.
+    SetResult(ObjectId, Option<String>, Box<BackupStatus>),
 }
 
 impl Step {
@@ -156,6 +165,8 @@ impl Step {
 #[derive(Clone, Debug, PartialEq)]
 pub(in crate::operator) struct Plan {
     pub(in crate::operator) steps: Vec<Step>,
+    /// The writes for backups. Neither kind of steps waits for the other.
+    pub(in crate::operator) backup_steps: Vec<Step>,
     pub(in crate::operator) status: GroupStatus,
     /// When the group must be reconciled again, even if nothing changes.
     pub(in crate::operator) again: Option<Duration>,

@@ -107,11 +107,17 @@ pub(super) fn known<'s>(wanted: &Wanted, seen: &'s Observed) -> Option<&'s Value
 
 /// The writes that bring one object up to date.
 pub(super) fn writes(wanted: Wanted, seen: &Observed) -> Vec<Step> {
+    let existing = known(&wanted, seen);
+    writes_over(wanted, existing)
+}
+
+/// As [`writes`], for an object that was read separately.
+pub(super) fn writes_over(wanted: Wanted, existing: Option<&Value>) -> Vec<Step> {
     let applied = |object: &Value| object["metadata"]["annotations"].get(APPLIED).cloned();
     let is_up_to_date = |known| {
         applied(known) == applied(&wanted.object) && ownership::owns_all_fields(known, &wanted.object)
     };
-    match known(&wanted, seen) {
+    match existing {
         Some(known) if is_up_to_date(known) => Vec::new(),
         // The object is being deleted. A later plan creates it again.
         Some(known) if known["metadata"].get("deletionTimestamp").is_some() => Vec::new(),

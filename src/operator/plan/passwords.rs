@@ -154,6 +154,9 @@ pub(super) fn live_users(
     ]);
     // This user keeps its former passwords until a restart: the files in the Pods change only after a while.
     users.insert("vedette".to_owned(), passwords.fleet_rules());
+    if group.spec.backup.is_some() {
+        users.insert(render::BACKUP_USER.to_owned(), format!("reset {}", passwords.backup_rules()));
+    }
     for (user, password) in group.spec.users.iter().zip(&passwords.users) {
         let login = Login::of_user(group, seen, user);
         let [record, _] = render::record_keys(&user.name);

@@ -15,6 +15,8 @@ pub(in crate::operator) enum Command {
     DeleteUser(String),
     /// CONFIG SET, with a directive and its value.
     Set(String, String),
+    /// REPLICAOF, with a host and a port. Only for a group that has no primary yet.
+    Follow(String, String),
 }
 
 impl Command {
@@ -23,6 +25,7 @@ impl Command {
         match self {
             Self::SetUser(name, _) | Self::DeleteUser(name) => format!("user {name}"),
             Self::Set(name, _) => name.clone(),
+            Self::Follow(..) => "replicaof".to_owned(),
         }
     }
 }
@@ -40,6 +43,13 @@ pub(in crate::operator) struct Report {
     pub(super) is_linked: bool,
     /// Whether it is a replica that has not finished a synchronization since its start.
     pub(super) was_never_linked: bool,
+    /// The host and the port that it replicates from.
+    pub(super) followed: (String, String),
+    /// Whether a full synchronization is under way.
+    pub(super) is_receiving: bool,
+    /// The bytes of it that have arrived.
+    pub(super) received_bytes: u64,
+    pub(super) is_loading: bool,
     /// Bytes of the replication stream that it has.
     pub(super) offset: u64,
     /// For each replica that it has, the address and the seconds since the last acknowledgement.
@@ -74,6 +84,7 @@ impl Report {
         let info = Info::parse(text).unwrap_or_default();
         let all: BTreeMap<&str, &str> = fields(text.as_bytes()).collect();
         let number = |name| all.get(name).and_then(|value| value.parse::<u64>().ok()).unwrap_or_default();
+        let word = |name| all.get(name).copied().unwrap_or_default().to_owned();
         let online = info.replicas.iter().filter(|replica| replica.online);
         let mut modules = fields(text.as_bytes()).filter(|(name, _)| *name == "module");
         let databases = all.keys().filter_map(|name| name.strip_prefix("db")?.parse::<u64>().ok());
@@ -84,6 +95,10 @@ impl Report {
             is_primary: info.role == Some(Role::Primary),
             is_linked: info.link_up,
             was_never_linked: info.was_never_linked(),
+            followed: (word("master_host"), word("master_port")),
+            is_receiving: info.synchronizes,
+            received_bytes: number("master_sync_read_bytes"),
+            is_loading: info.loading || info.async_loading,
             offset: info.offset(),
             lags: online.filter_map(|replica| Some((replica.host.to_owned(), replica.lag?))).collect(),
             good_replicas: info.good_replicas,

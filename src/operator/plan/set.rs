@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::Pod;
 
 use super::instances::{self, Instances, Next, Waiting};
 use super::model::{Observed, Step};
-use super::{adoption, data, pods, recovery, spread, volumes};
+use super::{adoption, data, pods, recovery, source, spread, volumes};
 use crate::operator::types::{PrimaryUpdate, RedisGroup};
 
 /// Poll interval while an instance isn't in sync, writes its file or has an old certificate.
@@ -56,7 +56,8 @@ pub(super) fn instances(group: &RedisGroup, seen: &Observed) -> Instances {
         is_observed: revision.is_some()
             && set.and_then(|set| set.metadata.generation)
                 == status.and_then(|status| status.observed_generation),
-        is_manual: group.spec.update.primary == PrimaryUpdate::Manual,
+        is_manual: group.spec.update.primary == PrimaryUpdate::Manual
+            && !seen.primary_pod().is_some_and(|pod| source::is_first(group, pod)),
         pods: found,
         primary: seen.primary().and_then(|name| pods::ordinal(group, name)),
     }

@@ -1,10 +1,13 @@
 //! The status of a group, with a reason whenever it isn't ready.
 
+use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
 use super::instances::{Instances, Next, Waiting};
 use super::model::{Observed, Problem, id};
-use super::{causes, data, passwords, pods, spread, volumes};
+use super::source::{self, RESTORED, Stage};
+use super::{backups, causes, data, passwords, pods, spread, volumes};
 use crate::operator::render::GROUP_LABEL;
 use crate::operator::types::{Binding, Condition, GroupStatus, Instance, RedisGroup};
 use crate::types::objects::LEAVING;
@@ -31,6 +34,7 @@ pub(super) fn status(
         selector: format!("{GROUP_LABEL}={}", group.name()),
         binding: has_binding.then_some(Binding { name: binding.name }),
         instances: seen.pods.iter().map(|pod| instance(pod, seen)).collect(),
+        last_backup: backups::last(group, seen),
         conditions: conditions(group, seen, problem.or_else(|| reason(group, instances, seen, next))),
     }
 }
@@ -172,18 +176,28 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
     Some(Problem::passing(reason, message))
 }
 
+/// A condition of an object that has the `known` ones.
+pub(super) fn condition(
+    object: &ObjectMeta,
+    known: &[Condition],
+    now: Timestamp,
+    [kind, status, reason, message]: [&str; 4],
+) -> Condition {
+    let known = known.iter().find(|known| known.kind == kind && known.status == status);
+    Condition {
+        kind: kind.to_owned(),
+        status: status.to_owned(),
+        reason: reason.to_owned(),
+        message: message.to_owned(),
+        last_transition_time: known
+            .map_or_else(|| passwords::written(now), |known| known.last_transition_time.clone()),
+        observed_generation: object.generation.unwrap_or_default(),
+    }
+}
+
 pub(super) fn conditions(group: &RedisGroup, seen: &Observed, problem: Option<Problem>) -> Vec<Condition> {
-    let now = passwords::written(seen.now);
     let condition = |kind: &str, status: &str, reason: &str, message: &str| {
-        let known = group.status.conditions.iter().find(|known| known.kind == kind && known.status == status);
-        Condition {
-            kind: kind.to_owned(),
-            status: status.to_owned(),
-            reason: reason.to_owned(),
-            message: message.to_owned(),
-            last_transition_time: known.map_or(&now, |known| &known.last_transition_time).clone(),
-            observed_generation: group.metadata.generation.unwrap_or_default(),
-        }
+        condition(&group.metadata, &group.status.conditions, seen.now, [kind, status, reason, message])
     };
     let mut all = vec![match seen.primary_pod().filter(|pod| pods::is_ready(pod)) {
         None => condition("Available", "False", "NoPrimary", "No primary is ready"),
@@ -221,6 +235,12 @@ pub(super) fn conditions(group: &RedisGroup, seen: &Observed, problem: Option<Pr
     all.extend(
         passwords::line_feed(group, seen)
             .map(|message| condition("PasswordClean", "False", "LineFeed", &message)),
+    );
+    let restored = source::progress(group, seen).filter(|progress| progress.stage == Stage::Done);
+    all.extend(restored.map(|progress| condition(RESTORED, "True", RESTORED, &progress.note)));
+    let backed_up = backups::condition(group, seen);
+    all.extend(
+        backed_up.map(|(status, reason, message)| condition(backups::BACKED_UP, status, reason, &message)),
     );
     all
 }

@@ -3,14 +3,17 @@
 //! Rendering reads no clock and no random numbers: the same inputs always give the same objects. An object
 //! contains only the fields that the operator sets, so that fields of others survive each apply.
 
+pub(super) mod backups;
 pub(super) mod directives;
 pub(super) mod fleet;
 mod lease;
 mod merge;
 mod network;
 mod pods;
+mod restore;
 mod secrets;
 mod server;
+mod store;
 
 use std::collections::BTreeMap;
 
@@ -20,14 +23,16 @@ use sha2::{Digest as _, Sha256};
 
 pub(super) use self::lease::{first_lease, lease_name};
 pub(super) use self::network::milliseconds;
-pub(super) use self::pods::{ADOPTED, INSTANCES, SERVER_IMAGE, TRUSTED, WRITER};
+pub(super) use self::pods::{ADOPTED, INSTANCES, SERVER_IMAGE, SOURCE, TEMPLATE, TRUSTED, WRITER};
+pub(super) use self::restore::{Origin, RESTORE};
 pub(super) use self::secrets::{
-    IDENTITY, OPERATOR, OPERATOR_USER, Password, Passwords, password_hash, record_keys, text, user_rules,
-    user_secret,
+    BACKUP, BACKUP_USER, IDENTITY, OPERATOR, OPERATOR_USER, Password, Passwords, SOURCE_CA, password_hash,
+    record_keys, text, user_rules, user_secret,
 };
 pub(super) use self::server::{
     APPENDONLY, AUTH_CLIENTS, MAX_LAG, MAXMEMORY, MIN_REPLICAS, maxmemory, recorded, settings,
 };
+pub(super) use self::store::{AUTHORITY, PRIVATE_KEY};
 use super::settings::Settings;
 use super::types::{API_GROUP, KIND, RedisGroup, VERSION};
 use crate::protocol::hex::hex;
@@ -69,6 +74,16 @@ pub(super) struct Inputs<'a> {
     pub(super) awaits_last_primary: bool,
     /// The number of instances that the StatefulSet is to have.
     pub(super) replicas: i32,
+    /// What the ConfigMap records about the first data.
+    pub(super) progress: Option<String>,
+    /// Where the first Pod gets its data, until it is the primary.
+    pub(super) origin: Option<Origin<'a>>,
+    /// Whether the operator links the instances to `spec.source.address`.
+    pub(super) is_moving: bool,
+    /// Whether the fleet must leave those instances unchanged.
+    pub(super) awaits_cutover: bool,
+    /// The CA certificates of that server.
+    pub(super) source_authority: Option<String>,
 }
 
 /// An object that is to exist.
@@ -117,7 +132,10 @@ pub(super) fn certificate(group: &RedisGroup, settings: &Settings) -> Option<Wan
 
 /// All objects of a group, in the order in which they are created.
 pub(super) fn objects(group: &RedisGroup, inputs: &Inputs<'_>) -> Vec<Wanted> {
-    let (template, record) = pods::template(group, inputs);
+    let (mut template, record) = pods::template(group, inputs);
+    if let Some(origin) = &inputs.origin {
+        template = restore::template(group, &inputs.settings, origin, &template);
+    }
     let config = json!({
         "metadata": {"annotations": record, "ownerReferences": lasting_owners(group, inputs)},
         "data": {server::FILE: server::config(&group.spec, &inputs.held)},

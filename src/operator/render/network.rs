@@ -32,8 +32,8 @@ pub(super) fn primary_service(group: &RedisGroup, inputs: &Inputs<'_>) -> Wanted
     if inputs.awaits_last_primary {
         service["metadata"]["annotations"][AWAIT_PRIMARY] = "yes".into();
     }
-    if group.spec.source.is_some() {
-        let observe = if group.may_change() { "no" } else { "yes" };
+    if group.source_set().is_some() || group.data_source().is_some_and(|source| source.address.is_some()) {
+        let observe = if group.may_change() && !inputs.awaits_cutover { "no" } else { "yes" };
         service["metadata"]["annotations"]["vedette.dev/observe"] = observe.into();
     }
     if let Some(authority) = inputs.authority.filter(|_| group.spec.is_encrypted()) {

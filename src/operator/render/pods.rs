@@ -7,7 +7,7 @@ use crate::operator::settings::Settings;
 use crate::operator::types::{Delete, GroupSpec, RedisGroup, Spread};
 
 /// The annotation of the ConfigMap with the Pod template as it was rendered.
-const TEMPLATE: &str = "vedette.dev/template";
+pub(in crate::operator) const TEMPLATE: &str = "vedette.dev/template";
 /// The annotation with the names of the directives that the operator has set on the instances.
 const SETTINGS: &str = "vedette.dev/settings";
 /// The annotation with a digest of the settings for which the instances were restarted last.
@@ -23,6 +23,8 @@ const GRACE_SECONDS: u32 = 600;
 const LEAVE_SECONDS: u32 = GRACE_SECONDS - 20;
 /// The annotation of the ConfigMap with what was taken over from `spec.source`.
 pub(in crate::operator) const ADOPTED: &str = "vedette.dev/adopted";
+/// The annotation of the ConfigMap that says how far the data of `spec.source` are.
+pub(in crate::operator) const SOURCE: &str = "vedette.dev/source";
 /// The annotation of the ConfigMap with the CA certificates that are trusted.
 pub(in crate::operator) const TRUSTED: &str = "vedette.dev/trusted";
 /// The annotation of the ConfigMap with the number of instances that the group last ran with.
@@ -148,6 +150,9 @@ pub(super) fn template(group: &RedisGroup, inputs: &Inputs<'_>) -> (Value, Value
     if let Some(adopted) = &group.adopted {
         annotations[ADOPTED] = json!(adopted).to_string().into();
     }
+    if let Some(progress) = &inputs.progress {
+        annotations[SOURCE] = progress.as_str().into();
+    }
     if let Some(authority) = inputs.authority {
         annotations[TRUSTED] = authority.into();
     }
@@ -165,13 +170,14 @@ fn agent<'a>(words: &[&'a str]) -> Vec<&'a str> {
     [&["/vedette/vedette"], words, &node, &["--vedettes", "vedette:26379"]].concat()
 }
 
+/// The security context of each container.
+pub(super) fn limited() -> Value {
+    json!({"allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true, "capabilities": {"drop": ["ALL"]}})
+}
+
 fn render(group: &RedisGroup, settings: &Settings, image: &str, restart_for: &str) -> Value {
     let name = group.name();
-    let limited = json!({
-        "allowPrivilegeEscalation": false,
-        "readOnlyRootFilesystem": true,
-        "capabilities": {"drop": ["ALL"]},
-    });
+    let limited = limited();
     let within = LEAVE_SECONDS.to_string();
     let leave = agent(&["leave", name, "--within", &within, "--log", "/proc/1/fd/1"]);
     let ports = group.spec.ports().into_iter();

@@ -14,6 +14,12 @@ pub(in crate::operator) const OPERATOR_USER: &str = "vedette-operator";
 pub(in crate::operator) const OPERATOR: &str = "operator";
 /// The key with the last certificate that all instances had loaded, and its private key.
 pub(in crate::operator) const IDENTITY: &str = "identity";
+/// The ACL user by which backups log in.
+pub(in crate::operator) const BACKUP_USER: &str = "vedette-backup";
+/// The key with the password of that user.
+pub(in crate::operator) const BACKUP: &str = "backup";
+/// The key with the CA certificates of the group and of `spec.source.address`.
+pub(in crate::operator) const SOURCE_CA: &str = "source-ca.crt";
 /// The rights of the operator on the instances.
 const OPERATOR_RIGHTS: &str = "resetchannels -@all +acl|setuser +acl|list +acl|deluser \
     +config|get +config|set +info +ping";
@@ -72,6 +78,16 @@ impl Passwords {
     /// The passwords of the user `vedette-operator`, as ACL rules.
     pub(in crate::operator) fn operator_hashes(&self) -> String {
         format!("#{} #{}", password_hash(&self.operator), password_hash(&self.recovery))
+    }
+
+    /// The password of the user `vedette-backup`. It doesn't reveal the one that it is derived from.
+    fn backup(&self) -> String {
+        password_hash(&format!("{BACKUP_USER} {}", self.operator))
+    }
+
+    /// The ACL rules of that user.
+    pub(in crate::operator) fn backup_rules(&self) -> String {
+        format!("on #{} resetchannels -@all +psync +replconf +info +ping", password_hash(&self.backup()))
     }
 
     /// The ACL rules of the user `vedette`.
@@ -138,13 +154,15 @@ fn connection(group: &RedisGroup, inputs: &Inputs<'_>, suffix: &str, user: &str,
 pub(super) fn users(group: &RedisGroup, inputs: &Inputs<'_>) -> Wanted {
     let passwords = &inputs.passwords;
     let additional = || group.spec.users.iter().zip(&passwords.users);
+    let links = if inputs.is_moving { " +replicaof" } else { "" };
+    let backup = group.spec.backup.as_ref();
     let fixed = [
         ("default", format!("on {} ~* &* +@all", passwords.default_rules())),
         ("vedette", passwords.fleet_rules()),
-        (OPERATOR_USER, format!("on {} {OPERATOR_RIGHTS}", passwords.operator_hashes())),
+        (OPERATOR_USER, format!("on {} {OPERATOR_RIGHTS}{links}", passwords.operator_hashes())),
     ];
     let users = additional().map(|(user, password)| (&*user.name, user_rules(&user.rules, password)));
-    let users = fixed.into_iter().chain(users);
+    let users = fixed.into_iter().chain(backup.map(|_| (BACKUP_USER, passwords.backup_rules()))).chain(users);
     let files = [
         ("users.acl", users.map(|(name, rules)| format!("user {name} {rules}\n")).collect()),
         ("replication.conf", format!("masteruser vedette\nmasterauth {}\n", quoted(&passwords.fleet))),
@@ -153,8 +171,12 @@ pub(super) fn users(group: &RedisGroup, inputs: &Inputs<'_>) -> Wanted {
         (IDENTITY, inputs.identity.unwrap_or_default().to_owned()),
     ];
     let records = additional().flat_map(|(user, password)| password.record(&user.name));
-    let files = files.map(|(key, text)| (key.to_owned(), text));
-    let data = secret_data(files.into_iter().chain(passwords.default_user.record("default")).chain(records));
+    let both =
+        inputs.authority.zip(inputs.source_authority.as_ref()).map(|(own, other)| format!("{own}\n{other}"));
+    let optional =
+        backup.map(|_| (BACKUP, passwords.backup())).into_iter().chain(both.map(|text| (SOURCE_CA, text)));
+    let files = files.into_iter().chain(optional).map(|(key, text)| (key.to_owned(), text));
+    let data = secret_data(files.chain(passwords.default_user.record("default")).chain(records));
     let body = json!({"metadata": {"ownerReferences": lasting_owners(group, inputs)}, "data": data});
     Wanted::applied(object(group, "v1", "Secret", "-users", body))
 }

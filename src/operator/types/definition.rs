@@ -4,8 +4,9 @@ use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde_json::{Map, Value, json};
 
+use super::backup::BackupSpec;
 use super::config::OWN_DIRECTIVES;
-use super::{API_GROUP, GroupSpec, GroupStatus, KIND, VERSION};
+use super::{API_GROUP, BACKUP_KIND, BackupStatus, GroupSpec, GroupStatus, KIND, VERSION};
 
 /// The shipped definition.
 const FILE: &str =
@@ -37,6 +38,14 @@ pub(super) const NOT_ALLOWED: &str = "Not allowed: the operator sets this direct
 /// An object with any fields.
 pub(super) fn any_object(_: &mut SchemaGenerator) -> Schema {
     json_schema!({"type": "object", "x-kubernetes-preserve-unknown-fields": true})
+}
+
+/// A copy of `backup.destination`. The operator can't read a RedisBackup whose fields have other types.
+pub(super) fn stored_destination(_: &mut SchemaGenerator) -> Schema {
+    let fields = schema::<super::Destination>()["properties"].take();
+    let typed = |(name, field): (&String, &Value)| (name.clone(), json!({"type": field["type"]}));
+    let properties: Map<String, Value> = fields.as_object().unwrap().iter().map(typed).collect();
+    json_schema!({"type": "object", "properties": properties})
 }
 
 /// The schema of a type in the form that Kubernetes accepts.
@@ -115,8 +124,62 @@ fn merge(fields: &mut Map<String, Value>, inner: Option<Value>) {
     }
 }
 
+fn column(name: &str, kind: &str, path: &str) -> Value {
+    json!({"name": name, "type": kind, "jsonPath": path})
+}
+
+pub(super) fn backup_definition() -> Value {
+    let mut status = schema::<BackupStatus>();
+    without_defaults(&mut status);
+    // The operator sees a RedisBackup only together with its group.
+    let message = "The operator hasn't begun. Does the RedisGroup of spec.group exist, and is it not paused?";
+    status["default"] = json!({"phase": "Pending", "message": message});
+    json!({
+        "apiVersion": "apiextensions.k8s.io/v1",
+        "kind": "CustomResourceDefinition",
+        "metadata": {"name": format!("redisbackups.{API_GROUP}"), "annotations": {"helm.sh/resource-policy": "keep"}},
+        "spec": {
+            "group": API_GROUP,
+            "scope": "Namespaced",
+            "names": {
+                "kind": BACKUP_KIND,
+                "listKind": format!("{BACKUP_KIND}List"),
+                "plural": "redisbackups",
+                "singular": "redisbackup",
+                "shortNames": ["rdb"],
+            },
+            "versions": [{
+                "name": VERSION,
+                "served": true,
+                "storage": true,
+                "subresources": {"status": {}},
+                "additionalPrinterColumns": [
+                    column("Group", "string", ".spec.group"),
+                    column("Status", "string", ".status.phase"),
+                    column("Snapshot", "string", ".status.snapshot.name"),
+                    column("Keys", "integer", ".status.snapshot.keys"),
+                    column("Verified", "string", ".status.snapshot.verified"),
+                    column("Age", "date", ".metadata.creationTimestamp"),
+                    {"name": "Message", "type": "string", "jsonPath": ".status.message", "priority": 1},
+                ],
+                "schema": {"openAPIV3Schema": {
+                    "type": "object",
+                    "description": "One backup of a RedisGroup. Creating it takes the backup. Deleting it deletes no stored data.",
+                    "required": ["spec"],
+                    "properties": {
+                        "apiVersion": {"type": "string"},
+                        "kind": {"type": "string"},
+                        "metadata": {"type": "object"},
+                        "spec": schema::<BackupSpec>(),
+                        "status": status,
+                    },
+                }},
+            }],
+        },
+    })
+}
+
 pub(super) fn definition() -> Value {
-    let column = |name: &str, kind: &str, path: &str| json!({"name": name, "type": kind, "jsonPath": path});
     let mut spec = schema::<GroupSpec>();
     // Server-side apply makes it null when it removes the last directive.
     spec["properties"]["config"]["nullable"] = true.into();
@@ -159,6 +222,7 @@ pub(super) fn definition() -> Value {
                     column("Primary", "string", ".status.primary"),
                     column("Ready", "string", ".status.ready"),
                     column("Status", "string", r#".status.conditions[?(@.type=="Ready")].reason"#),
+                    column("Backup", "date", ".status.lastBackup.time"),
                     column("Age", "date", ".metadata.creationTimestamp"),
                 ],
                 "schema": {"openAPIV3Schema": {
@@ -185,6 +249,15 @@ pub(super) fn definition() -> Value {
                             "rule": "!(self.metadata.name in ['vedette', 'vedette-members'])",
                             "message": "metadata.name cannot be vedette or vedette-members: the Services of the fleet have these names",
                         },
+                        {
+                            "rule": "!has(self.spec.source) || !has(self.spec.source.group) || self.spec.source.group != self.metadata.name",
+                            "message": "source.group must name another RedisGroup: a group cannot be a clone of itself",
+                        },
+                        {
+                            "rule": "!has(self.spec.source) || !has(self.spec.source.address) || !self.spec.source.address.tls || has(self.spec.tls) \
+                                     || has(self.status) && has(self.status.conditions) && self.status.conditions.exists(one, one.type == 'Restored')",
+                            "message": "source.address.tls requires spec.tls until the cutover, because a server needs a certificate of its own for any TLS connection",
+                        },
                     ],
                 }},
             }],
@@ -205,6 +278,8 @@ pub(super) fn shipped(file: &str, text: &str) {
 fn the_shipped_definition_is_generated_from_the_types() {
     let note = "# Generated from src/operator/types/: VEDETTE_GENERATE=1 make unit TESTS=operator::types\n";
     shipped(FILE, &format!("{note}{}", serde_saphyr::to_string(&definition()).unwrap()));
+    let backups = serde_saphyr::to_string(&backup_definition()).unwrap();
+    shipped(&FILE.replace("redisgroups.yaml", "redisbackups.yaml"), &format!("{note}{backups}"));
 }
 
 /// `kubectl apply` stores the definition in an annotation of at most 262,144 bytes.

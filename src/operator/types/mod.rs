@@ -2,12 +2,14 @@
 //! is generated from these types: their documentation is what `kubectl explain` prints.
 
 mod adopted;
+mod backup;
 pub(super) mod config;
 #[cfg(test)]
 mod definition;
 mod quantity;
 #[cfg(test)]
 mod reference;
+mod source;
 mod spec;
 mod status;
 
@@ -21,11 +23,14 @@ use serde::{Deserialize, Serialize};
 use crate::kubernetes::Trim;
 
 pub use self::adopted::Adopted;
+pub(super) use self::backup::{BACKUP_KIND, BackupStatus, Phase, RedisBackup, Stored};
+pub use self::backup::{Backup, Destination, LastBackup, Verify};
 pub use self::quantity::Quantity;
+pub use self::source::{Source, SourceAddress, SourceObject};
 pub use self::spec::{
     Auth, CertificateIssuer, ClientCertificates, Delete, Failover, GroupSpec, PLAIN_PORT, Placement,
-    PrimaryUpdate, ReplicaService, Resources, SecretKey, SecretReference, Service, ServiceType, Source,
-    SourceSet, Spread, Storage, TLS_PORT, Tls, Update, User,
+    PrimaryUpdate, ReplicaService, Resources, SecretKey, SecretReference, Service, ServiceType, SourceSet,
+    Spread, Storage, TLS_PORT, Tls, Update, User,
 };
 pub use self::status::{Binding, Condition, GroupStatus, Instance};
 
@@ -52,8 +57,8 @@ pub struct RedisGroup {
     pub adopted: Option<Adopted>,
 }
 
-/// The annotation of a RedisGroup by which the user lets it take over the instances of `spec.source`.
-const CUTOVER: &str = "vedette.dev/cutover";
+/// The annotation of a RedisGroup by which the user lets it take over the instances or the data of `spec.source`.
+pub(super) const CUTOVER: &str = "vedette.dev/cutover";
 
 /// The annotation by which the user allows less memory than the data needs.
 pub(super) const ALLOW_EVICTION: &str = "vedette.dev/allow-eviction";
@@ -74,13 +79,23 @@ impl RedisGroup {
     /// The name of its StatefulSet, with which the names of its Pods begin.
     #[must_use]
     pub fn set_name(&self) -> &str {
-        self.spec.source.as_ref().map_or_else(|| self.name(), |source| &source.stateful_set.name)
+        self.source_set().map_or_else(|| self.name(), |set| &set.name)
     }
 
-    /// Whether the operator may change the instances. Those of a `spec.source` belong to the user until the cutover.
+    /// The StatefulSet that it takes over.
+    pub(super) fn source_set(&self) -> Option<&SourceSet> {
+        Some(&self.spec.source.as_ref()?.stateful_set).filter(|set| !set.name.is_empty())
+    }
+
+    /// Its source, if that gives data to new instances.
+    pub(super) fn data_source(&self) -> Option<&Source> {
+        self.spec.source.as_ref().filter(|_| self.source_set().is_none())
+    }
+
+    /// Whether the operator may change the instances. Those of a StatefulSet belong to the user until the cutover.
     #[must_use]
     pub fn may_change(&self) -> bool {
-        self.spec.source.is_none() || self.says_yes(CUTOVER)
+        self.source_set().is_none() || self.says_yes(CUTOVER)
     }
 
     /// Whether the user has given a permission by this annotation.
@@ -103,7 +118,13 @@ impl RedisGroup {
         let users = self.spec.users.iter().flat_map(|user| &user.secret_name);
         let passwords =
             source.map(|place| &place.secret_name).chain(&self.spec.auth.secret_name).chain(users);
-        passwords.cloned().chain(self.tls_secret()).collect()
+        let backup =
+            self.spec.backup.iter().flat_map(|own| own.destination.secrets().chain(own.needed_identity()));
+        let object = self.spec.source.iter().flat_map(|source| &source.object);
+        let object = object.flat_map(|own| own.destination.secrets().chain(&own.identity_secret_name));
+        let address = self.spec.source.iter().flat_map(|source| &source.address);
+        let address = address.flat_map(|own| own.secret_name.iter().chain(&own.ca_secret_name));
+        passwords.chain(backup).chain(object).chain(address).cloned().chain(self.tls_secret()).collect()
     }
 
     /// Its uid.

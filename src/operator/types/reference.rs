@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use serde_json::Value;
 
-use super::definition::{NOT_ALLOWED, definition, shipped};
+use super::definition::{NOT_ALLOWED, backup_definition, definition, shipped};
 
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/kubernetes-operator-reference.md");
 const SPEC: &str = "/spec/versions/0/schema/openAPIV3Schema/properties/spec";
@@ -28,10 +28,16 @@ fn kind(field: &Value) -> String {
 /// One row for each field, and for those inside it.
 fn rows(page: &mut String, prefix: &str, schema: &Value) {
     let fields = schema["properties"].as_object().into_iter().flatten();
-    for (name, field) in fields.filter(|(_, field)| field["description"] != NOT_ALLOWED) {
+    for (name, field) in
+        fields.filter(|(_, field)| field["description"].is_string() && field["description"] != NOT_ALLOWED)
+    {
         let path = format!("{prefix}{name}");
         let text = field["description"].as_str().unwrap_or_default().replace('|', "\\|").replace('*', "\\*");
         writeln!(page, "| `{path}` | {} | {text} |", kind(field)).unwrap();
+        // It has the fields of `backup.destination`.
+        if path == "source.object.destination" {
+            continue;
+        }
         rows(page, &format!("{path}."), field);
         rows(page, &format!("{path}[]."), &field["items"]);
     }
@@ -57,11 +63,16 @@ fn page(definition: &Value) -> String {
     page.push_str("\nThe API server refuses objects that break one of these rules:\n\n");
     let mut all = Vec::new();
     messages(definition.pointer("/spec/versions/0/schema/openAPIV3Schema").unwrap(), &mut all);
-    for message in all {
+    let mut known = std::collections::BTreeSet::new();
+    for message in all.into_iter().filter(|message| known.insert(*message)) {
         writeln!(page, "- {message}").unwrap();
     }
     page.push_str("\n## status\n\n| field | type | meaning |\n| --- | --- | --- |\n");
     rows(&mut page, "", definition.pointer(STATUS).unwrap());
+    page.push_str("\n## RedisBackup\n\n| field | type | meaning |\n| --- | --- | --- |\n");
+    let backup = backup_definition();
+    rows(&mut page, "spec.", backup.pointer(SPEC).unwrap());
+    rows(&mut page, "status.", backup.pointer(STATUS).unwrap());
     page
 }
 

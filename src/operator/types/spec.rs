@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::Quantity;
+use super::{Backup, Quantity, Source};
 
 /// Desired state. An empty spec creates one primary and two replicas, without volumes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -75,8 +75,10 @@ pub struct GroupSpec {
     pub failover: Failover,
     /// How instances are replaced.
     pub update: Update,
-    /// Where the instances come from. Without this field, the operator creates new ones. The field cannot be added,
-    /// changed or removed after creation.
+    /// When and where the data are backed up. Adding, changing or removing it restarts no instance.
+    pub backup: Option<Backup>,
+    /// Where the first data or the instances come from. Without this field, the group starts empty. The field cannot be
+    /// added, changed or removed after creation.
     pub source: Option<Source>,
     /// Any part of a Pod template, for example sidecars, volumes, tolerations, priorities or labels. It is
     /// merged into the Pod template that the operator creates; lists are merged by their keys, for example
@@ -103,6 +105,7 @@ impl Default for GroupSpec {
             placement: Placement::default(),
             failover: Failover::default(),
             update: Update::default(),
+            backup: None,
             source: None,
             template: None,
             paused: false,
@@ -197,19 +200,6 @@ pub enum Delete {
     Retain,
     /// They are deleted.
     Delete,
-}
-
-/// Existing instances.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[cfg_attr(test, schemars(extend("x-kubernetes-validations" = [
-    {"rule": "self == oldSelf", "message": "source cannot be changed after creation; create a new RedisGroup instead"},
-])))]
-#[serde(rename_all = "camelCase")]
-pub struct Source {
-    /// An existing StatefulSet in this namespace. Its Pods and volumes are adopted and keep their names. Nothing of it
-    /// changes before the RedisGroup has the annotation vedette.dev/cutover.
-    pub stateful_set: SourceSet,
 }
 
 /// An existing StatefulSet.

@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::LastBackup;
+
 /// Observed state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
@@ -23,10 +25,13 @@ pub struct GroupStatus {
     /// One entry for each Pod.
     #[cfg_attr(test, schemars(length(max = 64), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"])))]
     pub instances: Vec<Instance>,
+    /// The newest verified snapshot that this group has stored.
+    pub last_backup: Option<LastBackup>,
     /// Available: the Service leads to a primary that accepts writes. Ready: the observed state matches the
     /// spec. Reconciling and Stalled: present only while Ready is not true. Spread: present only while the loss of one
     /// node would take all instances, or a majority of the vedettes. PasswordClean: present only while a password ends
-    /// with a line feed.
+    /// with a line feed. BackedUp: the last backup is stored and verified; present only with spec.backup. Restored: present
+    /// once the data of spec.source have arrived.
     #[cfg_attr(test, schemars(length(max = 16), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"])))]
     pub conditions: Vec<Condition>,
 }

@@ -93,8 +93,13 @@ impl Launch {
 
     /// Runs the container until it ends, as for an init container.
     pub(super) fn run(&self, host: &Host, dir: &Path) {
-        let status = Process::spawn_at(Some(host), "init", self.program(host, dir), dir).wait();
+        let status = self.spawn("init", host, dir).wait();
         assert!(status.success(), "the init container {self:?} ended with {status}");
+    }
+
+    /// Starts a container that has no probe.
+    pub(super) fn spawn(&self, name: &str, host: &Host, dir: &Path) -> Process {
+        Process::spawn_at(Some(host), name, self.program(host, dir), dir)
     }
 
     /// Runs the command of a hook or probe inside the container whose process id is `process`.

@@ -22,6 +22,7 @@ use super::ControlPlane;
 use super::container::PORT;
 use super::pod::{Pod, without_image};
 use super::root::entry_point;
+use super::task::Task;
 use super::volumes::Volumes;
 use crate::support::tls::Certs;
 use crate::support::{Client as RedisClient, Host, Network};
@@ -55,6 +56,9 @@ struct Shared {
 struct State {
     /// By name. A StatefulSet uses the same names again.
     pods: BTreeMap<String, Pod>,
+    /// By uid: Pods of Jobs, and Pods that restore.
+    tasks: BTreeMap<String, Task>,
+    holds_restores: bool,
     /// Free hosts; the last is used next. The host of a deleted Pod is reused only after all other free hosts.
     free: Vec<Host>,
     /// Nodes that report nothing any more.
@@ -87,7 +91,13 @@ impl Kubelet {
             nodes,
             dir: TempDir::with_prefix("vedette-pods").unwrap(),
             end: AtomicBool::new(false),
-            state: Mutex::new(State { pods: BTreeMap::new(), free, lost: BTreeSet::new() }),
+            state: Mutex::new(State {
+                pods: BTreeMap::new(),
+                tasks: BTreeMap::new(),
+                holds_restores: false,
+                free,
+                lost: BTreeSet::new(),
+            }),
         });
         let inside = Arc::clone(&shared);
         let thread = thread::spawn(move || {
@@ -155,6 +165,16 @@ impl Kubelet {
         pod.signal(Signal::KILL);
     }
 
+    /// While this is set, the init containers that restore stand still.
+    pub(crate) fn hold_restores(&self, holds: bool) {
+        self.shared.state().holds_restores = holds;
+    }
+
+    /// The folder of a PersistentVolumeClaim.
+    pub(crate) fn volume(&self, claim: &str) -> PathBuf {
+        self.shared.dir.path().join(claim)
+    }
+
     /// Deletes all files of the volume of a PersistentVolumeClaim.
     pub(crate) fn erase_volume(&self, claim: &str) {
         std::fs::remove_dir_all(self.shared.dir.path().join(claim)).unwrap();
@@ -212,8 +232,9 @@ impl Shared {
     fn end_missing(&self, listed: &[core::Pod]) {
         let uids: BTreeSet<&str> = listed.iter().filter_map(|pod| pod.metadata.uid.as_deref()).collect();
         let mut state = self.state();
-        let State { pods, lost, free } = &mut *state;
-        let mut ended = Vec::new();
+        let State { pods, tasks, lost, free, .. } = &mut *state;
+        let mut ended: Vec<Host> =
+            tasks.extract_if(.., |uid, _| !uids.contains(uid.as_str())).map(|(_, task)| task.host).collect();
         pods.retain(|_, pod| {
             let stays = uids.contains(pod.uid.as_str()) || lost.contains(&pod.node);
             ended.extend((!stays).then(|| pod.host.clone()));
@@ -235,6 +256,13 @@ impl Shared {
         let known = self.state().pods.get(name).is_some_and(|running| running.uid == uid);
         if !known && deleted {
             return self.remove(name, uid);
+        }
+        let phase = pod.status.as_ref().and_then(|status| status.phase.as_deref());
+        if matches!(phase, Some("Succeeded" | "Failed")) {
+            return;
+        }
+        if self.state().tasks.contains_key(uid) {
+            return self.advance(pod, node);
         }
         if !known && has_mounts(pod) && !self.start_with_volumes(pod, node) {
             return;
@@ -288,9 +316,35 @@ impl Shared {
             return false;
         };
         self.state().free.pop();
+        if Task::is_needed(pod) {
+            self.state().tasks.insert(uid.to_owned(), Task::new(pod, host, &dir, volumes));
+            return false;
+        }
         let started = Pod::start(pod, node, host, dir, Some(&volumes));
         self.state().pods.insert(name, started);
         true
+    }
+
+    /// Does the next step for a Pod whose containers run to their end. After a restore, its server starts.
+    fn advance(&self, pod: &core::Pod, node: &str) {
+        let [name, uid] =
+            [&pod.metadata.name, &pod.metadata.uid].map(|text| text.clone().expect("a name and a uid"));
+        let mut task = self.state().tasks.remove(&uid).expect("a task");
+        task.advance(self.state().holds_restores);
+        let status = task.status();
+        if status != task.reported && self.patch_status(&name, &uid, &status) {
+            task.reported = status;
+        }
+        if !task.has_ended() || task.reported != task.status() {
+            self.state().tasks.insert(uid, task);
+        } else if task.is_job() {
+            // It may hold a copy of vedette.
+            std::fs::remove_dir_all(self.dir.path().join(uid).join("volumes")).unwrap();
+            self.state().free.insert(0, task.host);
+        } else {
+            let started = Pod::start(pod, node, task.host, self.dir.path().join(uid), Some(&task.volumes));
+            self.state().pods.insert(name, started);
+        }
     }
 
     /// Writes the file that replaces the cluster's DNS: the Service `vedette` has the addresses of the fleet.
@@ -324,13 +378,17 @@ impl Shared {
         });
     }
 
-    fn report_status(&self, name: &str, uid: &str, status: Value) {
+    fn patch_status(&self, name: &str, uid: &str, status: &Value) -> bool {
         let patch = json!({"metadata": {"uid": uid}, "status": status});
         let asked = name.to_owned();
         let patched = self.ask(|api| async move {
             api.patch_status(&asked, &PatchParams::default(), &Patch::Merge(patch)).await
         });
-        if patched.is_ok()
+        patched.is_ok()
+    }
+
+    fn report_status(&self, name: &str, uid: &str, status: Value) {
+        if self.patch_status(name, uid, &status)
             && let Some(pod) = self.state().pods.get_mut(name)
         {
             pod.reported = status;

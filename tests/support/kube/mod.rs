@@ -20,6 +20,7 @@ mod operator;
 mod pod;
 mod root;
 pub(crate) mod site;
+mod task;
 mod volumes;
 pub(crate) mod world;
 pub(crate) mod writer;

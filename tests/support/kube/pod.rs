@@ -10,6 +10,7 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use super::container::{Container, Launch};
+use super::task::Task;
 use super::volumes::Volumes;
 use crate::support::{Host, Process};
 
@@ -55,7 +56,7 @@ impl Pod {
         let name = pod.metadata.name.clone().expect("a name");
         let spec = pod.spec.as_ref().expect("a spec");
         let container = &spec.containers[0];
-        if let Some(volumes) = volumes {
+        if let Some(volumes) = volumes.filter(|_| !Task::is_needed(pod)) {
             for init in spec.init_containers.iter().flatten() {
                 Launch::new(init, Some(volumes.root(init))).run(&host, &dir);
             }

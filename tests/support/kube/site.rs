@@ -31,6 +31,8 @@ use crate::support::{Certs, Client, Host, Login, Network, poll};
 pub(crate) const NAMESPACE: &str = "shop";
 /// The shipped definition of RedisGroup.
 pub(crate) const DEFINITION: &str = "deploy/helm/vedette-operator/definition/redisgroups.yaml";
+/// That of RedisBackup. Only the tests of backups install it: the operator must work without it.
+pub(crate) const BACKUP_DEFINITION: &str = "deploy/helm/vedette-operator/definition/redisbackups.yaml";
 /// The other manifests of the operator. The Deployment is left out: the tests start the operator as a process.
 const MANIFESTS: [&str; 4] = ["namespace", "serviceaccount", "clusterrole", "clusterrolebinding"];
 /// The port of the fleet's members.

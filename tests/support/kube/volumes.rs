@@ -84,6 +84,8 @@ impl Volumes {
         mounts.push((self.hosts.clone(), "/etc/hosts".to_owned()));
         mounts.extend(self.account.iter().map(|folder| (folder.clone(), ACCOUNT.to_owned())));
         let mut environment = self.environment.clone();
+        let own = container.env.iter().flatten();
+        environment.extend(own.filter_map(|variable| Some((variable.name.clone(), variable.value.clone()?))));
         // In Valkey's image, `redis-server` is a link to `valkey-server`.
         if entry_point(container.image.as_deref().unwrap_or_default()) == Some(VALKEY) {
             environment
@@ -124,7 +126,9 @@ fn files(plane: &ControlPlane, namespace: &str, volume: &Volume) -> Option<Vec<(
         return Some(Vec::new());
     }
     let data = found?.data.unwrap_or_default();
-    Some(data.into_iter().map(|(name, bytes)| (name, bytes.0)).collect())
+    let is_wanted =
+        |name: &String| source.items.as_ref().is_none_or(|all| all.iter().any(|item| item.key == *name));
+    Some(data.into_iter().filter(|(name, _)| is_wanted(name)).map(|(name, bytes)| (name, bytes.0)).collect())
 }
 
 /// Writes the files of a ServiceAccount. Returns their folder.

@@ -85,6 +85,7 @@ guides! {
     migrate: "docs/migrate.md",
     nat_and_docker: "docs/nat-and-docker.md",
     operations: "docs/operations.md",
+    operator_backups: "docs/operator-backups.md",
     state: "docs/state.md",
 }
 

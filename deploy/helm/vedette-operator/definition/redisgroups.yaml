@@ -28,6 +28,9 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Ready")].reason
       name: Status
       type: string
+    - jsonPath: .status.lastBackup.time
+      name: Backup
+      type: date
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -76,6 +79,164 @@ spec:
                     minLength: 1
                     type: string
                 type: object
+              backup:
+                description: >-
+                  When and where the data are backed up. Adding, changing or removing it restarts
+                  no instance.
+                properties:
+                  destination:
+                    description: The store. The snapshots are in its folder NAMESPACE/NAME.
+                    properties:
+                      allowHttp:
+                        default: false
+                        description: "Whether the endpoint may be one without TLS. Default: false."
+                        type: boolean
+                      caSecretName:
+                        description: Secret whose key ca.crt has the CA certificate of the endpoint.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      claimName:
+                        description: A PersistentVolumeClaim of this namespace. Set either this field or url.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      endpoint:
+                        description: Address of an S3 server other than AWS, with https or http before it.
+                        maxLength: 512
+                        pattern: ^https?://[^@$? ]+$
+                        type: string
+                      instanceCredentials:
+                        default: false
+                        description: "Whether credentials may be requested from the cloud's metadata service. Default: false."
+                        type: boolean
+                      region:
+                        description: Region of an S3 bucket.
+                        maxLength: 64
+                        pattern: ^[A-Za-z0-9_-]+$
+                        type: string
+                      secretName:
+                        description: >-
+                          Secret whose keys are the environment variables of the provider, for example
+                          AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      serviceAccountName:
+                        description: >-
+                          ServiceAccount of the Pod, for a workload identity. The Pod gets no token for
+                          the API server.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      url:
+                        description: >-
+                          s3://BUCKET/PATH, gs://BUCKET/PATH or az://CONTAINER/PATH. Set either this
+                          field or claimName.
+                        maxLength: 512
+                        pattern: ^(s3|gs|az)://[A-Za-z0-9_.-]+(/[A-Za-z0-9_.=+-]+)*/?$
+                        type: string
+                    type: object
+                    x-kubernetes-validations:
+                    - message: destination needs exactly one of url and claimName
+                      rule: has(self.url) != has(self.claimName)
+                    - message: "destination.url needs credentials: set secretName, serviceAccountName or instanceCredentials"
+                      rule: "!has(self.url) || has(self.secretName) || has(self.serviceAccountName) || self.instanceCredentials"
+                    - message: "destination.endpoint has no TLS: use https, or set allowHttp"
+                      rule: "!has(self.endpoint) || !self.endpoint.startsWith('http:') || self.allowHttp"
+                  encryptTo:
+                    description: >-
+                      Public age keys. Each of their private keys can decrypt the snapshots. Without
+                      this field, they are not encrypted.
+                    items:
+                      maxLength: 128
+                      pattern: ^age1[a-z0-9]+$
+                      type: string
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  identitySecretName:
+                    description: "Secret whose key identity has a private age key, for verify: Load and for source.backup."
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  keep:
+                    default: 7
+                    description: "Number of snapshots to keep. Older ones are deleted after a new one is verified, but never those of an earlier RedisGroup with this name. Default: 7."
+                    format: int32
+                    maximum: 1000
+                    minimum: 1
+                    type: integer
+                  resources:
+                    description: "CPU and memory of a backup. Default: 256Mi of memory at most; with verify: Load, the resources of an instance."
+                    properties:
+                      limits:
+                        additionalProperties:
+                          anyOf:
+                          - type: integer
+                          - type: string
+                          maxLength: 32
+                          x-kubernetes-int-or-string: true
+                        description: Amounts that an instance cannot exceed.
+                        maxProperties: 16
+                        type: object
+                      requests:
+                        additionalProperties:
+                          anyOf:
+                          - type: integer
+                          - type: string
+                          maxLength: 32
+                          x-kubernetes-int-or-string: true
+                        description: Amounts that the scheduler reserves on the node.
+                        maxProperties: 16
+                        type: object
+                    type: object
+                  schedule:
+                    description: >-
+                      When backups are taken, as in a CronJob, for example "0 3 * * *". Without this
+                      field, only a RedisBackup takes one.
+                    maxLength: 128
+                    minLength: 1
+                    type: string
+                  suspend:
+                    default: false
+                    description: "While this is true, no scheduled backup starts. Default: false."
+                    type: boolean
+                  template:
+                    description: >-
+                      Any part of a Pod template. It is merged into that of the Jobs, whose container
+                      is named backup. They have the tolerations, the nodeSelector, the
+                      imagePullSecrets and the securityContext of the instances.
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                  timeZone:
+                    description: "Time zone of the schedule, for example Europe/Berlin. Default: that of the Kubernetes control plane."
+                    maxLength: 64
+                    minLength: 1
+                    type: string
+                  timeout:
+                    default: 1h
+                    description: "A backup that takes longer fails. Default: 1h."
+                    maxLength: 16
+                    pattern: ^[1-9][0-9]{0,4}(s|m|h)$
+                    type: string
+                  verify:
+                    default: Checksum
+                    description: "Checksum reads each snapshot back. Load also loads it into a server, which needs as much memory as an instance. Default: Checksum."
+                    enum:
+                    - Checksum
+                    - Load
+                    type: string
+                required:
+                - destination
+                type: object
+                x-kubernetes-validations:
+                - message: "backup.verify: Load must decrypt the snapshot: set identitySecretName, or use verify: Checksum"
+                  rule: >-
+                    self.verify != 'Load' || !has(self.encryptTo) || size(self.encryptTo) == 0 ||
+                    has(self.identitySecretName)
+                - message: "backup.schedule cannot contain a time zone: set backup.timeZone"
+                  rule: "!has(self.schedule) || !self.schedule.contains('TZ=')"
               config:
                 description: >-
                   Directives of redis.conf, in lower case. A value is a text, a number, a
@@ -325,9 +486,149 @@ spec:
                 type: object
               source:
                 description: >-
-                  Where the instances come from. Without this field, the operator creates new
-                  ones. The field cannot be added, changed or removed after creation.
+                  Where the first data or the instances come from. Without this field, the group
+                  starts empty. The field cannot be added, changed or removed after creation.
                 properties:
+                  address:
+                    description: >-
+                      Any running Redis or Valkey. The group replicates from it until the RedisGroup
+                      has the annotation vedette.dev/cutover.
+                    properties:
+                      caSecretName:
+                        description: Secret whose key ca.crt has the CA certificate of the server.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      host:
+                        description: Host name or IP address, without a port.
+                        maxLength: 253
+                        pattern: ^([A-Za-z0-9_.-]+|[0-9A-Fa-f]*:[0-9A-Fa-f]*:[0-9A-Fa-f:.]*)$
+                        type: string
+                      port:
+                        default: 6379
+                        description: "Port. Default: 6379."
+                        format: int32
+                        maximum: 65535
+                        minimum: 1
+                        type: integer
+                      secretName:
+                        description: >-
+                          Secret with the key password, and with the key username for another user than
+                          default. The user needs the rights +psync +replconf +ping. Without this field, the
+                          server has no password.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      tls:
+                        default: false
+                        description: "Whether to connect with TLS. It requires caSecretName and spec.tls. Default: false."
+                        type: boolean
+                    required:
+                    - host
+                    type: object
+                    x-kubernetes-validations:
+                    - message: "source.address.tls and caSecretName belong together: set both, or neither"
+                      rule: self.tls == has(self.caSecretName)
+                  backup:
+                    description: Name of a RedisBackup in this namespace. Its snapshot is restored.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  group:
+                    description: Name of a running RedisGroup in this namespace. Its data are copied once.
+                    maxLength: 40
+                    minLength: 1
+                    pattern: ^[a-z][a-z0-9-]*$
+                    type: string
+                  object:
+                    description: >-
+                      A snapshot in a store. It is restored. No RedisBackup is needed, so it may come
+                      from another namespace or another Kubernetes cluster.
+                    properties:
+                      destination:
+                        description: The store, as in backup.destination of the group that was backed up.
+                        properties:
+                          allowHttp:
+                            default: false
+                            description: "Whether the endpoint may be one without TLS. Default: false."
+                            type: boolean
+                          caSecretName:
+                            description: Secret whose key ca.crt has the CA certificate of the endpoint.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          claimName:
+                            description: A PersistentVolumeClaim of this namespace. Set either this field or url.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          endpoint:
+                            description: Address of an S3 server other than AWS, with https or http before it.
+                            maxLength: 512
+                            pattern: ^https?://[^@$? ]+$
+                            type: string
+                          instanceCredentials:
+                            default: false
+                            description: "Whether credentials may be requested from the cloud's metadata service. Default: false."
+                            type: boolean
+                          region:
+                            description: Region of an S3 bucket.
+                            maxLength: 64
+                            pattern: ^[A-Za-z0-9_-]+$
+                            type: string
+                          secretName:
+                            description: >-
+                              Secret whose keys are the environment variables of the provider, for example
+                              AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          serviceAccountName:
+                            description: >-
+                              ServiceAccount of the Pod, for a workload identity. The Pod gets no token for
+                              the API server.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          url:
+                            description: >-
+                              s3://BUCKET/PATH, gs://BUCKET/PATH or az://CONTAINER/PATH. Set either this
+                              field or claimName.
+                            maxLength: 512
+                            pattern: ^(s3|gs|az)://[A-Za-z0-9_.-]+(/[A-Za-z0-9_.=+-]+)*/?$
+                            type: string
+                        type: object
+                        x-kubernetes-validations:
+                        - message: destination needs exactly one of url and claimName
+                          rule: has(self.url) != has(self.claimName)
+                        - message: "destination.url needs credentials: set secretName, serviceAccountName or instanceCredentials"
+                          rule: "!has(self.url) || has(self.secretName) || has(self.serviceAccountName) || self.instanceCredentials"
+                        - message: "destination.endpoint has no TLS: use https, or set allowHttp"
+                          rule: "!has(self.endpoint) || !self.endpoint.startsWith('http:') || self.allowHttp"
+                      group:
+                        description: >-
+                          The group that was backed up, as NAMESPACE/NAME. NAME alone is a group of this
+                          namespace. /NAME is a group that 'vedette backup take' has stored directly at the
+                          destination.
+                        maxLength: 320
+                        pattern: ^([a-z0-9-]*/)?[A-Za-z0-9_][A-Za-z0-9_.:-]*$
+                        type: string
+                      identitySecretName:
+                        description: >-
+                          Secret whose key identity has the private age key. An encrypted snapshot needs
+                          it.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      name:
+                        description: "Name of the snapshot, such as 20270104T030000Z-7f3a. Default: the newest."
+                        maxLength: 64
+                        pattern: ^[0-9]{8}T[0-9A-Za-z.-]+$
+                        type: string
+                    required:
+                    - destination
+                    - group
+                    type: object
                   statefulSet:
                     description: >-
                       An existing StatefulSet in this namespace. Its Pods and volumes are adopted and
@@ -361,12 +662,12 @@ spec:
                     required:
                     - name
                     type: object
-                required:
-                - statefulSet
                 type: object
                 x-kubernetes-validations:
                 - message: source cannot be changed after creation; create a new RedisGroup instead
                   rule: self == oldSelf
+                - message: source needs exactly one of backup, object, group, address and statefulSet
+                  rule: "[has(self.backup), has(self.object), has(self.group), has(self.address), has(self.statefulSet)].exists_one(given, given)"
               storage:
                 description: "One volume for each instance. Without this field, data is held in memory only: an instance that restarts gets its data from another instance, and data is lost when all instances stop. The field cannot be added or removed after creation."
                 properties:
@@ -548,7 +849,7 @@ spec:
                 - name
                 type: object
               conditions:
-                description: "Available: the Service leads to a primary that accepts writes. Ready: the observed state matches the spec. Reconciling and Stalled: present only while Ready is not true. Spread: present only while the loss of one node would take all instances, or a majority of the vedettes. PasswordClean: present only while a password ends with a line feed."
+                description: "Available: the Service leads to a primary that accepts writes. Ready: the observed state matches the spec. Reconciling and Stalled: present only while Ready is not true. Spread: present only while the loss of one node would take all instances, or a majority of the vedettes. PasswordClean: present only while a password ends with a line feed. BackedUp: the last backup is stored and verified; present only with spec.backup. Restored: present once the data of spec.source have arrived."
                 items:
                   description: One condition, in the form of metav1.Condition.
                   properties:
@@ -624,6 +925,25 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              lastBackup:
+                description: The newest verified snapshot that this group has stored.
+                properties:
+                  bytes:
+                    description: Its size in the store.
+                    format: int64
+                    type: integer
+                  keys:
+                    description: Number of its keys.
+                    format: int64
+                    type: integer
+                  name:
+                    description: Name of the snapshot in the store.
+                    type: string
+                  time:
+                    description: The moment of its data.
+                    format: date-time
+                    type: string
+                type: object
               observedGeneration:
                 description: Value of metadata.generation that the status describes.
                 format: int64
@@ -658,6 +978,12 @@ spec:
           rule: self.metadata.name.matches('^[a-z][a-z0-9-]*$')
         - message: "metadata.name cannot be vedette or vedette-members: the Services of the fleet have these names"
           rule: "!(self.metadata.name in ['vedette', 'vedette-members'])"
+        - message: "source.group must name another RedisGroup: a group cannot be a clone of itself"
+          rule: "!has(self.spec.source) || !has(self.spec.source.group) || self.spec.source.group != self.metadata.name"
+        - message: >-
+            source.address.tls requires spec.tls until the cutover, because a server needs
+            a certificate of its own for any TLS connection
+          rule: "!has(self.spec.source) || !has(self.spec.source.address) || !self.spec.source.address.tls || has(self.spec.tls) || has(self.status) && has(self.status.conditions) && self.status.conditions.exists(one, one.type == 'Restored')"
     served: true
     storage: true
     subresources:

@@ -1,3 +1,5 @@
 {{- if .Values.definition }}
 {{ .Files.Get "definition/redisgroups.yaml" }}
+---
+{{ .Files.Get "definition/redisbackups.yaml" }}
 {{- end }}

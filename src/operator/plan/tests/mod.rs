@@ -3,12 +3,14 @@
 //!
 //! In the model the operator reaches all instances, and they accept all settings. The system tests cover the rest.
 
+mod backups;
 mod cluster;
 mod data;
 mod hazards;
 mod node;
 mod problems;
 mod server;
+mod sources;
 
 use proptest::prelude::*;
 use proptest::sample::Index;

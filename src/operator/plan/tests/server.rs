@@ -80,6 +80,7 @@ impl Server {
 
     pub(super) fn report(&self, is_primary: bool, is_linked: bool) -> Report {
         Report {
+            version: (7, 2),
             is_primary,
             is_linked: is_linked && !is_primary,
             offset: self.data,

@@ -53,6 +53,33 @@ fn bad_input_is_refused_with_a_sentence_that_says_what_to_do() {
     refused("a.b", json!({}), "cannot contain a dot");
     refused(&"x".repeat(41), json!({}), "at most 40 characters");
 
+    let claim = json!({"claimName": "store"});
+    for (backup, expected) in [
+        (json!({"destination": {}}), "exactly one of url and claimName"),
+        (json!({"destination": {"url": "s3://bucket"}}), "needs credentials"),
+        (json!({"destination": {"url": "s3://key:secret@bucket", "secretName": "a"}}), "destination.url"),
+        (
+            json!({"destination": {"url": "s3://b", "secretName": "a", "endpoint": "http://s3"}}),
+            "set allowHttp",
+        ),
+        (json!({"destination": claim, "verify": "Load", "encryptTo": ["age1a"]}), "set identitySecretName"),
+        (json!({"destination": claim, "schedule": "TZ=UTC 0 3 * * *"}), "set backup.timeZone"),
+        (json!({"destination": claim, "keep": 0}), "greater than or equal to 1"),
+    ] {
+        refused("bad", json!({"backup": backup}), expected);
+    }
+    for (source, expected) in [
+        (json!({}), "source needs exactly one of"),
+        (json!({"backup": "a", "group": "b"}), "source needs exactly one of"),
+        (json!({"group": "bad"}), "a clone of itself"),
+        (json!({"object": {"destination": claim, "group": "../a"}}), "source.object.group"),
+        (json!({"address": {"host": "old:6379"}}), "source.address.host"),
+        (json!({"address": {"host": "old", "tls": true}}), "set both, or neither"),
+        (json!({"address": {"host": "old", "tls": true, "caSecretName": "a"}}), "requires spec.tls"),
+    ] {
+        refused("bad", json!({"source": source}), expected);
+    }
+
     let source = |name: &str| json!({"source": {"statefulSet": {"name": name}}, "tls": {"secretName": "a"}});
     plane.admin().apply(group("taken", source("redis")));
     refused("taken", source("other"), "source cannot be changed after creation");

@@ -2,6 +2,7 @@
 //! run as real processes.
 
 mod adoption;
+mod backups;
 mod changes;
 mod complete;
 mod definition;
@@ -10,4 +11,5 @@ mod edits;
 mod losses;
 mod many;
 mod memory;
+mod moving;
 mod surroundings;

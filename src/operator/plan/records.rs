@@ -1,0 +1,109 @@
+//! The RedisBackups of a group: those by which the user requests a backup, and those that record a scheduled one.
+//!
+//! They come from a watch, and may be outdated. So each write names the version or the uid that it was decided for.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+use serde_json::Value;
+
+use super::jobs::{self, Outcome};
+use super::model::{Observed, Step, id};
+use super::status;
+use crate::kubernetes::ObjectId;
+use crate::operator::render::backups::{OF_JOB, RECORDED, job, job_name, record};
+use crate::operator::types::{
+    API_GROUP, BACKUP_KIND, BackupStatus, Phase, RedisBackup, RedisGroup, Stored, VERSION,
+};
+
+/// Number of failed scheduled backups whose records are kept.
+const KEPT_FAILURES: usize = 3;
+
+fn record_id(group: &RedisGroup, backup: &RedisBackup) -> ObjectId {
+    id(group, &format!("{API_GROUP}/{VERSION}"), BACKUP_KIND, backup.name())
+}
+
+fn is_scheduled(backup: &RedisBackup) -> bool {
+    backup.metadata.annotations.as_ref().is_some_and(|all| all.contains_key(OF_JOB))
+}
+
+/// The next writes. `template` is that of a new Job, or why none can start now.
+pub(super) fn steps(group: &RedisGroup, seen: &Observed, mut template: Result<&Value, String>) -> Vec<Step> {
+    let Ok(all) = &seen.backups.records else { return Vec::new() };
+    let mut own: Vec<&RedisBackup> =
+        all.iter().map(Arc::as_ref).filter(|one| one.spec.group == group.name()).collect();
+    own.sort_by_key(|backup| (&backup.metadata.creation_timestamp, backup.name()));
+    let mut steps = Vec::new();
+    for job in seen.backups.jobs.iter().filter(|job| jobs::annotation(job, RECORDED).is_none()) {
+        let name = jobs::name(job);
+        if own.iter().any(|backup| backup.name() == name) {
+            steps.push(Step::MarkRecorded(id(group, "batch/v1", "Job", name)));
+        } else if job.metadata.deletion_timestamp.is_none() {
+            steps.push(Step::Create(record(group, name)));
+        }
+    }
+    own.retain(|backup| backup.metadata.deletion_timestamp.is_none());
+    for backup in own.iter().filter(|backup| matches!(backup.status.phase, Phase::Pending | Phase::Running)) {
+        let name = job_name(backup);
+        let known = seen.backups.jobs.iter().find(|job| jobs::name(job) == name);
+        let (phase, message, snapshot) = match (known.map(|job| jobs::outcome(job, seen)), &template) {
+            (Some(Outcome::Running), _) => (Phase::Running, format!("See 'kubectl logs job/{name}'"), None),
+            (Some(Outcome::Stuck(why)), _) => (Phase::Running, format!("The Job can't start: {why}"), None),
+            (Some(Outcome::Failed(why)), _) => (Phase::Failed, format!("The Job has failed: {why}"), None),
+            (Some(Outcome::Complete(stored)), _) => {
+                (Phase::Complete, "The snapshot is stored and verified".to_owned(), Some(*stored))
+            }
+            (None, _) if is_scheduled(backup) || backup.status.phase == Phase::Running => {
+                (Phase::Failed, "The Job was deleted before its result was recorded".to_owned(), None)
+            }
+            (None, Err(why)) => (Phase::Pending, why.clone(), None),
+            (None, Ok(startable)) => {
+                steps.push(Step::Create(job(backup, startable)));
+                template = Err(format!("The Job '{name}' must end first"));
+                continue;
+            }
+        };
+        let holds = match phase {
+            Phase::Pending | Phase::Running => "Unknown",
+            Phase::Complete => "True",
+            Phase::Failed => "False",
+        };
+        let words = ["Complete", holds, &format!("{phase:?}"), &message];
+        let conditions =
+            vec![status::condition(&backup.metadata, &backup.status.conditions, seen.now, words)];
+        let job = (phase != Phase::Pending).then_some(name);
+        let new = BackupStatus { phase, message, job, snapshot, conditions };
+        if new != backup.status {
+            let version = backup.metadata.resource_version.clone();
+            steps.push(Step::SetResult(record_id(group, backup), version, Box::new(new)));
+        }
+    }
+    let failed =
+        own.iter().rev().filter(|backup| is_scheduled(backup) && backup.status.phase == Phase::Failed);
+    let gone = failed.skip(KEPT_FAILURES).copied().chain(pruned(&own));
+    steps.extend(
+        gone.filter_map(|backup| Some(Step::Delete(record_id(group, backup), backup.metadata.uid.clone()?))),
+    );
+    steps
+}
+
+/// The records whose snapshots the newest backup has deleted, or didn't find in its store.
+fn pruned<'b>(own: &[&'b RedisBackup]) -> Vec<&'b RedisBackup> {
+    let mut all: Vec<(&RedisBackup, &Stored)> =
+        own.iter().filter_map(|backup| Some((*backup, backup.status.snapshot.as_ref()?))).collect();
+    all.sort_by_key(|(_, stored)| Reverse(&stored.name));
+    let Some(&(_, newest)) = all.first() else { return Vec::new() };
+    all.retain(|(_, stored)| stored.destination.is_same_store(&newest.destination));
+    let (mut count, mut has_keys) = (0, false);
+    all.retain(|(_, stored)| {
+        let is_gone = Some(&stored.name) < newest.oldest.as_ref();
+        // The oldest snapshot may be one of an earlier group, which stays. So does the newest one that has keys.
+        if stored.owner != newest.owner {
+            return is_gone;
+        }
+        let is_last_with_keys = stored.keys > 0 && !std::mem::replace(&mut has_keys, true);
+        count += 1;
+        is_gone || count > newest.keep.max(1) && !is_last_with_keys
+    });
+    all.into_iter().map(|(backup, _)| backup).collect()
+}

@@ -1,0 +1,170 @@
+//! The CronJob and the Jobs that take backups, and the RedisBackup of a scheduled one.
+
+use serde_json::{Value, json};
+
+use super::merge::merge;
+use super::secrets::{BACKUP, BACKUP_USER};
+use super::store::{Task, named};
+use super::{MANAGED_BY, Wanted, digest, milliseconds, object};
+use crate::operator::settings::Settings;
+use crate::operator::types::{
+    API_GROUP, BACKUP_KIND, Backup, RedisBackup, RedisGroup, Stored, VERSION, Verify,
+};
+
+/// The label of Jobs and their Pods, with the group's name. They must not have the labels of the instances.
+pub(in crate::operator) const BACKUP_OF: &str = "vedette.dev/backup-of";
+/// The annotation of a Job with the fields of [`Stored`] that are known before it runs.
+pub(in crate::operator) const STORES: &str = "vedette.dev/stores";
+/// The annotation of a Job with the digest of its spec.
+pub(in crate::operator) const JOB_FOR: &str = "vedette.dev/job-for";
+/// The annotation of a Job that has got its RedisBackup, so that a deleted one isn't created again.
+pub(in crate::operator) const RECORDED: &str = "vedette.dev/recorded";
+/// The annotation of a RedisBackup that only records a Job of this name, and requests no backup.
+pub(in crate::operator) const OF_JOB: &str = "vedette.dev/job";
+/// The name of the container that takes the backup.
+pub(in crate::operator) const TAKE: &str = "backup";
+/// How long a Job may last beyond the timeout of its command, in seconds. Its Pod must be scheduled and get its images.
+const START_SECONDS: u64 = 600;
+/// How long a scheduled backup may start late, in seconds. Without a limit, a CronJob counts all runs that it missed.
+const LATE_SECONDS: u32 = 6 * 3600;
+/// How long the Job of a RedisBackup is kept for its log, in seconds.
+const KEPT_SECONDS: u32 = 24 * 3600;
+
+pub(in crate::operator) fn cron_job_name(group: &RedisGroup) -> String {
+    format!("{}-backup", group.name())
+}
+
+/// The name of the Job of a RedisBackup. It is always the same, so no backup is taken twice.
+pub(in crate::operator) fn job_name(backup: &RedisBackup) -> String {
+    let recorded = backup.metadata.annotations.as_ref().and_then(|all| all.get(OF_JOB));
+    recorded.cloned().unwrap_or_else(|| {
+        format!("{}-backup-{:.10}", backup.spec.group, digest(&json!(backup.metadata.uid)))
+    })
+}
+
+/// Metadata and spec of each Job. `instance` is the Pod template of the instances.
+pub(in crate::operator) fn job_template(
+    group: &RedisGroup,
+    backup: &Backup,
+    settings: &Settings,
+    instance: &Value,
+) -> Value {
+    let labels = json!({"app.kubernetes.io/name": "vedette-backup", (MANAGED_BY.0): MANAGED_BY.1, (BACKUP_OF): group.name()});
+    let mut template =
+        json!({"metadata": {"labels": labels}, "spec": pod(group, backup, settings, &instance["spec"])});
+    if let Some(own) = &backup.template {
+        merge(&mut template, own);
+    }
+    let spec = json!({
+        // The command tries three times. Another Pod helps if the first one was evicted.
+        "backoffLimit": 1,
+        "activeDeadlineSeconds": milliseconds(&backup.timeout) / 1000 + START_SECONDS,
+        "template": template,
+    });
+    let stores = Stored {
+        destination: backup.destination.clone(),
+        identity_secret_name: backup.identity_secret_name.clone(),
+        owner: group.uid().to_owned(),
+        keep: backup.keep,
+        ..Stored::default()
+    };
+    let annotations = json!({(STORES): json!(stores).to_string(), (JOB_FOR): digest(&spec)});
+    json!({"metadata": {"labels": labels, "annotations": annotations}, "spec": spec})
+}
+
+fn pod(group: &RedisGroup, backup: &Backup, settings: &Settings, instance: &Value) -> Value {
+    let mut task = Task::new(&["backup", "take", group.name()]);
+    task.use_store(&backup.destination, group.namespace(), false);
+    task.option("as", group.name());
+    // A group that is created again has another uid, so it never deletes what it was restored from.
+    task.option("owner", group.uid());
+    task.option("keep", backup.keep);
+    task.option("timeout", &backup.timeout);
+    for key in &backup.encrypt_to {
+        task.option("encrypt-to", key);
+    }
+    task.mount_secret("auth", &format!("{}-users", group.name()), &[BACKUP]);
+    task.use_instances(group, BACKUP_USER, &format!("/auth/{BACKUP}"));
+    task.use_identity(backup.needed_identity());
+    let mut pod =
+        json!({"restartPolicy": "Never", "automountServiceAccountToken": false, "enableServiceLinks": false});
+    for field in ["securityContext", "tolerations", "nodeSelector", "imagePullSecrets"] {
+        merge(&mut pod, &json!({field: instance[field]}));
+    }
+    let (image, resources) = match backup.verify {
+        Verify::Checksum => {
+            task.option("verify", "checksum");
+            let mut small =
+                json!({"requests": {"cpu": "10m", "memory": "64Mi"}, "limits": {"memory": "256Mi"}});
+            // A ResourceQuota for CPU limits needs one in each container.
+            merge(&mut small, &json!({"limits": {"cpu": group.spec.resources.limits.get("cpu")}}));
+            (json!(settings.vedette_image), small)
+        }
+        Verify::Load => {
+            task.option("verify", "load");
+            task.use_server(group, &["databases", "loadmodule"]);
+            let mut boot = named(&instance["initContainers"], "boot").clone();
+            // The instances may have an older program.
+            merge(&mut boot, &json!({"image": settings.vedette_image}));
+            merge(
+                &mut pod,
+                &json!({"initContainers": [boot], "volumes": [{"name": "vedette", "emptyDir": {}}]}),
+            );
+            let server = named(&instance["containers"], "redis");
+            (server["image"].clone(), server["resources"].clone())
+        }
+    };
+    let resources = backup.resources.as_ref().map_or(resources, |own| json!(own));
+    let (container, more) = task.finish(TAKE, &image, &resources);
+    merge(&mut pod, &more);
+    pod["containers"] = json!([container]);
+    pod
+}
+
+/// The CronJob. `None` without a schedule.
+pub(in crate::operator) fn cron_job(group: &RedisGroup, job: &Value, must_wait: bool) -> Option<Wanted> {
+    let backup = group.spec.backup.as_ref()?;
+    let mut spec = json!({
+        "schedule": backup.schedule.as_ref()?,
+        "suspend": backup.suspend || must_wait,
+        "concurrencyPolicy": "Forbid",
+        "startingDeadlineSeconds": LATE_SECONDS,
+        "successfulJobsHistoryLimit": 3,
+        "failedJobsHistoryLimit": 3,
+        "jobTemplate": job,
+    });
+    merge(&mut spec, &json!({"timeZone": backup.time_zone}));
+    Some(Wanted::applied(object(group, "batch/v1", "CronJob", "-backup", json!({"spec": spec}))))
+}
+
+/// The Job of a RedisBackup, with which it is deleted.
+pub(in crate::operator) fn job(backup: &RedisBackup, template: &Value) -> Value {
+    let owner = json!({
+        "apiVersion": format!("{API_GROUP}/{VERSION}"), "kind": BACKUP_KIND, "name": backup.name(), "uid": backup.metadata.uid,
+    });
+    let metadata = json!({
+        "name": job_name(backup),
+        "namespace": backup.metadata.namespace,
+        "annotations": {(RECORDED): "yes"},
+        "ownerReferences": [owner],
+    });
+    let spec = json!({"ttlSecondsAfterFinished": KEPT_SECONDS});
+    let mut job = json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": spec});
+    merge(&mut job, template);
+    job
+}
+
+/// The RedisBackup of a scheduled Job. It has no owner, because a restore needs it after the group is deleted.
+pub(in crate::operator) fn record(group: &RedisGroup, job: &str) -> Value {
+    json!({
+        "apiVersion": format!("{API_GROUP}/{VERSION}"),
+        "kind": BACKUP_KIND,
+        "metadata": {
+            "name": job,
+            "namespace": group.namespace(),
+            "labels": {(MANAGED_BY.0): MANAGED_BY.1, (BACKUP_OF): group.name()},
+            "annotations": {(OF_JOB): job},
+        },
+        "spec": {"group": group.name()},
+    })
+}

@@ -1,0 +1,57 @@
+//! The init container that fills the volume of a group's first instance.
+
+use serde_json::{Value, json};
+
+use super::merge::merge;
+use super::store::{Task, named};
+use crate::operator::settings::Settings;
+use crate::operator::types::{RedisGroup, SourceObject};
+
+/// The name of the container.
+pub(in crate::operator) const RESTORE: &str = "restore";
+
+/// Where the first instance gets its data.
+#[derive(Clone, Debug)]
+pub(in crate::operator) enum Origin<'a> {
+    Store(Box<SourceObject>),
+    Group(&'a RedisGroup),
+}
+
+/// The Pod template with the container. Only the first Pod is created from it, so no later one needs the origin.
+pub(super) fn template(group: &RedisGroup, settings: &Settings, origin: &Origin<'_>, usual: &Value) -> Value {
+    let mut task = match origin {
+        Origin::Store(object) => {
+            let (namespace, name) =
+                object.group.split_once('/').unwrap_or((group.namespace(), &object.group));
+            let mut task = Task::new(&["restore", name]);
+            task.use_store(&object.destination, namespace, true);
+            task.use_identity(object.identity_secret_name.as_ref());
+            if let Some(snapshot) = &object.name {
+                task.option("snapshot", snapshot);
+            }
+            task
+        }
+        Origin::Group(other) => {
+            let mut task = Task::new(&["restore", other.name(), "--live"]);
+            // All groups of a namespace have this user, with the same password.
+            task.use_instances(other, "vedette", "/auth/vedette");
+            task.option("timeout", "24h");
+            task
+        }
+    };
+    task.option("into", "/data");
+    // An init container runs again after a restart of its node.
+    task.words.push("--skip-if-data".to_owned());
+    task.use_server(group, &["databases", "loadmodule", "maxmemory"]);
+    let server = named(&usual["spec"]["containers"], "redis");
+    // Modules may be in volumes of the user.
+    let mounts = server["volumeMounts"].as_array().into_iter().flatten();
+    task.mounts.extend(mounts.filter(|mount| mount["name"] != "vedette").cloned());
+    let (mut container, mut pod) = task.finish(RESTORE, &server["image"], &server["resources"]);
+    container["securityContext"] = server["securityContext"].clone();
+    // An earlier group of this name may have left a template with a program that can't restore.
+    pod["initContainers"] = json!([{"name": "boot", "image": settings.vedette_image}, container]);
+    let mut template = usual.clone();
+    merge(&mut template, &json!({"spec": pod}));
+    template
+}
