@@ -204,10 +204,9 @@ fn failure(group: &RedisGroup, backup: &Backup, seen: &Observed) -> Option<(&'st
 
 /// Reason and message of the condition after the API server has refused a step.
 pub(super) fn refusal(step: &Step, why: &str) -> (&'static str, String) {
-    match step {
-        Step::Apply(_) => {
-            ("ScheduleRefused", format!("The API server refuses the CronJob: {why}. Correct spec.backup"))
-        }
-        _ => ("WriteRefused", format!("The API server refuses a write for a backup: {why}")),
+    if matches!(step, Step::Apply(_)) {
+        ("ScheduleRefused", format!("The API server refuses the CronJob: {why}. Correct spec.backup"))
+    } else {
+        ("WriteRefused", format!("The API server refuses a write for a backup: {why}"))
     }
 }

@@ -48,7 +48,7 @@ pub struct Backup {
     /// Public age keys. Each of their private keys can decrypt the snapshots. Without this field, they are not encrypted.
     #[cfg_attr(test, schemars(
         length(max = 16),
-        inner(length(max = 128), regex(pattern = "^age1[a-z0-9]+$")),
+        inner(length(max = 2048), regex(pattern = "^age1[a-z0-9]+$")),
         extend("x-kubernetes-list-type" = "atomic"),
     ))]
     #[serde(default)]

@@ -149,7 +149,7 @@ spec:
                       Public age keys. Each of their private keys can decrypt the snapshots. Without
                       this field, they are not encrypted.
                     items:
-                      maxLength: 128
+                      maxLength: 2048
                       pattern: ^age1[a-z0-9]+$
                       type: string
                     maxItems: 16
@@ -235,6 +235,8 @@ spec:
                   rule: >-
                     self.verify != 'Load' || !has(self.encryptTo) || size(self.encryptTo) == 0 ||
                     has(self.identitySecretName)
+                - message: backup.timeout can be at most 24h
+                  rule: duration(self.timeout) <= duration('24h')
                 - message: "backup.schedule cannot contain a time zone: set backup.timeZone"
                   rule: "!has(self.schedule) || !self.schedule.contains('TZ=')"
               config:

@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 
 use crate::k8s::manifests;
 use crate::k8s::site::{BACKUP_DEFINITION, NAMESPACE, Site};
-use crate::support::{eventually, holds_for, poll};
+use crate::support::poll::holds_for;
+use crate::support::{eventually, poll};
 
 const API: &str = "vedette.dev/v1alpha1";
 /// Longer than `cold-start-wait-milliseconds`, after which the fleet would promote an empty instance.
@@ -104,6 +105,7 @@ fn a_group_is_backed_up_restored_and_cloned() {
 
     a_schedule_works_without_the_definition_of_records(&site);
     old_snapshots_and_their_records_go(&site);
+    #[expect(deprecated, reason = "age-keygen makes this kind of key")]
     let key = age::x25519::Identity::generate();
     secret(&site, "key", &json!({"identity": age::secrecy::ExposeSecret::expose_secret(&key.to_string())}));
     let public = key.to_public().to_string();
