@@ -17,12 +17,18 @@ use tempfile::TempDir;
 #[derive(Debug)]
 pub(crate) struct Certs {
     dir: TempDir,
+    authority: &'static str,
 }
 
 impl Certs {
     /// Creates an authority, and one certificate for servers and clients.
     pub(crate) fn new() -> Self {
-        let certs = Self { dir: TempDir::with_prefix("vedette-certs").unwrap() };
+        Self::named("vedette test authority")
+    }
+
+    /// As [`Certs::new`]. OpenSSL can trust two such authorities at once only if their names differ.
+    pub(crate) fn named(authority: &'static str) -> Self {
+        let certs = Self { dir: TempDir::with_prefix("vedette-certs").unwrap(), authority };
         certs.issue();
         certs
     }
@@ -53,7 +59,7 @@ impl Certs {
         let dir = self.dir.path();
         let ca_key = KeyPair::generate().unwrap();
         let mut params = CertificateParams::new(vec!["vedette test authority".to_owned()]).unwrap();
-        params.distinguished_name.push(DnType::CommonName, "vedette test authority");
+        params.distinguished_name.push(DnType::CommonName, self.authority);
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let ca = params.self_signed(&ca_key).unwrap();
         let issuer = Issuer::new(params, ca_key);

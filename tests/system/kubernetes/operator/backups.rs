@@ -99,7 +99,7 @@ fn a_group_is_backed_up_restored_and_cloned() {
     let tls = json!({"secretName": "certificate", "clients": "Required"});
     site.apply("cache", with_debug(json!({"replicas": 2, "tls": tls}))).unwrap();
     site.wait_until_ready("cache");
-    set(&site, "cache", &["DEBUG", "POPULATE", "2000"]);
+    set(&site, "cache", &["EVAL", "for i = 1, 2000 do redis.call('SET', i, i) end", "0"]);
     set(&site, "cache", &["HSET", "hash", "field", "value"]);
     let (pods, data) = (site.pods("cache"), digest(&site, "cache"));
 

@@ -13,7 +13,7 @@ fn a_server_with_tls_and_a_user_moves_in_under_writes() {
     let site = Site::new(7);
     site.operator.kill_after_each_write();
     // It has another CA than the group.
-    let (place, certs, tls_port) = (site.client(), Certs::new(), Port::reserve());
+    let (place, certs, tls_port) = (site.client(), Certs::named("old"), Port::reserve());
     let file = |name: &str| certs.dir().join(name).display().to_string();
     let lines = vec![
         format!("tls-port {}", tls_port.number()),
