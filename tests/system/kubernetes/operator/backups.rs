@@ -153,6 +153,7 @@ fn a_schedule_works_without_the_definition_of_records(site: &Site) {
     );
     assert!(wait_for(site, "cache", "BackedUp", "ScheduleRefused").contains("spec.schedule"));
     site.wait_until_ready("cache");
+    // The first Job starts soon. A CronJob has at most one in each minute.
     change(site, "cache", &json!({"schedule": "@every 3s"}));
     assert!(wait_for(site, "cache", "BackedUp", "Verified").contains("can't list RedisBackups"));
     assert!(site.operator.log().contains("install the definitions"));
@@ -165,12 +166,13 @@ fn a_schedule_works_without_the_definition_of_records(site: &Site) {
 }
 
 fn old_snapshots_and_their_records_go(site: &Site) {
-    eventually("a record is deleted", || site.operator.log().contains("deleted the RedisBackup"));
+    eventually("the scheduled backup has its record", || {
+        site.list(API, "RedisBackup", "").iter().any(|one| one.data["status"]["phase"] == "Complete")
+    });
     change(site, "cache", &json!({"schedule": null}));
     eventually("the CronJob and its Jobs are gone", || {
         site.names("batch/v1", "CronJob").is_empty() && site.names("batch/v1", "Job").is_empty()
     });
-    // A Job may have been deleted between its snapshot and its report.
     for name in ["one", "two"] {
         assert_eq!(back_up(site, name, "cache")["phase"], "Complete");
     }
