@@ -58,7 +58,8 @@ pub(in crate::operator) fn job_template(
     let spec = json!({
         // The command tries three times. Another Pod helps if the first one was evicted.
         "backoffLimit": 1,
-        "activeDeadlineSeconds": milliseconds(&backup.timeout) / 1000 + START_SECONDS,
+        // The timeout is that of the transfer. The verification may take as long again.
+        "activeDeadlineSeconds": 2 * milliseconds(&backup.timeout) / 1000 + START_SECONDS,
         "template": template,
     });
     let stores = Stored {
