@@ -79,11 +79,15 @@ pub(super) fn steps(group: &RedisGroup, seen: &Observed, settings: &Settings) ->
         return Vec::new();
     }
     let template = template(group, seen, settings);
-    let is_loading = source::is_loading(group, seen);
+    // Its empty snapshot would be the newest in the store that it is restored from.
+    let lacks_data =
+        source::progress(group, seen).is_some_and(|progress| progress.stage != source::Stage::Done);
     let startable = template.as_ref().map_err(Clone::clone).and_then(|template| {
         if let Some(job) = seen.backups.running().next() {
             Err(format!("The Job '{}' must end first", jobs::name(job)))
-        } else if is_loading || data::primary(seen).is_none() {
+        } else if lacks_data {
+            Err(format!("The RedisGroup '{}' doesn't have the data of its source yet", group.name()))
+        } else if data::primary(seen).is_none() {
             Err(format!("The RedisGroup '{}' has no primary", group.name()))
         } else {
             Ok(template)
@@ -93,7 +97,7 @@ pub(super) fn steps(group: &RedisGroup, seen: &Observed, settings: &Settings) ->
     // A CronJob knows only its own Jobs. It makes up for the run that it misses while it is suspended.
     let is_foreign =
         |job: &Job| !job.metadata.owner_references.iter().flatten().any(|owner| owner.kind == "CronJob");
-    let must_wait = is_loading || group.spec.replicas == 0 || seen.backups.running().any(is_foreign);
+    let must_wait = lacks_data || group.spec.replicas == 0 || seen.backups.running().any(is_foreign);
     let known = seen.backups.cron_job.as_ref();
     if !is_name_taken(group, seen) {
         let has_schedule = group.spec.backup.as_ref().is_some_and(|backup| backup.schedule.is_some());

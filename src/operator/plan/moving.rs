@@ -11,8 +11,8 @@ use k8s_openapi::api::core::v1::Pod;
 use super::model::{Observed, Problem};
 use super::servers::{Command, Report};
 use super::{pods, source};
-use crate::operator::render::{self, AUTHORITY, SOURCE_CA};
-use crate::operator::types::{CUTOVER, RedisGroup, SourceAddress};
+use crate::operator::render::{self, AUTHORITY, MAXMEMORY, SOURCE_CA};
+use crate::operator::types::{ALLOW_EVICTION, CUTOVER, RedisGroup, SourceAddress};
 
 /// The directive without which no instance is promoted.
 pub(super) const PRIORITY: &str = "replica-priority";
@@ -46,12 +46,18 @@ const fn has_data(report: &Report) -> bool {
     !report.was_never_linked && !report.is_receiving && !report.is_loading
 }
 
+/// A replica ignores `maxmemory`. As the primary it would evict keys, or refuse writes.
+fn fits(group: &RedisGroup, report: &Report) -> bool {
+    let limit = report.setting(MAXMEMORY).and_then(|limit| limit.parse::<u64>().ok());
+    group.says_yes(ALLOW_EVICTION) || limit.is_none_or(|limit| limit == 0 || report.data_bytes <= limit)
+}
+
 /// Whether the first instance is to become the primary. Once it has a priority, the fleet may promote it at any moment,
 /// so removing the annotation no longer stops that.
 pub(super) fn cuts_over(group: &RedisGroup, seen: &Observed) -> bool {
     first(group, seen).is_some_and(|(_, report)| {
         let has_begun = report.setting(PRIORITY).is_some_and(|priority| priority != "0");
-        report.is_primary || has_data(report) && (has_begun || group.says_yes(CUTOVER))
+        report.is_primary || has_data(report) && (has_begun || group.says_yes(CUTOVER) && fits(group, report))
     })
 }
 
@@ -143,6 +149,14 @@ pub(super) fn problem(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
             "Synchronizing",
             format!("Pod '{pod}' receives the data of '{server}': about {megabytes} MiB so far"),
         )
+    } else if !fits(group, report) {
+        let message = format!(
+            "The data of '{server}' need about {} MiB, which is above the maxmemory of Pod '{pod}', so no cutover is \
+             possible. Raise the memory limit and delete that Pod. To let the server evict keys, run 'kubectl annotate \
+             redisgroup {name} {ALLOW_EVICTION}=yes'",
+            report.data_bytes >> 20
+        );
+        return Some(Problem::stalled("MemoryTooSmall", message));
     } else if report.is_linked {
         let linked = seen.servers.reports().filter(|(_, report)| report.is_linked).count();
         let message = format!(

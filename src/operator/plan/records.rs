@@ -94,16 +94,16 @@ fn pruned<'b>(own: &[&'b RedisBackup]) -> Vec<&'b RedisBackup> {
     all.sort_by_key(|(_, stored)| Reverse(&stored.name));
     let Some(&(_, newest)) = all.first() else { return Vec::new() };
     all.retain(|(_, stored)| stored.destination.is_same_store(&newest.destination));
-    let (mut count, mut has_keys) = (0, false);
+    // The oldest snapshot may be one of an earlier group, which stays. So does the largest after a loss of keys.
+    let of_owner = all.iter().map(|(_, stored)| *stored).filter(|stored| stored.owner == newest.owner);
+    let keep = usize::try_from(newest.keep.max(1)).unwrap_or(usize::MAX);
+    let most_keys = of_owner.clone().take(keep).map(|stored| stored.keys).max().unwrap_or(0);
+    let largest = of_owner.clone().max_by_key(|stored| (stored.keys, &stored.name));
+    let largest = largest.filter(|stored| stored.keys > most_keys.saturating_mul(2));
+    let kept: Vec<&String> = of_owner.take(keep).chain(largest).map(|stored| &stored.name).collect();
     all.retain(|(_, stored)| {
-        let is_gone = Some(&stored.name) < newest.oldest.as_ref();
-        // The oldest snapshot may be one of an earlier group, which stays. So does the newest one that has keys.
-        if stored.owner != newest.owner {
-            return is_gone;
-        }
-        let is_last_with_keys = stored.keys > 0 && !std::mem::replace(&mut has_keys, true);
-        count += 1;
-        is_gone || count > newest.keep.max(1) && !is_last_with_keys
+        Some(&stored.name) < newest.oldest.as_ref()
+            || stored.owner == newest.owner && !kept.contains(&&stored.name)
     });
     all.into_iter().map(|(backup, _)| backup).collect()
 }

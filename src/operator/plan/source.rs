@@ -66,11 +66,7 @@ pub(super) fn progress(group: &RedisGroup, seen: &Observed) -> Option<Progress> 
     let reported = || Some((Stage::Done, group.status.condition(RESTORED)?.message.clone()));
     let (stage, note) = match known.map(|known| (known.stage, known.note)).or_else(reported) {
         Some((Stage::Copying, note)) if has_second_copy(group, seen) => (Stage::Done, note),
-        Some((Stage::Copying, note))
-            if data::primary(seen).is_some() && !seen.pods.iter().any(|pod| is_first(group, pod)) =>
-        {
-            (Stage::Lost, note)
-        }
+        Some((Stage::Copying, note)) if has_no_copy(group, seen) => (Stage::Lost, note),
         Some(known) => known,
         None if !has_arrived(group, source, seen) => (Stage::Loading, String::new()),
         None => {
@@ -103,6 +99,16 @@ fn ignores_files(group: &RedisGroup, seen: &Observed) -> bool {
     let is_old =
         data::primary(seen).is_some_and(|primary| primary.version < (7, 0) && primary.used_databases == 0);
     is_old && data::wants_append_only(group)
+}
+
+/// It is decided before the fleet promotes an empty instance, if possible: then a client's write looks like the data.
+fn has_no_copy(group: &RedisGroup, seen: &Observed) -> bool {
+    let is_empty = |pod: &Pod| {
+        let report = seen.servers.report(pods::name(pod));
+        !pods::may_run(pod) || report.is_some_and(|report| report.used_databases == 0 && !report.is_loading)
+    };
+    !seen.pods.iter().any(|pod| is_first(group, pod))
+        && (data::primary(seen).is_some() || seen.pods.iter().all(is_empty))
 }
 
 fn has_second_copy(group: &RedisGroup, seen: &Observed) -> bool {
@@ -141,15 +147,17 @@ pub(super) fn check(group: &RedisGroup, seen: &Observed) -> Result<(), Problem> 
         return Ok(());
     }
     let has_begun = seen.set.as_ref().is_some_and(|set| objects::has_owner(&set.metadata, group));
-    let is_unused =
-        known.is_some_and(|known| known.stage == Stage::Loading) && !data::has_recorded_primary(seen);
+    // Even a group that never had a primary leaves files. Only those of the same source may count as restored.
+    let digest = group.data_source().map(|source| render::digest(&json!(source)));
+    let is_unused = known.is_some_and(|known| known.stage == Stage::Loading && Some(known.source) == digest)
+        && !data::has_recorded_primary(seen);
     let claims: Vec<&str> =
         seen.claims.iter().filter(|claim| volumes::is_kept(claim)).map(volumes::name).collect();
     if has_begun || is_unused {
         Ok(())
     } else if !claims.is_empty() {
         let message = format!(
-            "The volumes of an earlier RedisGroup with this name have data, and spec.source never overwrites data. Use \
+            "The volumes of an earlier RedisGroup with this name may have data, and spec.source never overwrites data. Use \
              another name, or delete those data by 'kubectl delete pvc {}'",
             claims.join(" ")
         );

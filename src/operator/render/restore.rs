@@ -42,7 +42,7 @@ pub(super) fn template(group: &RedisGroup, settings: &Settings, origin: &Origin<
     task.option("into", "/data");
     // An init container runs again after a restart of its node.
     task.words.push("--skip-if-data".to_owned());
-    task.use_server(group, &["databases", "loadmodule", "maxmemory"]);
+    task.use_server(group, &["databases", "loadmodule", "maxmemory", "appendonly"]);
     let server = named(&usual["spec"]["containers"], "redis");
     // Modules may be in volumes of the user.
     let mounts = server["volumeMounts"].as_array().into_iter().flatten();

@@ -133,6 +133,8 @@ impl Task {
         }
         let mut pod = json!({"volumes": self.volumes});
         if let Some(account) = self.account {
+            // The API server fills each of the two fields from the other. Only a field that was applied is removed later.
+            pod["serviceAccount"] = account.clone().into();
             pod["serviceAccountName"] = account.into();
         }
         (container, pod)

@@ -97,10 +97,27 @@ fn data_that_are_lost_before_their_first_copy_never_give_a_ready_group() {
     report(&mut seen, "cache-0").used_databases = 1;
     outcome(&group, &seen).steps.iter().for_each(|step| cluster.carry_out(step));
     cluster.run(Task::RemovePod(0));
+    cluster.edit("backup", json!({"schedule": "@daily", "destination": {"claimName": "store"}}));
     let mut cluster = started(cluster);
     cluster.run(Task::Promote(0));
     (1..3).for_each(|ordinal| cluster.run(Task::Replicate(ordinal)));
-    assert_eq!(cluster.plan().status.condition("Ready").unwrap().reason, "RestoreFailed");
+    // A client writes before the operator sees the new primary.
+    let (group, mut seen) = cluster.read();
+    report(&mut seen, "cache-0").used_databases = 1;
+    assert_eq!(condition(&group, &seen, "Ready").reason, "RestoreFailed");
+    let steps = format!("{:?}", outcome(&group, &seen).backup_steps);
+    assert!(steps.contains(r#""suspend": Bool(true)"#), "{steps}");
+}
+
+#[test]
+fn the_files_of_an_unfinished_group_do_not_stand_in_for_another_source() {
+    let mut cluster = started(from_store(true));
+    while reconcile(&mut cluster, usize::MAX) {}
+    cluster.create_again();
+    cluster.run(Task::RemovePod(0));
+    assert!(cluster.plan().status.condition("Stalled").is_none());
+    cluster.edit("source", json!({"object": {"destination": {"claimName": "store"}, "group": "other"}}));
+    assert_eq!(cluster.plan().status.condition("Stalled").unwrap().reason, "SourceUnsuitable");
 }
 
 #[test]
@@ -142,7 +159,12 @@ fn the_cutover_waits_for_the_first_synchronization_and_is_never_taken_back() {
     }
 
     let first = report(&mut seen, "cache-0");
-    (first.is_linked, first.is_receiving) = (true, false);
+    (first.is_linked, first.is_receiving, first.data_bytes) = (true, false, 9 << 30);
+    first.settings.insert("maxmemory".into(), (8_u64 << 30).to_string());
+    assert_eq!(condition(&group, &seen, "Stalled").reason, "MemoryTooSmall");
+    assert!(!lets_fleet_act(&group, &seen));
+
+    report(&mut seen, "cache-0").data_bytes = 0;
     assert_eq!(commands(&group, &seen, "cache-0")[0], Command::Follow("127.0.0.1".into(), "1".into()));
     assert_eq!(["cache-0", "cache-1"].map(|pod| priority(&group, &seen, pod)), [Some("100".into()), None]);
     assert!(lets_fleet_act(&group, &seen));

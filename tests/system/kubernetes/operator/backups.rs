@@ -199,7 +199,7 @@ fn a_group_that_is_created_again_keeps_what_it_was_restored_from(site: &Site, na
     let before = stored(site, "cache");
     site.delete("cache");
     site.delete_object(API, "RedisBackup", "good");
-    let destination = json!({"claimName": "store"});
+    let destination = json!({"claimName": "store", "serviceAccountName": "default"});
     let spec = |group: &str| {
         let object =
             json!({"destination": destination, "group": group, "name": name, "identitySecretName": "key"});
@@ -212,7 +212,11 @@ fn a_group_that_is_created_again_keeps_what_it_was_restored_from(site: &Site, na
     assert!(wait_for(site, "cache", "Stalled", "RestoreFailed").contains("misspelled"));
     site.delete("cache");
     site.apply("cache", spec("shop/cache")).unwrap();
+    assert!(wait_for(site, "cache", "Stalled", "SourceUnsuitable").contains("delete pvc data-cache-0"));
+    site.delete_object("v1", "PersistentVolumeClaim", "data-cache-0");
     site.wait_until_ready("cache");
+    let pod = &site.get("apps/v1", "StatefulSet", "cache")["spec"]["template"]["spec"];
+    assert!(pod["serviceAccountName"].is_null(), "the instances keep the account of the store: {pod}");
     assert_eq!(digest(site, "cache"), data);
     for name in ["three", "four"] {
         assert_eq!(back_up(site, name, "cache")["phase"], "Complete");
