@@ -193,6 +193,16 @@ impl Catalog {
     }
 }
 
+/// The snapshot with the most keys, if it has more than twice `keys`. Then the group may have lost its data since.
+pub(crate) fn much_larger<'a>(
+    snapshots: impl Iterator<Item = &'a Snapshot>,
+    keys: u64,
+) -> Option<&'a Snapshot> {
+    let larger =
+        snapshots.filter(|one| one.damage().is_none() && one.manifest.server.keys() > keys.saturating_mul(2));
+    larger.max_by_key(|one| (one.manifest.server.keys(), one.is_verified(), one.manifest.time))
+}
+
 /// Reads the documents among the objects that begin with one name.
 async fn examine(store: &Store, name: String, mut objects: Vec<(Kind, Object)>) -> Result<Found, Error> {
     objects.sort_by(|(kind, one), (other_kind, other)| (kind, &one.name).cmp(&(other_kind, &other.name)));

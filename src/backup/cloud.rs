@@ -253,7 +253,8 @@ fn shorten(text: &str) -> String {
     };
     let start = text.split(['<', '\n']).next().unwrap_or_default().trim_end_matches([':', ' ']);
     let parts: Vec<&str> = [Some(start), element("Code"), element("Message")].into_iter().flatten().collect();
-    parts.join(": ").chars().take(400).collect()
+    let quotes = ["&#34;", "&#39;", "&quot;", "&apos;"];
+    quotes.iter().fold(parts.join(": "), |text, quote| text.replace(quote, "'")).chars().take(400).collect()
 }
 
 #[cfg(test)]

@@ -20,6 +20,8 @@ use crate::types::explanation::{grouped, size};
 
 /// The values of one pipeline should have this size. The scratch server holds them in memory a second time.
 const BATCH_BYTES: usize = 4 << 20;
+/// No server refuses a smaller value for its size.
+const SMALLEST_LIMIT: usize = 1 << 20;
 const CORE_TYPES: [&str; 7] = ["none", "string", "list", "set", "zset", "hash", "stream"];
 
 /// What is copied, and where to.
@@ -68,6 +70,8 @@ pub(crate) struct Copier<'a> {
     /// The databases with selected keys.
     databases: Vec<u32>,
     libraries: Vec<Bytes>,
+    /// The size of the largest value in the present pipeline.
+    largest: usize,
     pub(crate) plan: Plan,
 }
 
@@ -115,6 +119,7 @@ impl<'a> Copier<'a> {
             before,
             databases: Vec::new(),
             libraries: Vec::new(),
+            largest: 0,
             plan,
         };
         copy.check_format().await?;
@@ -135,7 +140,7 @@ impl<'a> Copier<'a> {
         match reply.as_str() {
             text if text.contains("payload version") => Err(Error::Failed(format!(
                 "{} runs {theirs}, and can't read the values of the scratch server, {own}; name a program of its \
-                 version in --server",
+                 version in --server. If the snapshot is from a newer server, the primary must be upgraded first",
                 self.to.name
             ))),
             // A user may have rights only for the keys that are to be copied.
@@ -240,13 +245,11 @@ impl<'a> Copier<'a> {
         let Some(length) = self.from.wire.length().await.map_err(|error| self.from.broken(&error))? else {
             return Ok(None);
         };
+        self.largest = self.largest.max(length);
         match self.to.wire.relay(words, &mut self.from.wire, length).await {
             Ok(()) => Ok(Some(length)),
             Err(Side::Reading(error)) => Err(self.from.broken(&error)),
-            Err(Side::Writing(error)) => Err(self
-                .to
-                .broken(&error)
-                .map(|text| format!("{text} (at a value of {})", size(length as u64)))),
+            Err(Side::Writing(error)) => Err(self.to.broken(&error)),
         }
     }
 
@@ -285,7 +288,7 @@ impl<'a> Copier<'a> {
         let result = copy.await;
         // A later snapshot may be one of the half restored group.
         let (keys, name) = (grouped(copied.keys), &self.snapshot);
-        let advice = format!("{keys} keys were copied; repeat the command with --snapshot {name}");
+        let advice = format!("at least {keys} keys were copied; repeat the command with --snapshot {name}");
         result.map_err(|error| error.map(|text| format!("{text}; {advice}")))
     }
 
@@ -348,8 +351,18 @@ impl<'a> Copier<'a> {
         Ok(())
     }
 
-    /// One pipeline. No value is held as a whole. Returns the size of the values.
+    /// As [`Self::pipeline`]. A server closes the connection if a value is too large, and doesn't say why.
     async fn copy_keys(&mut self, keys: &[Bytes], copied: &mut Copied) -> Result<usize, Error> {
+        self.largest = 0;
+        self.pipeline(keys, copied).await.map_err(|error| {
+            let limits = "raise the primary's proto-max-bulk-len and client-query-buffer-limit above that";
+            let hint = format!("; a value has {}: if this repeats, {limits}", size(self.largest as u64));
+            error.map(|text| if self.largest >= SMALLEST_LIMIT { text + &hint } else { text })
+        })
+    }
+
+    /// One pipeline. No value is held as a whole. Returns the size of the values.
+    async fn pipeline(&mut self, keys: &[Bytes], copied: &mut Copied) -> Result<usize, Error> {
         // An older server tells only the time that is left. It runs on this machine's clock.
         let (command, since): (&[u8], u64) =
             if self.is_before_7 { (b"PTTL", super::millis(super::now())) } else { (b"PEXPIRETIME", 0) };

@@ -61,15 +61,27 @@ impl From<NoInfo> for Error {
 
 /// The error for a request that a server has refused or not answered.
 pub(super) fn explain(server: &str, command: &str, error: &client::Error) -> Error {
-    match error {
-        client::Error::Silent(error) => Error::NoAnswer(format!("{server} doesn't answer: {error}")),
-        client::Error::Refused(text) => {
-            let is_login =
-                ["NOAUTH", "WRONGPASS", "NOPERM", "the TLS"].iter().any(|word| text.starts_with(word));
-            let text = format!("{server} refuses {command}: {text}");
-            if is_login { Error::NoAnswer(text) } else { Error::Failed(text) }
-        }
+    let text = error.to_string();
+    let hints = [
+        ("CertificateRequired", "--cert and --key name a client certificate"),
+        ("reset by peer", "if it uses TLS, add --cacert"),
+        (
+            "the TLS handshake",
+            "check --cacert; --tls node or --tls vedettes limits TLS to one kind of server",
+        ),
+        ("NOAUTH", "give the password in --node-pass-file, --sentinel-pass-file or REDISCLI_AUTH"),
+    ];
+    let hint = hints
+        .iter()
+        .find(|(sign, _)| text.contains(sign))
+        .map(|(_, hint)| format!(" ({hint})"))
+        .unwrap_or_default();
+    if matches!(error, client::Error::Silent(_)) || text.starts_with("the TLS") {
+        return Error::NoAnswer(format!("{server} doesn't answer: {text}{hint}"));
     }
+    let is_login = ["NOAUTH", "WRONGPASS", "NOPERM"].iter().any(|word| text.starts_with(word));
+    let text = format!("{server} refuses {command}: {text}{hint}");
+    if is_login { Error::NoAnswer(text) } else { Error::Failed(text) }
 }
 
 /// One daemon: a vedette or a Sentinel.
@@ -123,6 +135,15 @@ impl Fleet {
         })
     }
 
+    /// Whether the daemon lists this node in the group.
+    pub(crate) async fn has_node(&self, group: &str, node: &Address) -> bool {
+        let nodes = Nodes::OfGroup(self.clone(), group.to_owned());
+        let replicas = self.ask("REPLICAS", group).await;
+        let listed =
+            replicas.iter().flat_map(|reply| reply.elements().unwrap_or_default()).filter_map(address);
+        listed.chain(nodes.primary().await).any(|member| member == *node)
+    }
+
     /// Sends a report to all daemons of the group. A Sentinel doesn't know the command, which is no error.
     pub(crate) async fn report(&self, group: &str, report: &str, progress: &dyn Progress) {
         let others = self.ask("SENTINELS", group).await;
@@ -145,7 +166,9 @@ impl Fleet {
 fn members(reply: &Reply) -> Vec<Address> {
     let up = reply.elements().unwrap_or_default().iter();
     let up = up.filter(|member| !member.field("flags").is_some_and(|flags| flags.contains("s_down")));
-    let address =
-        |member: &Reply| Some((member.field("ip")?.to_owned(), member.field("port")?.parse().ok()?));
     up.filter_map(address).take(MOST_MEMBERS).collect()
+}
+
+fn address(member: &Reply) -> Option<Address> {
+    Some((member.field("ip")?.to_owned(), member.field("port")?.parse().ok()?))
 }

@@ -50,11 +50,30 @@ impl Folder {
             }
             let folder = Self { path: path.to_owned(), handle };
             folder.undo()?;
-            Ok(folder.data_file()?.map_or(Opened::Empty(folder), Opened::HasData))
+            match (folder.data_file()?, folder.server()) {
+                (Some(file), _) => Ok(Opened::HasData(file)),
+                (None, Some(pid)) => Err(io::Error::other(format!(
+                    "a server runs in it (process {pid}), and would overwrite the restored data; stop it first"
+                ))),
+                (None, None) => Ok(Opened::Empty(folder)),
+            }
         };
         open().map_err(|error: io::Error| {
             Error::Failed(format!("failed to use the folder {}: {error}", path.display()))
         })
+    }
+
+    /// The process of a server whose `dir` is this folder. Only root sees those of other users.
+    fn server(&self) -> Option<String> {
+        let id = |folder: fs::Metadata| (folder.dev(), folder.ino());
+        let own = self.handle.metadata().map(id).ok()?;
+        let is_server = |process: &fs::DirEntry| {
+            let line = fs::read(process.path().join("cmdline")).unwrap_or_default();
+            let program = line.split(|byte| b"\0 ".contains(byte)).next().unwrap_or_default();
+            program.ends_with(b"-server")
+                && fs::metadata(process.path().join("cwd")).is_ok_and(|cwd| id(cwd) == own)
+        };
+        fs::read_dir("/proc").ok()?.flatten().find(is_server)?.file_name().into_string().ok()
     }
 
     fn data_file(&self) -> io::Result<Option<String>> {

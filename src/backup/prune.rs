@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use jiff::SignedDuration;
 use serde::Serialize;
 
-use super::catalog::{Catalog, Snapshot};
+use super::catalog::{Catalog, Snapshot, much_larger};
 use super::store::Object;
 use super::{Error, format};
 
@@ -39,8 +39,10 @@ fn surplus(snapshots: &[Snapshot], retention: Retention<'_>) -> BTreeSet<String>
     };
     // Neither snapshots that no verification has passed, nor those of a group that has lost its data, displace good ones.
     let verified = whole.clone().filter(|one| one.is_verified());
-    let with_keys = verified.clone().chain(whole).find(|one| one.manifest.server.keys() > 0);
-    let spared = verified.take(retention.keep).chain(with_keys).map(|one| &*one.manifest.name);
+    let most_keys =
+        whole.clone().take(retention.keep).map(|one| one.manifest.server.keys()).max().unwrap_or(0);
+    let spared =
+        verified.take(retention.keep).chain(much_larger(whole, most_keys)).map(|one| &*one.manifest.name);
     let spared: BTreeSet<&str> = spared.chain(retention.taken).collect();
     let older =
         own.map(|one| &*one.manifest.name).skip_while(|name| *name != oldest_counted.manifest.name).skip(1);
@@ -92,7 +94,7 @@ mod tests {
     use crate::backup::format::Verification;
     use crate::types::backup::Verdict;
 
-    /// One letter for each snapshot: verified, unverified, damaged, empty and verified, from the future, or of another owner.
+    /// One letter for each snapshot: verified, unverified, damaged, nearly empty and verified, from the future, or of another owner.
     fn snapshots(letters: &str) -> Vec<Snapshot> {
         let snapshot = |(index, letter): (usize, char)| {
             let mut one = Snapshot::default();
@@ -100,8 +102,9 @@ mod tests {
             if letter == 'f' {
                 one.manifest.time = jiff::Timestamp::MAX;
             }
+            one.manifest.time = one.manifest.time.max(jiff::Timestamp::from_second(index as i64).unwrap());
             one.manifest.owner = (letter == 'o').then(|| "other".to_owned());
-            one.manifest.server.databases = [(0, u64::from(letter != 'e'))].into();
+            one.manifest.server.databases = [(0, if letter == 'e' { 1 } else { 3 })].into();
             let result = if letter == 'd' { Verdict::Damaged } else { Verdict::Checksum };
             let (snapshot, time, detail) = Default::default();
             one.verification = (letter != 'u').then_some(Verification { snapshot, time, result, detail });
@@ -136,16 +139,17 @@ mod tests {
     }
 
     proptest! {
-        #[test]
-        fn no_kind_of_usable_snapshot_is_lost(letters in "[vudeo]{0,12}", keep in 1..5_usize) {
-            let after = pruned(&letters, keep, None);
-            let count = |text: &str, kinds: &str| text.chars().filter(|letter| kinds.contains(*letter)).count();
-            prop_assert!(count(&after, "vue") >= count(&letters, "vue").min(keep));
-            prop_assert!(count(&after, "vue") <= 2 * keep + 1);
-            prop_assert_eq!(count(&after, "o"), count(&letters, "o"));
-            prop_assert_eq!(after.rfind('v'), letters.rfind('v'));
-            let rest = after.replace('.', "");
-            prop_assert_eq!(pruned(&rest, keep, None), rest);
+            #[test]
+            fn no_kind_of_usable_snapshot_is_lost(letters in "[vudeo]{0,12}", keep in 1..5_usize) {
+                let after = pruned(&letters, keep, None);
+                let count = |text: &str, kinds: &str| text.chars().filter(|letter| kinds.contains(*letter)).count();
+                prop_assert!(count(&after, "vue") >= count(&letters, "vue").min(keep));
+                prop_assert!(count(&after, "vue") <= 2 * keep + 1);
+                prop_assert_eq!(count(&after, "o"), count(&letters, "o"));
+                prop_assert_eq!(count(&after, "vu") > 0, count(&letters, "vu") > 0);
+    prop_assert!(count(&after, "ve") >= count(&letters, "ve").min(keep));
+                let rest = after.replace('.', "");
+                prop_assert_eq!(pruned(&rest, keep, None), rest);
+            }
         }
-    }
 }

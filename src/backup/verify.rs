@@ -47,7 +47,13 @@ async fn examine(
     if let Some(loader) = loader {
         let scratch = loader.load(store, snapshot, None, screen).await?;
         let server = scratch.node.server();
-        let detail = format!("{} has loaded {} keys", server.program(), grouped(server.keys()));
+        let keys = server.keys();
+        let detail = format!(
+            "{} has loaded {} key{}",
+            server.program(),
+            grouped(keys),
+            if keys == 1 { "" } else { "s" }
+        );
         return Ok(match scratch.expired() {
             0 => (Verdict::Loaded, detail),
             expired => (Verdict::Loaded, format!("{detail}; {} more have expired", grouped(expired))),

@@ -43,7 +43,7 @@ pub(super) enum BackupCommand {
     Verify(Box<VerifyArgs>),
     /// Delete all but the newest snapshots
     ///
-    /// As many verified snapshots always stay, and so does the newest one that has keys.
+    /// As many verified snapshots always stay, and so does the largest one while the group has less than half its keys.
     Prune(PruneArgs),
     /// Run a scratch server that ends with its parent
     #[command(hide = true)]
@@ -177,7 +177,8 @@ pub struct RestoreArgs {
 /// Where a new snapshot comes from.
 #[derive(Args, Clone, Debug)]
 pub(super) struct SourceArgs {
-    /// Take the snapshot from this server, and ask no daemon for one.
+    /// Take the snapshot from this server, and ask no daemon for one. The daemon in --at gets the result only
+    /// if it lists this address in the group.
     #[arg(long, value_name = "HOST:PORT", value_parser = address)]
     pub(super) node: Option<Address>,
     /// Fail rather than take the snapshot from the primary.

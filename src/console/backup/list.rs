@@ -49,7 +49,13 @@ pub(super) async fn list(args: &ListArgs, terminal: &mut Terminal) -> Result<Exi
     match args.store.output {
         Output::Json => terminal.json(&groups)?,
         Output::Text if groups.is_empty() => {
-            terminal.paragraph("", &format!("{} has no backups.", store.place()))?;
+            terminal.paragraph(
+                "",
+                &format!(
+                    "{} has no folder of a group. The store is the place above these folders.",
+                    store.place()
+                ),
+            )?;
         }
         Output::Text => {
             for (index, group) in groups.iter().enumerate() {

@@ -8,7 +8,7 @@ use super::args::RestoreArgs;
 use super::counted;
 use super::session::Session;
 use crate::backup;
-use crate::backup::catalog::{Catalog, Snapshot};
+use crate::backup::catalog::{Catalog, Snapshot, much_larger};
 use crate::backup::copy::{Copied, Copier, Plan, Request};
 use crate::backup::fleet::Nodes;
 use crate::backup::format::Manifest;
@@ -43,6 +43,17 @@ async fn chosen(args: &RestoreArgs, session: &mut Session<'_>) -> Result<(Catalo
     let catalog = session.catalog().await?;
     let index = catalog.choose(args.snapshot.as_deref())?;
     session.describe(&catalog, index);
+    let keys = catalog.snapshots[index].manifest.server.keys();
+    if let Some(larger) =
+        much_larger(catalog.snapshots[..index].iter(), keys).filter(|_| args.snapshot.is_none())
+    {
+        let (name, more) = (&larger.manifest.name, grouped(larger.manifest.server.keys()));
+        let text = format!(
+            "The newest snapshot has only {}. An older one has {more}: --snapshot {name}",
+            counted(keys, "key")
+        );
+        session.screen.note(&text);
+    }
     Ok((catalog, index))
 }
 
@@ -56,7 +67,7 @@ async fn into_folder(args: &RestoreArgs, path: &Path, session: &mut Session<'_>)
         }
         Opened::HasData(file) => {
             return Err(Failure::Refused(format!(
-                "{place} has data already ({file}): move it away, or name another folder"
+                "{place} has data already ({file}): stop its server and move the data away, or name another folder"
             )));
         }
     };
@@ -79,7 +90,7 @@ async fn into_folder(args: &RestoreArgs, path: &Path, session: &mut Session<'_>)
         if needed > 16 { format!(" It needs 'databases {needed}' or more.") } else { String::new() };
     let old = if server.is_before_7() { " Before Redis 7.0, start it with 'appendonly no'." } else { "" };
     session.sentences.push(format!(
-        "Restored {what} into {place}: about {}, {}. Start {} or later with this folder as its 'dir', and with the default file names.{databases}{old}",
+        "Restored {what} into {place}. It had about {} when it was taken, in {}. Start {} or later with this folder as its 'dir', and with the default file names.{databases}{old}",
         counted(server.keys(), "key"),
         size(manifest.rdb_bytes),
         server.program(),
@@ -142,7 +153,7 @@ async fn into_server(
     let functions =
         if functions > 0 { format!(" Libraries of functions: {functions}.") } else { String::new() };
     session.sentences.push(format!(
-        "Copied {}. {} existed already, and {} have expired since.{functions}",
+        "Copied {}. Existed already: {}. Expired since: {}.{functions}",
         counted(keys, "key"),
         grouped(existed),
         grouped(expired)

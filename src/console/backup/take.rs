@@ -23,7 +23,12 @@ pub(super) async fn take(args: &TakeArgs, terminal: &mut Terminal) -> Result<Exi
 
 async fn take_and_prune(args: &TakeArgs, session: &mut Session<'_>) -> Result<(), Failure> {
     let fleet = args.common.fleet()?;
-    session.fleet = (args.source.node.is_none() || args.common.names_daemon()).then(|| fleet.clone());
+    // The snapshot of another server must not be shown as the group's backup.
+    let is_of_group = match &args.source.node {
+        Some(node) => args.common.names_daemon() && fleet.has_node(&args.group, node).await,
+        None => true,
+    };
+    session.fleet = is_of_group.then(|| fleet.clone());
     if args.keep.is_some() && args.verify == Depth::None {
         return Err(Failure::Usage(
             "--keep deletes snapshots, so the new one must be verified: remove --verify none".to_owned(),

@@ -131,3 +131,22 @@ fn a_server_that_would_not_read_the_restored_files_is_refused() {
     site.refuses_restore(&format!("--server {} -- --dbfilename other.rdb", server_of_this_test()))
         .says("dump.rdb");
 }
+
+#[test]
+fn the_folder_of_a_running_server_is_refused() {
+    let (site, node) = (Site::new(), filled());
+    site.take(&node, "");
+    std::fs::create_dir(site.path("refused")).unwrap();
+    let _running = site.serve("refused", "redis-server", &[]);
+    site.run(&format!("restore {NAME} --into refused")).exits(1).says("stop it first");
+    assert!(!site.path("refused/dump.rdb").exists());
+}
+
+#[test]
+fn a_value_above_the_limit_of_the_primary_names_that_limit() {
+    let (site, program) = (Site::new(), server_of_this_test());
+    let (node, target) = (server(program, &[]), server(program, &["proto-max-bulk-len 1mb"]));
+    node.call(&["EVAL", "for i = 1, 80000 do redis.call('SADD', 'large', redis.sha1hex(i)) end", "0"]);
+    site.take(&node, "");
+    site.run(&format!("{} --yes", restore_into(&target))).exits(1).says("proto-max-bulk-len");
+}

@@ -106,3 +106,14 @@ fn what_root_writes_belongs_to_the_owner_of_the_store() {
         assert_eq!(fs::metadata(&path).unwrap().uid(), 1, "{path:?}");
     }
 }
+
+#[test]
+fn backups_of_an_emptied_group_do_not_displace_the_last_good_one() {
+    let (site, node) = (Site::new(), filled());
+    let good = site.take(&node, "");
+    node.call(&["FLUSHALL"]);
+    node.call(&["SET", "heartbeat", "1"]);
+    let [_, newest] = [(); 2].map(|()| site.take(&node, "--keep 1"));
+    site.run(&format!("restore {NAME} --into data")).ok().says(&format!("--snapshot {good}"));
+    assert_eq!(site.names(), [good, newest]);
+}

@@ -113,3 +113,11 @@ fn no_sentinel_lists_the_connection_and_sigterm_leaves_nothing() {
     assert_eq!(site.objects(), NOTHING);
     wait_until_released(primary);
 }
+
+#[test]
+fn the_snapshot_of_another_server_is_not_shown_as_the_backup_of_the_group() {
+    let (site, group, other) = (Site::new(), group(Program::subject(), 1), super::data::filled());
+    let [own, foreign] = [&group.nodes[0], &other].map(|node| site.take(node, &at(&group)));
+    let status = site.shell(&format!("$VEDETTE status {NAME} {} --output json || true", at(&group)));
+    status.says(&own).hides(&foreign);
+}
