@@ -1,7 +1,7 @@
 //! Brings a snapshot into a folder, or into a scratch server.
 
 use std::io::{Read, Write as _};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::catalog::{Catalog, Snapshot};
@@ -53,9 +53,10 @@ impl Loader {
         let snapshot = &catalog.snapshots[index];
         let manifest = &snapshot.manifest;
         self.check_key(manifest)?;
-        self.check_server(&manifest.rdb_magic, &manifest.server, screen).await?;
-        self.unpack(&catalog.store, snapshot, folder.create(Some(manifest.rdb_bytes))?, screen).await?;
-        publish(folder, screen)
+        let doubtful = self.check_server(&manifest.rdb_magic, &manifest.server).await?;
+        let output =
+            self.unpack(&catalog.store, snapshot, folder.create(Some(manifest.rdb_bytes))?, screen).await?;
+        self.publish(folder, output, doubtful, &manifest.server, screen).await
     }
 
     /// Writes the files for a new server from a running group. The manifest describes what was received.
@@ -72,14 +73,55 @@ impl Loader {
                 let copied = codec::copy(reader, &mut output, u64::MAX, &*screen);
                 let copied = copied
                     .map_err(|error| Error::from_io(error, |error| Error::Failed(error.to_string())))?;
-                copied.map_err(codec::wrong_from_server)
+                copied.map(|rdb| (rdb, output)).map_err(codec::wrong_from_server)
             });
-            let Rdb { magic: rdb_magic, bytes: rdb_bytes } = copied.await?;
-            Ok(Manifest { time, replication_id, offset, rdb_magic, rdb_bytes, server, ..Manifest::default() })
+            let (Rdb { magic: rdb_magic, bytes: rdb_bytes }, output) = copied.await?;
+            Ok((
+                Manifest {
+                    time,
+                    replication_id,
+                    offset,
+                    rdb_magic,
+                    rdb_bytes,
+                    server,
+                    ..Manifest::default()
+                },
+                output,
+            ))
         };
-        let received: Manifest = source.receive(&**screen, consume).await?;
-        self.check_server(&received.rdb_magic, &received.server, screen).await?;
-        publish(folder, screen).map(|()| received)
+        let (received, output): (Manifest, Output) = source.receive(&**screen, consume).await?;
+        let doubtful = self.check_server(&received.rdb_magic, &received.server).await?;
+        self.publish(folder, output, doubtful, &received.server, screen).await.map(|()| received)
+    }
+
+    /// Gives the complete file its names. A `doubtful` program must load it first.
+    async fn publish(
+        &self,
+        folder: Folder,
+        output: Output,
+        doubtful: Option<PathBuf>,
+        origin: &Server,
+        screen: &Screen,
+    ) -> Result<(), Error> {
+        if let Some(program) = doubtful {
+            scratch::check_memory(origin)?;
+            self.start(&program, output, origin, screen).await?;
+        }
+        screen.begin("Writing to the disk", Work::Wait);
+        folder.publish()
+    }
+
+    async fn start(
+        &self,
+        program: &Path,
+        rdb: Output,
+        origin: &Server,
+        screen: &Screen,
+    ) -> Result<Scratch, Error> {
+        screen.begin("Loading", Work::Wait);
+        let started =
+            self.program.start(program, rdb.file, origin.databases_needed(), &["--maxmemory", "0"]).await;
+        started.map_err(|error| error.map(|text| text + &module_hint(origin)))
     }
 
     /// Starts a scratch server with the snapshot. `product` is the preferred kind; by default that of the snapshot.
@@ -95,12 +137,8 @@ impl Loader {
         let (program, _) = self.choose(rdb_magic, server, product.unwrap_or(&server.product)).await?;
         scratch::check_memory(server)?;
         let output = self.unpack(store, snapshot, nameless_file(*rdb_bytes)?, screen).await?;
-        screen.begin("Loading", Work::Wait);
-        let started =
-            self.program.start(&program, output.file, server.databases_needed(), &["--maxmemory", "0"]).await;
-        started.map_err(|error| {
-            error.map(|text| format!("snapshot {name} wasn't loaded: {text}{}", module_hint(server)))
-        })
+        let started = self.start(&program, output, server, screen).await;
+        started.map_err(|error| error.map(|text| format!("snapshot {name} wasn't loaded: {text}")))
     }
 
     fn check_key(&self, manifest: &Manifest) -> Result<(), Error> {
@@ -138,12 +176,13 @@ impl Loader {
         )))
     }
 
-    /// If the user has named the new server, checks that it has what the snapshot needs.
-    async fn check_server(&self, magic: &str, origin: &Server, screen: &Screen) -> Result<(), Error> {
+    /// If the user has named the new server, checks that it has what the snapshot needs. Returns its program if it lacks
+    /// a module: only loading shows whether the data use that.
+    async fn check_server(&self, magic: &str, origin: &Server) -> Result<Option<PathBuf>, Error> {
         if self.program.given.is_none() {
-            return Ok(());
+            return Ok(None);
         }
-        let (_, mut empty) = self.choose(magic, origin, &origin.product).await?;
+        let (program, mut empty) = self.choose(magic, origin, &origin.product).await?;
         let old = empty.node.server().is_before_7().then_some(("appendonly", "no"));
         for (directive, needed) in folder::NAMES.into_iter().chain(old) {
             let given = self.program.arguments.windows(2).rfind(|pair| pair[0] == *format!("--{directive}"));
@@ -168,18 +207,8 @@ impl Loader {
             )));
         }
         let present = empty.node.server().modules;
-        for module in origin.modules.iter().filter(|module| !present.contains(module)) {
-            screen.note(&format!(
-                "The new server lacks the module {module}. It won't start if the snapshot has its data."
-            ));
-        }
-        Ok(())
+        Ok(origin.modules.iter().any(|module| !present.contains(module)).then_some(program))
     }
-}
-
-fn publish(folder: Folder, screen: &Screen) -> Result<(), Error> {
-    screen.begin("Writing to the disk", Work::Wait);
-    folder.publish()
 }
 
 fn module_hint(origin: &Server) -> String {

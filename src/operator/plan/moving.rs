@@ -20,6 +20,9 @@ pub(super) const PRIORITY: &str = "replica-priority";
 const CA_FILE: &str = "tls-ca-cert-file";
 /// The directives whose values are needed.
 pub(super) const DIRECTIVES: [&str; 2] = [PRIORITY, CA_FILE];
+const DUAL_CHANNEL: &str = "dual-channel-replication-enabled";
+/// A server sends up to this many bytes before a snapshot.
+const KEEP_ALIVE_BYTES: u64 = 1000;
 /// Where an instance without a role replicates from, as after `vedette boot`.
 const CLOSED_PORT: (&str, i32) = ("127.0.0.1", 1);
 
@@ -44,6 +47,13 @@ fn first<'s>(group: &RedisGroup, seen: &'s Observed) -> Option<(&'s Pod, &'s Rep
 
 const fn has_data(report: &Report) -> bool {
     !report.was_never_linked && !report.is_receiving && !report.is_loading
+}
+
+/// Whether it has received a snapshot in vain. It would request one after the other, and the server forks for each.
+fn has_failed(group: &RedisGroup, report: &Report) -> bool {
+    // With that directive, INFO doesn't show a transfer.
+    let is_idle = !report.is_receiving && !report.is_loading && !group.spec.config.contains_key(DUAL_CHANNEL);
+    report.was_never_linked && is_idle && report.replicated_bytes > KEEP_ALIVE_BYTES
 }
 
 /// A replica ignores `maxmemory`. As the primary it would evict keys, or refuse writes.
@@ -114,7 +124,7 @@ pub(super) fn adjust(
         let linked = first(group, seen).filter(|(_, first)| first.is_linked && !cuts_over(group, seen));
         linked
             .and_then(|(first, _)| follow(first.status.as_ref()?.pod_ip.as_ref()?, group.spec.port().into()))
-    } else if check(group, seen).is_ok() {
+    } else if check(group, seen).is_ok() && !has_failed(group, report) {
         let login = |key| render::text(seen.secret(group, address.secret_name.as_ref()?)?, key);
         set("masteruser", &login("username").unwrap_or_default());
         set("masterauth", &login("password").unwrap_or_default());
@@ -143,6 +153,14 @@ pub(super) fn problem(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
              logs vedette-0'"
         );
         ("WaitingForPrimary", message)
+    } else if has_failed(group, report) {
+        let message = format!(
+            "Pod '{pod}' has received data of '{server}' but hasn't loaded them, so its synchronization is stopped. If \
+             'kubectl logs {pod} -c redis' says that {} can't handle the RDB format or a module, set spec.image to the \
+             server's image. Otherwise delete the Pod to try again",
+            report.product
+        );
+        return Some(Problem::stalled("RestoreFailed", message));
     } else if report.is_receiving || report.is_loading {
         let megabytes = report.received_bytes.max(report.data_bytes) >> 20;
         (

@@ -27,6 +27,14 @@ fn is_scheduled(backup: &RedisBackup) -> bool {
     backup.metadata.annotations.as_ref().is_some_and(|all| all.contains_key(OF_JOB))
 }
 
+/// Whether it has waited for an earlier group of this name. It must not get the data of this one.
+fn is_of_earlier_group(group: &RedisGroup, backup: &RedisBackup) -> bool {
+    let since = backup.status.conditions.first().and_then(|first| first.last_transition_time.parse().ok());
+    since
+        .zip(group.metadata.creation_timestamp.as_ref())
+        .is_some_and(|(since, created): (jiff::Timestamp, _)| since < created.0)
+}
+
 /// The next writes. `template` is that of a new Job, or why none can start now.
 pub(super) fn steps(group: &RedisGroup, seen: &Observed, mut template: Result<&Value, String>) -> Vec<Step> {
     let Ok(all) = &seen.backups.records else { return Vec::new() };
@@ -55,6 +63,9 @@ pub(super) fn steps(group: &RedisGroup, seen: &Observed, mut template: Result<&V
             }
             (None, _) if is_scheduled(backup) || backup.status.phase == Phase::Running => {
                 (Phase::Failed, "The Job was deleted before its result was recorded".to_owned(), None)
+            }
+            (None, _) if is_of_earlier_group(group, backup) => {
+                (Phase::Failed, "Its RedisGroup was deleted before the backup began".to_owned(), None)
             }
             (None, Err(why)) => (Phase::Pending, why.clone(), None),
             (None, Ok(startable)) => {

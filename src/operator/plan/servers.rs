@@ -49,6 +49,8 @@ pub(in crate::operator) struct Report {
     pub(super) is_receiving: bool,
     /// The bytes of it that have arrived.
     pub(super) received_bytes: u64,
+    /// All bytes that it has received from primaries since its start.
+    pub(super) replicated_bytes: u64,
     pub(super) is_loading: bool,
     /// Bytes of the replication stream that it has.
     pub(super) offset: u64,
@@ -98,6 +100,7 @@ impl Report {
             followed: (word("master_host"), word("master_port")),
             is_receiving: info.synchronizes,
             received_bytes: number("master_sync_read_bytes"),
+            replicated_bytes: number("total_net_repl_input_bytes"),
             is_loading: info.loading || info.async_loading,
             offset: info.offset(),
             lags: online.filter_map(|replica| Some((replica.host.to_owned(), replica.lag?))).collect(),

@@ -125,7 +125,10 @@ fn has_second_copy(group: &RedisGroup, seen: &Observed) -> bool {
 fn note(source: &Source, seen: &Observed) -> String {
     let now = passwords::written(seen.now);
     if let Some(address) = &source.address {
-        return format!("The group replicated from '{}' until {now}", moving::name(address));
+        return format!(
+            "The group has the writes of '{}' until its link last ended. The cutover was at {now}",
+            moving::name(address)
+        );
     }
     let report = seen.pods.iter().find_map(|pod| jobs::report(jobs::container(pod, RESTORE)?));
     match (&source.group, report.and_then(|report| report.snapshot)) {

@@ -131,7 +131,7 @@ fn the_type_of_a_module_needs_that_module() {
     assert!(!node.call(&["DATATYPE.SET", "special", "7", "seven"]).is_error());
     site.take(&node, "");
     site.run(&format!("backup verify {NAME} --load --server {REDIS}")).exits(1).says("module");
-    site.run(&format!("restore {NAME} --into data --server {REDIS}")).ok().says("lacks the module");
+    site.refuses_restore(&format!("--server {REDIS}")).says("--loadmodule");
     let plain = server(REDIS, &[]);
     let line = format!("restore {NAME} --into-node {} --yes --server {REDIS} -- --{module}", address(&plain));
     site.run(&line).exits(1).says("module");
@@ -143,4 +143,8 @@ fn the_type_of_a_module_needs_that_module() {
     ))
     .ok();
     assert_eq!(target.call(&["DATATYPE.GET", "special"]).texts(), ["7", "seven"]);
+
+    node.call(&["DEL", "special"]);
+    site.take(&node, "");
+    site.run(&format!("restore {NAME} --into data --server {REDIS}")).ok();
 }

@@ -126,6 +126,21 @@ fn each_request_gets_one_job_after_the_other() {
 }
 
 #[test]
+fn a_backup_that_waited_for_a_deleted_group_is_not_taken_of_the_next_one() {
+    for (since, is_taken) in [("2027-01-01T00:00:00Z", false), ("2027-01-02T00:00:00Z", true)] {
+        let (mut group, mut seen, _) = scheduled();
+        group.metadata.creation_timestamp = typed(&json!("2027-01-02T00:00:00Z"));
+        let waits = json!({
+            "type": "Complete", "status": "Unknown", "reason": "Pending", "message": "", "lastTransitionTime": since,
+            "observedGeneration": 1,
+        });
+        add_record(&mut seen, "before-upgrade", &json!({"phase": "Pending", "conditions": [waits]}));
+        let steps = outcome(&group, &seen).backup_steps;
+        assert_eq!(steps.iter().any(|step| matches!(step, Step::Create(_))), is_taken, "{steps:?}");
+    }
+}
+
+#[test]
 fn only_the_records_of_pruned_snapshots_go() {
     let (group, mut seen, _) = scheduled();
     for (name, owner, claim) in [

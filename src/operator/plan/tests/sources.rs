@@ -177,3 +177,17 @@ fn the_cutover_waits_for_the_first_synchronization_and_is_never_taken_back() {
     report(&mut seen, "cache-0").is_primary = true;
     assert_eq!(followed(&group, &seen, "cache-0"), None);
 }
+
+#[test]
+fn a_snapshot_that_was_not_loaded_is_not_requested_again() {
+    let mut cluster = Cluster::new(false);
+    cluster.edit("source", json!({"address": {"host": "old"}}));
+    let (group, mut seen) = started(cluster).read();
+    for (is_receiving, expected) in [(true, None), (false, Some("127.0.0.1:1"))] {
+        let first = report(&mut seen, "cache-0");
+        (first.was_never_linked, first.is_receiving, first.replicated_bytes) = (true, is_receiving, 40_000);
+        first.followed = ("old".into(), "6379".into());
+        assert_eq!(followed(&group, &seen, "cache-0").as_deref(), expected);
+    }
+    assert!(condition(&group, &seen, "Stalled").message.contains("spec.image"));
+}
