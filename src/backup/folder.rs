@@ -5,8 +5,13 @@
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
+use std::num::NonZeroU64;
 use std::os::unix::fs::{MetadataExt as _, chown};
 use std::path::{Path, PathBuf};
+use std::sync::mpsc::{self, SyncSender};
+use std::thread;
+
+use rustix::fs::{Advice, fadvise};
 
 use super::Error;
 use crate::types::explanation::size;
@@ -19,6 +24,8 @@ const AOF_MANIFEST: &str = "appendonly.aof.manifest";
 const STAGE: &str = ".vedette-restore";
 /// A file in the stage: they are complete, and are being moved.
 const COMPLETE: &str = "complete";
+/// So many bytes are sent to the disk at a time.
+const EARLY_BYTES: u64 = 4 << 20;
 
 /// The directives that name a server's files, with the names that are written.
 pub(super) const NAMES: [(&str, &str); 3] =
@@ -117,7 +124,8 @@ impl Folder {
             fs::create_dir(&stage)?;
             File::create_new(stage.join(DUMP))
         };
-        Output::new(create().map_err(|error| self.failed(&error))?, &self.path, bytes)
+        let output = Output::new(create().map_err(|error| self.failed(&error))?, &self.path, bytes)?;
+        Ok(Output { to_disk: write_early(&output.file).ok(), ..output })
     }
 
     /// Gives the complete file its names. Blocks.
@@ -165,10 +173,27 @@ impl Drop for Folder {
     }
 }
 
+/// Starts a thread that sends the file to the disk while it grows, so that little is left for the final sync. That sync
+/// reports all errors.
+fn write_early(file: &File) -> io::Result<SyncSender<u64>> {
+    let (file, (sender, sizes)) = (file.try_clone()?, mpsc::sync_channel(1));
+    thread::Builder::new().spawn(move || {
+        sizes.iter().fold(0, |start, end: u64| {
+            // Linux begins to write such pages, and keeps them in its cache.
+            let _ = fadvise(&file, start, NonZeroU64::new(end - start), Advice::DontNeed);
+            end
+        })
+    })?;
+    Ok(sender)
+}
+
 /// A file whose errors hold an [`Error`] with its folder.
 pub(super) struct Output {
     pub(super) file: File,
     folder: PathBuf,
+    written: u64,
+    /// Takes the size of the file now and then. `None` if the file needn't reach the disk.
+    to_disk: Option<SyncSender<u64>>,
 }
 
 impl Output {
@@ -183,7 +208,7 @@ impl Output {
                 folder.display(),
                 size(free)
             ))),
-            Some(_) | None => Ok(Self { file, folder: folder.to_owned() }),
+            Some(_) | None => Ok(Self { file, folder: folder.to_owned(), written: 0, to_disk: None }),
         }
     }
 }
@@ -192,7 +217,16 @@ impl Write for Output {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let failed =
             |error| Error::Failed(format!("failed to write into {}: {error}", self.folder.display()));
-        Ok(self.file.write(bytes).map_err(failed)?)
+        let count = self.file.write(bytes).map_err(failed)?;
+        let before = self.written;
+        self.written += count as u64;
+        if let Some(to_disk) =
+            self.to_disk.as_ref().filter(|_| self.written / EARLY_BYTES > before / EARLY_BYTES)
+        {
+            // If the thread is busy, the next size includes these bytes.
+            let _ = to_disk.try_send(self.written);
+        }
+        Ok(count)
     }
 
     fn flush(&mut self) -> io::Result<()> {
