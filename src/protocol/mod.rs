@@ -1,5 +1,7 @@
 //! The protocol between Redis servers and their clients, without IO.
 
+#[cfg(feature = "daemon")]
+pub(crate) mod cluster;
 pub mod commands;
 pub mod glob;
 pub mod hello;
