@@ -1,17 +1,16 @@
 //! What a node of a Redis Cluster knows about all nodes: its reply to CLUSTER NODES, and its file `nodes.conf`.
 
+mod error;
 mod slots;
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeMap;
-use std::fmt;
 
-pub(crate) use slots::Slots;
+pub(crate) use error::Error;
 use slots::parse_slot;
+pub(crate) use slots::{SLOTS, Slots};
 
-/// Number of hash slots.
-pub(crate) const SLOTS: u16 = 16384;
 /// Most nodes that are read from one text.
 const MAX_NODES: usize = 16384;
 
@@ -19,32 +18,6 @@ const MAX_NODES: usize = 16384;
 pub(crate) fn slot_of(key: &[u8]) -> u16 {
     redis_protocol::redis_keyslot(key)
 }
-
-/// A part of a text is not what it should be.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Error {
-    /// From 1.
-    line: Option<usize>,
-    value: String,
-    expected: &'static str,
-}
-
-impl Error {
-    fn new(value: &str, expected: &'static str) -> Self {
-        Self { line: None, value: value.chars().take(100).collect(), expected }
-    }
-}
-
-impl fmt::Display for Error {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some(line) = self.line {
-            write!(formatter, "line {line}: ")?;
-        }
-        write!(formatter, "'{}' is not {}", self.value.escape_debug(), self.expected)
-    }
-}
-
-impl std::error::Error for Error {}
 
 /// One node, as the node that wrote the text sees it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -163,7 +136,7 @@ impl Nodes {
                 MAX_NODES => Err(Error::new(line, "one of the first 16384 nodes")),
                 _ => Node::parse(line),
             };
-            nodes.push(node.map_err(|error| Error { line: Some(index + 1), ..error })?);
+            nodes.push(node.map_err(|error| error.in_line(index + 1))?);
         }
         Ok(Self(nodes))
     }

@@ -3,8 +3,10 @@
 use std::fmt;
 use std::str::FromStr;
 
-use super::{Error, SLOTS};
+use super::error::Error;
 
+/// Number of hash slots.
+pub(crate) const SLOTS: u16 = 16384;
 const WORDS: usize = SLOTS as usize / 64;
 
 /// A set of slots. Its text is a list of ranges, such as `0-5460,6000`. Numbers from [`SLOTS`] on are never members.
