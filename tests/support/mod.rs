@@ -11,6 +11,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stderr)]
 #![allow(clippy::disallowed_methods, clippy::wildcard_enum_match_arm)]
 
+pub(crate) mod cluster;
 pub(crate) mod documents;
 pub(crate) mod events;
 pub(crate) mod external;
@@ -30,6 +31,7 @@ pub(crate) mod stores;
 pub(crate) mod tls;
 pub(crate) mod writer;
 
+pub(crate) use cluster::Cluster;
 pub(crate) use documents::printed;
 pub(crate) use events::Events;
 pub(crate) use external::{external, newest};
