@@ -4,7 +4,7 @@ use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
-use clap::{CommandFactory as _, Parser, Subcommand};
+use clap::{Arg, ArgAction, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 use crate::agent::{BootArgs, LeaveArgs, ReadyArgs};
 use crate::config::{Sources, grammar};
@@ -13,6 +13,8 @@ use crate::demo::DemoArgs;
 use crate::init::InitArgs;
 use crate::operator::OperatorArgs;
 use crate::protocol::identity::Identity;
+
+const CLUSTER: &str = "cluster";
 
 /// What the command line requests.
 #[derive(Debug)]
@@ -93,6 +95,10 @@ pub enum Tool {
     /// sync or was in sync before. A new replica is ready after its first synchronization, or if the vedettes
     /// know no working primary that it could copy data from. Exit status: 0 if the node is ready; 1 if not,
     /// with the reason on standard error.
+    #[command(arg = cluster_flag(
+        "The data node belongs to a Redis Cluster. A primary is ready if it has slots and knows an owner for all \
+         slots, and a replica after its first synchronization. No vedette is asked"
+    ))]
     Ready(Box<ReadyArgs>),
     /// Move the primary's role to a replica before this data node stops
     ///
@@ -101,6 +107,10 @@ pub enum Tool {
     /// primary. --within sets the longest wait; after 30 seconds it continues only while a replica
     /// synchronizes. Exit status: 0 if the node isn't the primary, or if the node or the vedettes don't
     /// answer; 1 if it is still the primary at the end, or if a password, certificate or group name is wrong.
+    #[command(arg = cluster_flag(
+        "The data node belongs to a Redis Cluster. A primary sends its best replica CLUSTER FAILOVER. No vedette is \
+         asked"
+    ))]
     Leave(Box<LeaveArgs>),
     /// Run a highly available Redis or Valkey on Kubernetes for each RedisGroup
     ///
@@ -123,6 +133,27 @@ pub enum Tool {
         #[arg(value_enum)]
         shell: clap_complete::Shell,
     },
+    /// `vedette ready --cluster`.
+    #[command(skip)]
+    ReadyInCluster(Box<ReadyArgs>),
+    /// `vedette leave --cluster`.
+    #[command(skip)]
+    LeaveCluster(Box<LeaveArgs>),
+}
+
+/// `--cluster` is no field of the arguments: a new field would break programs that construct them.
+fn cluster_flag(help: &'static str) -> Arg {
+    Arg::new(CLUSTER).long(CLUSTER).action(ArgAction::SetTrue).help(help)
+}
+
+fn parse_tool(args: &[OsString]) -> Result<Option<Tool>, clap::Error> {
+    let matches = Cli::command().try_get_matches_from(args)?;
+    let in_cluster = || matches.subcommand().is_some_and(|(_, options)| options.get_flag(CLUSTER));
+    Ok(match Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut Cli::command()))?.tool {
+        Some(Tool::Ready(args)) if in_cluster() => Some(Tool::ReadyInCluster(args)),
+        Some(Tool::Leave(args)) if in_cluster() => Some(Tool::LeaveCluster(args)),
+        tool => tool,
+    })
 }
 
 impl Tool {
@@ -160,9 +191,9 @@ pub fn parse(args: &[OsString], identity: Option<&OsStr>) -> Invocation {
             return refuse(&format!("{first} is an option of redis-server, and this is a Sentinel"));
         }
         tool if has_tools(&name) && (Tool::NAMES.contains(&tool) || console::has_command(tool)) => {
-            return match Cli::try_parse_from(args) {
-                Ok(Cli { tool: Some(tool), .. }) => Invocation::Tool(tool),
-                Ok(_) => refuse("no command is given"),
+            return match parse_tool(args) {
+                Ok(Some(tool)) => Invocation::Tool(tool),
+                Ok(None) => refuse("no command is given"),
                 Err(error) => {
                     Invocation::Print { text: error.render().to_string(), error: error.use_stderr() }
                 }

@@ -106,6 +106,14 @@ fn run_tool(tool: &Tool) -> ExitCode {
             Ok(outcome) => return fail("leave", &anyhow::anyhow!("{outcome}")),
             Err(error) => return fail("leave", &error.into()),
         },
+        Tool::ReadyInCluster(args) => match agent::ready_in_cluster(args) {
+            Ok(line) => text = format!("{line}\n").into_bytes(),
+            Err(line) => return fail("ready", &anyhow::anyhow!(line)),
+        },
+        Tool::LeaveCluster(args) => match agent::leave_cluster(args) {
+            Ok(line) => text = format!("{line}\n").into_bytes(),
+            Err(line) => return fail("leave", &anyhow::anyhow!(line)),
+        },
         Tool::Operator(args) => {
             if let Err(error) = operator::run(args) {
                 return fail("operator", &error.into());

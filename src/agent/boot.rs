@@ -15,6 +15,7 @@ use std::process::Command;
 use clap::{Args, Subcommand};
 use thiserror::Error;
 
+use super::cluster::{self, ClusterBootArgs};
 use super::modules;
 
 /// Path of this program while it runs.
@@ -48,6 +49,12 @@ pub enum BootCommand {
         #[arg(value_name = "SERVER", required = true, allow_hyphen_values = true, trailing_var_arg = true)]
         server: Vec<OsString>,
     },
+    /// Start a node of a Redis Cluster, also if it and the other nodes have new addresses
+    ///
+    /// For the command of the data node's container. It writes the current addresses into nodes.conf, and the
+    /// server replaces this process. A primary that has lost its data starts only after a replica has taken its
+    /// slots, or if no replica has data.
+    Cluster(Box<ClusterBootArgs>),
 }
 
 /// Why the shared folder could not be filled, or the server could not be started.
@@ -71,6 +78,9 @@ pub enum Error {
     /// The server could not be started.
     #[error("'{0}' could not be started")]
     Exec(String, #[source] io::Error),
+    /// The node of a Redis Cluster was not started.
+    #[error("{0}")]
+    Cluster(String),
 }
 
 /// Fills the shared folder and returns a message for the user. With a subcommand, the server replaces this
@@ -81,6 +91,9 @@ pub enum Error {
 pub fn boot(args: &BootArgs) -> Result<String, Error> {
     match &args.command {
         None => prepare(&args.into, Path::new(SELF)),
+        Some(BootCommand::Cluster(args)) => {
+            cluster::boot(args).map(|()| String::new()).map_err(|error| Error::Cluster(format!("{error:#}")))
+        }
         Some(BootCommand::Exec { server }) => {
             let mut command = without_role(server)?;
             // An entry point script before the server's name loads the modules itself.
@@ -151,7 +164,7 @@ fn without_role(command: &[OsString]) -> Result<Vec<OsString>, Error> {
     Ok([start, before, &role].concat().into_iter().chain(last.cloned()).collect())
 }
 
-fn is_server(word: &OsStr) -> bool {
+pub(super) fn is_server(word: &OsStr) -> bool {
     Path::new(word).file_name().is_some_and(|name| name.to_string_lossy().ends_with("-server"))
 }
 

@@ -144,7 +144,7 @@ pub fn leave(args: &LeaveArgs) -> io::Result<Outcome> {
 
 /// After a full synchronization a server writes its append-only file anew. It drops a SIGTERM that arrives meanwhile,
 /// and the kubelet sends no second one: the Pod would stay for its whole grace period.
-async fn wait_until_stoppable(node: &mut Client, end: Instant, log: &mut Log) {
+pub(super) async fn wait_until_stoppable(node: &mut Client, end: Instant, log: &mut Log) {
     let sync_end = Instant::now() + SYNC_TIMEOUT;
     let mut is_logged = false;
     while Instant::now() < end
@@ -165,22 +165,22 @@ async fn wait_until_stoppable(node: &mut Client, end: Instant, log: &mut Log) {
 }
 
 /// The file that `--log` names. Errors are ignored: the switchover matters more than the log.
-struct Log(Option<File>);
+pub(super) struct Log(Option<File>);
 
 impl Log {
-    fn open(args: &LeaveArgs) -> Self {
+    pub(super) fn open(args: &LeaveArgs) -> Self {
         let open = |path| File::options().append(true).create(true).open(path).ok();
         Self(args.log.as_ref().and_then(open))
     }
 
-    fn line(&mut self, text: &str) {
+    pub(super) fn line(&mut self, text: &str) {
         if let Some(file) = &mut self.0 {
             let _ = file.write_all(format!("vedette leave: {text}\n").as_bytes());
         }
     }
 
     /// Also writes the line to standard output.
-    fn print(&mut self, text: &str) {
+    pub(super) fn print(&mut self, text: &str) {
         let _ = writeln!(io::stdout().lock(), "{text}");
         self.line(text);
     }

@@ -5,6 +5,7 @@
 //! daemon, no library of the image.
 
 mod boot;
+mod cluster;
 mod leave;
 pub(crate) mod modules;
 pub(crate) mod options;
@@ -13,6 +14,7 @@ mod ready;
 use std::io;
 
 pub use self::boot::{BootArgs, BootCommand, boot};
+pub use self::cluster::{ClusterBootArgs, leave_cluster, ready_in_cluster};
 pub use self::leave::{LeaveArgs, leave};
 pub use self::ready::{ReadyArgs, ready};
 

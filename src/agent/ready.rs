@@ -19,7 +19,7 @@ use crate::protocol::role::Role;
 
 /// Timeout for the data node's replies, and again for the vedettes' reply. The probe's `timeoutSeconds` must
 /// be longer than both together.
-const TIMEOUT: Duration = Duration::from_secs(2);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(2);
 /// Errors that a working node may reply to PING: it has lost its primary, or this user has no right to run
 /// PING.
 const ACCEPTED_ERRORS: [&str; 2] = ["MASTERDOWN", "NOPERM"];
@@ -137,7 +137,7 @@ async fn ask_node(node: &mut Client) -> Result<Reply, Error> {
 }
 
 /// The result, if the node's INFO is enough for it. None for a replica that never had a primary.
-fn judge(info: &Info<'_>) -> Option<Readiness> {
+pub(super) fn judge(info: &Info<'_>) -> Option<Readiness> {
     if info.role == Some(Role::Primary) {
         return Some(Readiness::Primary);
     }

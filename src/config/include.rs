@@ -7,7 +7,7 @@ use super::system::System;
 
 /// The matching files in alphabetical order. A path without `*`, `?` or `[` is returned even if the file
 /// doesn't exist. A pattern without a match returns no files, and one with too many matches an error.
-pub(super) fn expand(pattern: &Path, dir: &Path, system: &dyn System) -> Result<Vec<PathBuf>, String> {
+pub(crate) fn expand(pattern: &Path, dir: &Path, system: &dyn System) -> Result<Vec<PathBuf>, String> {
     if !is_pattern(pattern) {
         return Ok(vec![dir.join(pattern)]);
     }

@@ -7,7 +7,7 @@ pub mod database_url;
 pub mod directives;
 pub mod general;
 pub mod grammar;
-mod include;
+pub(crate) mod include;
 pub mod kubernetes;
 mod limits;
 pub mod load;

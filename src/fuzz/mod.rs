@@ -9,6 +9,7 @@ mod config;
 mod files;
 mod hello;
 mod info;
+mod nodes;
 mod replies;
 mod requests;
 mod world;
@@ -16,6 +17,7 @@ mod world;
 pub use config::config;
 pub use hello::hello;
 pub use info::info;
+pub use nodes::nodes;
 pub use replies::replies;
 pub use requests::requests;
 
@@ -23,6 +25,10 @@ pub use requests::requests;
 pub type Target = fn(&[u8]);
 
 /// All targets by name.
+pub const ALL_TARGETS: &[(&str, Target)] =
+    &[TARGETS[0], TARGETS[1], TARGETS[2], TARGETS[3], TARGETS[4], ("nodes", nodes)];
+
+/// The targets of the first release. It lacks the newer ones, because its length is part of its type.
 pub const TARGETS: [(&str, Target); 5] =
     [("requests", requests), ("replies", replies), ("info", info), ("hello", hello), ("config", config)];
 

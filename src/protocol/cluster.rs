@@ -1,6 +1,7 @@
 //! What a node of a Redis Cluster knows about all nodes: its reply to CLUSTER NODES, and its file `nodes.conf`.
 
 mod error;
+pub(crate) mod file;
 mod slots;
 #[cfg(test)]
 mod tests;

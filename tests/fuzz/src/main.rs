@@ -6,14 +6,17 @@
 use std::sync::LazyLock;
 
 use libfuzzer_sys::fuzz_target;
-use vedette::fuzz::{TARGETS, Target};
+use vedette::fuzz::{ALL_TARGETS, Target};
 
 /// The target that `VEDETTE_FUZZ` names.
 static TARGET: LazyLock<Target> = LazyLock::new(|| {
     let wanted = std::env::var("VEDETTE_FUZZ").unwrap_or_default();
-    match TARGETS.into_iter().find(|(name, _)| *name == wanted) {
+    match ALL_TARGETS.iter().copied().find(|(name, _)| *name == wanted) {
         Some((_, target)) => target,
-        None => panic!("VEDETTE_FUZZ is '{wanted}'; it must be one of {:?}", TARGETS.map(|(name, _)| name)),
+        None => {
+            let names: Vec<&str> = ALL_TARGETS.iter().map(|(name, _)| *name).collect();
+            panic!("VEDETTE_FUZZ is '{wanted}'; it must be one of {names:?}")
+        }
     }
 });
 
