@@ -12,7 +12,7 @@ use crate::link::tls::{TlsFiles, client_config};
 use crate::types::explanation::STALE_AFTER;
 
 /// Timeout for connecting and logging in, and for each reply.
-const TIMEOUT: Duration = Duration::from_secs(3);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(3);
 /// The same for a command that waits for other daemons, the disk or the Kubernetes API server.
 const LONG_TIMEOUT: Duration = Duration::from_secs(8);
 /// The daemon on this host.

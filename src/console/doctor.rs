@@ -43,14 +43,7 @@ fn print(
             others.iter().take_while(|other| other.check == first.check && other.severity == first.severity);
         let same = if first.severity == Severity::Advice { same.count() } else { 0 };
         let more = if same == 0 { String::new() } else { format!(" and {same} more") };
-        let (word, tone) = match first.severity {
-            Severity::Fails => ("FAILS", Tone::Warning),
-            Severity::Advice => ("advice", Tone::Plain),
-        };
-        terminal.toned(tone, &format!("{word:8}{}{more}: {}", first.group, first.title))?;
-        let row = |label: &str, text: &str| vec!["      ".to_owned(), label.to_owned(), text.to_owned()];
-        terminal.columns(&[row("why", &first.why), row("what to do", &first.remedy)], &[])?;
-        terminal.commands(8, &first.command)?;
+        print_finding(first, &more, terminal)?;
         rest = others.get(same..).unwrap_or_default();
     }
     let all: usize =
@@ -63,5 +56,18 @@ fn print(
     terminal.line(&format!(
         "{groups}, {all} checks: {fails} fail, {advice} advice, {not_checked} not checked{how}"
     ))?;
+    Ok(())
+}
+
+/// `more` follows the name of the group.
+pub(super) fn print_finding(finding: &Finding, more: &str, terminal: &mut Terminal) -> Result<(), Failure> {
+    let (word, tone) = match finding.severity {
+        Severity::Fails => ("FAILS", Tone::Warning),
+        Severity::Advice => ("advice", Tone::Plain),
+    };
+    terminal.toned(tone, &format!("{word:8}{}{more}: {}", finding.group, finding.title))?;
+    let row = |label: &str, text: &str| vec!["      ".to_owned(), label.to_owned(), text.to_owned()];
+    terminal.columns(&[row("why", &finding.why), row("what to do", &finding.remedy)], &[])?;
+    terminal.commands(8, &finding.command)?;
     Ok(())
 }

@@ -15,6 +15,7 @@ mod history;
 mod kubectl;
 mod nodes;
 mod pause;
+mod redis_cluster;
 mod reset;
 mod sentinel;
 mod source;
@@ -32,6 +33,7 @@ pub use self::args::{
 use self::backup::{BackupArgs, RestoreArgs};
 use self::change_args::{AddArgs, PauseArgs, RemoveArgs, ResumeArgs, SetArgs};
 pub use self::kubectl::run_as_plugin;
+use self::redis_cluster::is_no_daemon;
 use self::table::{Terminal, WIDTH, wrap};
 
 /// The exit codes of all these commands.
@@ -55,6 +57,8 @@ pub enum Command {
     /// Show whether clients can write, what vedette is doing, and what you should do
     ///
     /// Exit status: 0 if all groups are healthy, 1 if a group has no primary or a failover would fail.
+    ///
+    /// If --at names a node of a Redis Cluster, it shows that cluster's shards and slots.
     Status(StatusArgs),
     /// Show the events of a failover as they happen
     Watch(WatchArgs),
@@ -63,6 +67,8 @@ pub enum Command {
     /// Check what would make a failover fail; changes nothing
     ///
     /// Exit status: 0 if a failover would work in every group, 1 if not.
+    ///
+    /// If --at names a node of a Redis Cluster, it checks that cluster.
     Doctor(DoctorArgs),
     /// Show past failovers, and how long each phase took
     History(HistoryArgs),
@@ -168,10 +174,20 @@ pub fn run(command: &Command) -> (Exit, Option<String>) {
 async fn execute(command: &Command) -> Result<Exit, Failure> {
     let mut terminal = Terminal::standard();
     match command {
-        Command::Status(args) => status::run(args, &mut terminal).await,
+        Command::Status(args) => match status::run(args, &mut terminal).await {
+            Err(refusal) if is_no_daemon(&refusal) => {
+                redis_cluster::status(args, refusal, &mut terminal).await
+            }
+            result => result,
+        },
         Command::Watch(args) => watch::run(args, &mut terminal).await,
         Command::Explain(args) => explain::run(args, &mut terminal).await,
-        Command::Doctor(args) => doctor::run(args, &mut terminal).await,
+        Command::Doctor(args) => match doctor::run(args, &mut terminal).await {
+            Err(refusal) if is_no_daemon(&refusal) => {
+                redis_cluster::doctor(args, refusal, &mut terminal).await
+            }
+            result => result,
+        },
         Command::History(args) => history::run(args, &mut terminal).await,
         Command::Switchover(args) => switchover::run(args, &mut terminal).await,
         Command::Reset(args) => reset::run(args, &mut terminal).await,

@@ -134,7 +134,7 @@ impl Source {
 }
 
 /// Whether an error says that the command doesn't exist. The servers have several texts for it.
-fn is_unknown_command(text: &str) -> bool {
+pub(super) fn is_unknown_command(text: &str) -> bool {
     let text = text.to_ascii_lowercase();
     text.contains("unknown") && (text.contains("subcommand") || text.contains("command"))
 }

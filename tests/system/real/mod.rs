@@ -6,6 +6,7 @@ mod addressing;
 mod attack;
 mod backup_reports;
 mod backup_timer;
+mod cluster_console;
 mod cluster_pods;
 mod compose;
 mod console;

@@ -37,7 +37,7 @@ fn all_pods_return_at_new_addresses(program: &'static str, certs: Option<Certs>)
 
     // Only the Service's name is up to date.
     restart_all(&mut pods, [21, 22, 23, 24, 25, 26], |pods| {
-        pods.publish_as(&[12, 13, 11, 15, 16, 14], &pods.hosts)
+        pods.publish_as(&[12, 13, 11, 15, 16, 14], &pods.hosts);
     });
     pods.wait();
     assert_eq!(pods.missing_keys(), 0);

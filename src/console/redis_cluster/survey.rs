@@ -1,0 +1,210 @@
+//! Asks all nodes of a Redis Cluster, beginning with one. It only reads.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use futures_util::{StreamExt as _, stream};
+
+use crate::console::Failure;
+use crate::console::args::ConnectArgs;
+use crate::dns;
+use crate::link::client::{Client, Error, within};
+use crate::protocol::cluster::{Node, Nodes};
+use crate::protocol::info::Info;
+use crate::types::text::with_port;
+
+/// Most connections at a time, and most addresses in one round.
+const AT_ONCE: usize = 64;
+const MOST_ADDRESSES: usize = 2048;
+/// The nodes that the first one lists, then what these list, then the host names of those that are still missing.
+const ROUNDS: usize = 3;
+const LOOKUP_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(3);
+
+/// A host and a port.
+pub(super) type Address = (String, u16);
+
+pub(super) fn shown((host, port): &Address) -> String {
+    with_port(host, port)
+}
+
+/// What one node says about another. Smaller than a [`Node`], because each node lists all others.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Listing {
+    pub(super) address: Address,
+    pub(super) slots: String,
+    pub(super) is_unreachable: bool,
+    pub(super) has_failed: bool,
+}
+
+/// What a node says.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Answer {
+    /// Where it has answered.
+    pub(super) address: Address,
+    /// It says `cluster_state:ok`.
+    pub(super) serves: bool,
+    pub(super) keys: u64,
+    pub(super) is_linked: bool,
+    /// Replicas: where they replicate from.
+    pub(super) source: Option<Address>,
+    /// By node id.
+    pub(super) listings: BTreeMap<String, Listing>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Survey {
+    /// By id: a node's own description, or else that of the first node that lists it.
+    pub(super) nodes: BTreeMap<String, Node>,
+    /// By id.
+    pub(super) answers: BTreeMap<String, Answer>,
+    /// The id of the node at each address that was tried, or the error.
+    pub(super) replies: BTreeMap<Address, Result<String, String>>,
+}
+
+impl Survey {
+    /// `None` if the server at the address is not in cluster mode.
+    pub(super) async fn take(connect: &ConnectArgs) -> Result<Option<Self>, Failure> {
+        let (first, template) = (connect.address()?, connect.client()?);
+        let mut survey = Self::default();
+        match ask(&template, &first).await {
+            Ok((nodes, answer)) => survey.add(nodes, answer),
+            Err(Error::Refused(text))
+                if text.contains("support disabled") || text.contains("unknown command") =>
+            {
+                return Ok(None);
+            }
+            Err(Error::Refused(text)) => {
+                return Err(Failure::NoAnswer(format!("{} refuses: {text}", shown(&first))));
+            }
+            Err(Error::Silent(error)) => {
+                return Err(Failure::NoAnswer(format!("{} does not answer: {error}", shown(&first))));
+            }
+        }
+        for round in 1..=ROUNDS {
+            let mut addresses = if round < ROUNDS { survey.listed() } else { survey.resolved().await };
+            addresses.retain(|address| !address.0.is_empty() && !survey.replies.contains_key(address));
+            let template = &template;
+            let asked = stream::iter(addresses).take(MOST_ADDRESSES).map(|address| async move {
+                let answer = ask(template, &address).await;
+                (address, answer)
+            });
+            let mut asked = std::pin::pin!(asked.buffer_unordered(AT_ONCE));
+            while let Some((address, answer)) = asked.next().await {
+                let id = answer.map_err(|error| error.to_string()).map(|(nodes, answer)| {
+                    let id = nodes.myself().map(|node| node.id.clone()).unwrap_or_default();
+                    // Any other node belongs to another cluster.
+                    if survey.nodes.contains_key(&id) {
+                        survey.add(nodes, answer);
+                    }
+                    id
+                });
+                survey.replies.insert(address, id);
+            }
+        }
+        Ok(Some(survey))
+    }
+
+    fn add(&mut self, nodes: Nodes, answer: Answer) {
+        for node in nodes.0.into_iter().filter(|node| !node.is_handshake) {
+            if node.is_myself {
+                self.replies.insert(answer.address.clone(), Ok(node.id.clone()));
+                self.answers.insert(node.id.clone(), answer.clone());
+                self.nodes.insert(node.id.clone(), node);
+            } else {
+                self.nodes.entry(node.id.clone()).or_insert(node);
+            }
+        }
+    }
+
+    fn listed(&self) -> BTreeSet<Address> {
+        let listings = self.answers.values().flat_map(|answer| answer.listings.values());
+        listings.map(|listing| listing.address.clone()).collect()
+    }
+
+    /// The addresses that DNS gives for the nodes that have not answered.
+    async fn resolved(&self) -> BTreeSet<Address> {
+        let own_port = self.answers.keys().find_map(|id| self.nodes.get(id)).map_or(0, |node| node.port);
+        let missing = self.nodes.values().filter(|node| !self.answers.contains_key(&node.id));
+        let names = missing.filter_map(|node| Some((node.hostname.as_ref()?, node.port)));
+        let lookups = stream::iter(names).map(|(name, port)| async move {
+            let lookup = async { Ok(dns::lookup(name, if port == 0 { own_port } else { port }).await?) };
+            within(LOOKUP_TIMEOUT, lookup).await.unwrap_or_default()
+        });
+        let found: Vec<_> = lookups.buffer_unordered(AT_ONCE).collect().await;
+        found.into_iter().flatten().map(|address| (address.ip().to_string(), address.port())).collect()
+    }
+
+    /// Where the node has answered, or else where it is listed.
+    pub(super) fn address(&self, node: &Node) -> Address {
+        let listed = (node.ip.clone(), node.port);
+        let answered = self.answers.get(&node.id).map(|answer| answer.address.clone());
+        answered.filter(|_| self.replies.get(&listed) != Some(&Ok(node.id.clone()))).unwrap_or(listed)
+    }
+
+    /// How messages name a node.
+    pub(super) fn label(&self, node: &Node) -> String {
+        let address = self.address(node);
+        if address.0.is_empty() { format!("node {}", node.id) } else { shown(&address) }
+    }
+
+    /// Why a node has not answered.
+    pub(super) fn silence(&self, node: &Node) -> String {
+        match self.replies.get(&(node.ip.clone(), node.port)) {
+            Some(Ok(id)) => format!("the node {id} answers at its address"),
+            Some(Err(error)) => error.clone(),
+            None => "its address is unknown".to_owned(),
+        }
+    }
+
+    /// Whether the node doesn't answer, and the cluster has marked it as failed.
+    pub(super) fn has_failed(&self, node: &Node) -> bool {
+        let mut listings = self.answers.values().filter_map(|answer| answer.listings.get(&node.id));
+        !self.answers.contains_key(&node.id) && listings.any(|listing| listing.has_failed)
+    }
+
+    pub(super) fn replicas<'a>(&'a self, primary: &'a Node) -> impl Iterator<Item = &'a Node> {
+        self.nodes.values().filter(|node| node.primary.as_ref() == Some(&primary.id))
+    }
+
+    /// The primaries with slots.
+    pub(super) fn owners(&self) -> impl Iterator<Item = &Node> {
+        self.nodes.values().filter(|node| !node.slots.is_empty())
+    }
+
+    /// The IP address of a node that has answered there.
+    pub(super) fn proven_ip(&self, node: &Node) -> Option<IpAddr> {
+        let is_proven = self.replies.get(&(node.ip.clone(), node.port)) == Some(&Ok(node.id.clone()));
+        node.ip.parse().ok().filter(|_| is_proven)
+    }
+}
+
+async fn ask(template: &Client, address: &Address) -> Result<(Nodes, Answer), Error> {
+    let mut client = Client::new(&address.0, address.1, crate::console::args::TIMEOUT);
+    client.user.clone_from(&template.user);
+    client.passwords.clone_from(&template.passwords);
+    client.tls.clone_from(&template.tls);
+    let unreadable = |why: String| Error::Refused(format!("the reply to CLUSTER NODES can't be read: {why}"));
+    let nodes = client.ask(&["CLUSTER", "NODES"]).await?;
+    let nodes =
+        Nodes::parse(nodes.text().unwrap_or_default()).map_err(|error| unreadable(error.to_string()))?;
+    nodes.myself().ok_or_else(|| unreadable("no node has the flag 'myself'".to_owned()))?;
+    let state = client.ask(&["CLUSTER", "INFO"]).await?;
+    let info = client.ask(&["INFO"]).await?;
+    let info = info.text().and_then(Info::parse).unwrap_or_default();
+    let listing = |node: &Node| Listing {
+        address: (node.ip.clone(), node.port),
+        slots: node.slots.to_string(),
+        is_unreachable: node.is_suspected || node.has_failed || node.has_no_address || !node.is_connected,
+        has_failed: node.has_failed,
+    };
+    let known = nodes.0.iter().filter(|node| !node.is_handshake);
+    let answer = Answer {
+        address: address.clone(),
+        serves: state.text().is_some_and(|text| text.contains("cluster_state:ok")),
+        keys: info.keys,
+        is_linked: info.link_up,
+        source: info.primary.map(|(host, port)| (host.to_owned(), port)),
+        listings: known.map(|node| (node.id.clone(), listing(node))).collect(),
+    };
+    Ok((nodes, answer))
+}
