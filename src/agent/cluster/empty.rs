@@ -174,9 +174,6 @@ async fn explain_silence(peers: &Peers, node: &Node, survey: &Survey) -> Replica
     if informed.peek().is_some() && informed.all(|view| view.get(&node.id).is_none()) {
         return Replica::Gone;
     }
-    if peers.is_absent(node, survey) {
-        return Replica::Absent;
-    }
     // With an old address in DNS, only the Service leads to the replica's new Pod.
     let is_new = |id: &String| peers.others.iter().all(|known| known.id != *id);
     for (address, _) in survey.replies.iter().filter(|(_, reply)| reply.as_ref().is_ok_and(is_new)) {
@@ -187,6 +184,9 @@ async fn explain_silence(peers: &Peers, node: &Node, survey: &Survey) -> Replica
         {
             return Replica::Gone;
         }
+    }
+    if peers.is_absent(node, survey) {
+        return Replica::Absent;
     }
     Replica::Unknown(
         match peers.likely_address(node, survey).and_then(|at| Some((at, survey.replies.get(&at)?))) {

@@ -165,14 +165,19 @@ impl Peers {
 
     /// The addresses for `nodes.conf`, by node id.
     pub(super) fn addresses(&self, survey: &Survey) -> BTreeMap<String, Option<IpAddr>> {
+        let has_moved = self.own.ip.parse() != Ok(self.address.ip());
         let choose = |node: &Node| {
             let unproven = self.likely_address(node, survey).filter(|address| {
-                let is_taken = *address == self.address || matches!(survey.replies.get(address), Some(Ok(_)));
-                // A replica copies the data of any server at its primary's address, and checks no id. Another shard's
-                // Pod may start at an old address.
-                let is_old_primary =
-                    self.own.primary.as_ref() == Some(&node.id) && node.ip.parse() == Ok(address.ip());
-                !is_taken && !is_old_primary
+                let reply = survey.replies.get(address);
+                let is_taken = *address == self.address || matches!(reply, Some(Ok(_)));
+                // Another Pod may start at an old address. A replica would copy its data, because it checks no id.
+                // Valkey would mark the node as failed, and keep the mark for twice the node timeout.
+                let is_primary = self.own.primary.as_ref() == Some(&node.id);
+                let may_have_moved = has_moved
+                    && survey.resolved.contains_key(&node.id)
+                    && matches!(reply, Some(Err(Error::Silent(_))));
+                let is_old = node.ip.parse() == Ok(address.ip()) && (is_primary || may_have_moved);
+                !is_taken && !is_old
             });
             (node.id.clone(), survey.address_of(&node.id).or(unproven).map(|address| address.ip()))
         };

@@ -122,6 +122,10 @@ fn the_remedy_for_an_old_address_works() {
     });
 
     let single = Node::start(&spec);
-    let (status, text) = ask(&format!("127.0.0.1:{}", single.port()), &["status"], &[]);
-    assert!(status == 1 && text.contains("unknown command"), "{text}");
+    poll("a single server is no cluster", || {
+        match ask(&format!("127.0.0.1:{}", single.port()), &["status"], &[]) {
+            (1, text) if text.contains("unknown command") => Ok(()),
+            other => Err(other),
+        }
+    });
 }
