@@ -1,6 +1,8 @@
 //! kill -9 after each write: what the store lists can be restored, and the next run succeeds.
 
-use std::fs;
+use std::{fs, thread};
+
+use rustix::process::{Pid, Signal, kill_process};
 
 use super::data::{add_noise, assert_equal, content, filled};
 use super::site::{Ended, NAME, Site, VEDETTE, address, take};
@@ -10,14 +12,8 @@ use crate::support::stores::S3;
 use crate::support::{Node, poll};
 
 /// The system calls that change a folder, or end a change of a file. `?` allows that a processor lacks one.
-const CHANGES: [&str; 6] = [
-    "?mkdir,mkdirat",
-    "?rename,?renameat,renameat2",
-    "?link,linkat",
-    "?unlink,unlinkat,?rmdir",
-    "fsync",
-    "fdatasync",
-];
+const CHANGES: &str =
+    "?mkdir,mkdirat,?rename,?renameat,renameat2,?link,linkat,?unlink,unlinkat,?rmdir,fsync,fdatasync";
 
 /// Calls `attempt` with 1, 2, 3 and so on, until it returns that its command wasn't killed. Returns the kills.
 fn each_point(mut attempt: impl FnMut(usize) -> bool) -> usize {
@@ -41,13 +37,49 @@ fn kill_after_write(site: &Site, proxy: &StoreProxy, line: &str, writes: usize) 
     is_killed
 }
 
-/// Kills the command when one of its threads makes one of `calls` for the `count`th time.
-fn kill_at_call(site: &Site, line: &str, calls: &str, count: usize) -> bool {
+/// Kills the command after this many changes of files. Returns false if it has ended before.
+///
+/// strace counts the calls of each thread apart, and any thread may make the next one. So it stops the command after each
+/// call, and the stops are counted here.
+fn kill_after_change(site: &Site, line: &str, count: usize) -> bool {
+    let trace = site.path("trace");
+    fs::write(&trace, "").unwrap();
     let mut command = site.program("strace");
-    command.args(["-f", "-o", "/dev/null", "-e", &format!("trace={calls}")]);
-    command.args(["-e", &format!("inject={calls}:signal=KILL:when={count}"), VEDETTE]).args(site.words(line));
-    let ended = Ended::of(line, &command.output().unwrap());
+    command.args([
+        "-f",
+        "-e",
+        &format!("trace={CHANGES}"),
+        "-e",
+        &format!("inject={CHANGES}:signal=STOP"),
+        "-o",
+    ]);
+    command.arg(&trace).arg(VEDETTE).args(site.words(line));
+    let running = thread::spawn(move || command.output().unwrap());
+    for stop in 1..=count {
+        let stopped = poll("the command stops or ends", || {
+            match stops(&fs::read_to_string(&trace).unwrap()).get(stop - 1) {
+                None if !running.is_finished() => Err("it runs"),
+                stopped => Ok(stopped.copied()),
+            }
+        });
+        let Some(stopped) = stopped else { break };
+        kill_process(stopped, if stop == count { Signal::KILL } else { Signal::CONT }).unwrap();
+    }
+    let ended = Ended::of(line, &running.join().unwrap());
     ended.status.is_none() || ended.ok().status.is_none()
+}
+
+/// For each stop in a trace, the thread that has received the signal.
+fn stops(trace: &str) -> Vec<Pid> {
+    let (mut stops, mut receiver) = (Vec::new(), None);
+    for (thread, event) in trace.lines().filter_map(|line| line.split_once(' ')) {
+        if event.contains("--- SIGSTOP ") {
+            receiver = Some(thread);
+        } else if event.contains("--- stopped by SIGSTOP") && receiver == Some(thread) {
+            stops.extend(receiver.take().and_then(|thread| Pid::from_raw(thread.parse().unwrap())));
+        }
+    }
+    stops
 }
 
 /// All listed snapshots are whole, and one of them is known to be.
@@ -112,15 +144,13 @@ fn after_each_write_of_a_first_upload_in_parts() {
 fn at_each_change_of_a_store_in_a_folder() {
     let (site, node) = (Site::new(), filled());
     for line in commands(&node) {
-        let kills = CHANGES.map(|calls| {
-            each_point(|count| {
-                reset(&site, &node);
-                let is_killed = kill_at_call(&site, &line, calls, count);
-                assert_sound(&site);
-                is_killed
-            })
+        let kills = each_point(|count| {
+            reset(&site, &node);
+            let is_killed = kill_after_change(&site, &line, count);
+            assert_sound(&site);
+            is_killed
         });
-        assert!(kills.iter().sum::<usize>() >= 2, "{line}: {kills:?}");
+        assert!(kills >= 2, "{line}: {kills}");
     }
 }
 
@@ -132,22 +162,16 @@ fn at_each_change_of_the_folder_of_a_restore() {
     let expected = content(&node);
     for source in [String::new(), format!("--live --node {}", address(&node))] {
         let line = format!("restore {NAME} --into data --skip-if-data {source}");
-        let kills = CHANGES.map(|calls| {
-            each_point(|count| {
-                let is_killed = kill_at_call(&site, &line, calls, count);
-                site.run(&line).ok();
-                for setting in ["appendonly no", "appendonly yes"] {
-                    assert_eq!(
-                        content(&site.serve("data", program, &[setting])),
-                        expected,
-                        "{calls} {count}"
-                    );
-                }
-                fs::remove_dir_all(site.path("data")).unwrap();
-                is_killed
-            })
+        let kills = each_point(|count| {
+            let is_killed = kill_after_change(&site, &line, count);
+            site.run(&line).ok();
+            for setting in ["appendonly no", "appendonly yes"] {
+                assert_eq!(content(&site.serve("data", program, &[setting])), expected, "{count}");
+            }
+            fs::remove_dir_all(site.path("data")).unwrap();
+            is_killed
         });
-        assert!(kills.iter().sum::<usize>() >= 4, "{line}: {kills:?}");
+        assert!(kills >= 4, "{line}: {kills}");
     }
     site.run(&format!("restore {NAME} --into data")).ok();
     assert_equal(&site.serve("data", program, &[]), &node);
