@@ -78,6 +78,8 @@ pub struct General {
     pub pidfile: Option<String>,
     /// `supervised`.
     pub supervised: Supervised,
+    /// `vedette outside-read-only`.
+    pub outside_read_only: bool,
     /// The words of each line in included files. The rewrite doesn't add these lines to the main file.
     pub included: BTreeSet<Vec<String>>,
     /// The values of all directives, including those without an effect, for the rewrite.
@@ -151,6 +153,7 @@ impl General {
                 Some("auto") => Supervised::Auto,
                 _ => Supervised::No,
             },
+            outside_read_only: false,
             included: BTreeSet::new(),
             values,
         }

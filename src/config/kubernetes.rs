@@ -52,6 +52,7 @@ pub struct FleetLines {
     pods: BTreeMap<GroupName, PodSelector>,
     services: BTreeMap<GroupName, Routes>,
     outside_port: Option<u16>,
+    pub(super) outside_read_only: Option<bool>,
 }
 
 /// A line is missing, or lines contradict each other.
@@ -88,11 +89,14 @@ impl FleetLines {
                 Ok(size @ 1..=MOST_MEMBERS) => self.size = Some(size),
                 _ => return wrong(&format!("a number from 1 to {MOST_MEMBERS}"), word),
             },
-            ("observe", [word]) => match word.to_ascii_lowercase().as_str() {
-                "yes" => self.observe = Some(true),
-                "no" => self.observe = Some(false),
-                _ => return wrong("yes or no", word),
-            },
+            ("observe" | "outside-read-only", [word]) => {
+                let field = if name == "observe" { &mut self.observe } else { &mut self.outside_read_only };
+                match word.to_ascii_lowercase().as_str() {
+                    "yes" => *field = Some(true),
+                    "no" => *field = Some(false),
+                    _ => return wrong("yes or no", word),
+                }
+            }
             ("cold-start-wait-milliseconds", [word]) => match word.parse() {
                 Ok(millis @ 0..=LONGEST_WAIT) => self.cold_start_wait = Some(Duration::from_millis(millis)),
                 _ => return wrong(&format!("0 to {LONGEST_WAIT} milliseconds"), word),
@@ -124,7 +128,8 @@ impl FleetLines {
                 | "fleet-size"
                 | "observe"
                 | "cold-start-wait-milliseconds"
-                | "outside-port",
+                | "outside-port"
+                | "outside-read-only",
                 _,
             ) => return Err(format!("vedette {name} takes one value")),
             _ => return Ok(false),
@@ -245,6 +250,7 @@ impl FleetLines {
             ("pods", !self.pods.is_empty()),
             ("service", !self.services.is_empty()),
             ("outside-port", self.outside_port.is_some()),
+            ("outside-read-only", self.outside_read_only.is_some()),
         ];
         set.into_iter().find(|(_, set)| *set).map(|(directive, _)| directive)
     }
@@ -298,6 +304,7 @@ mod tests {
             ("outside-port 0", "'0'"),
             ("outside-port 65536", "'65536'"),
             ("outside-port", "one value"),
+            ("outside-read-only maybe", "'maybe'"),
             ("pods one", "selector"),
             ("pods one app", "'app'"),
             ("pods one app!=redis", "'app!=redis'"),

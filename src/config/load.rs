@@ -150,7 +150,8 @@ impl<'a> Reader<'a> {
 
     fn general(&self, dir: &Path) -> General {
         let general = General::new(self.values.clone(), dir, self.users.clone(), self.renamed.clone());
-        General { included: self.included.clone(), ..general }
+        let outside_read_only = self.own.fleet.outside_read_only.unwrap_or_default();
+        General { included: self.included.clone(), outside_read_only, ..general }
     }
 
     fn run(&mut self, sources: &Sources) -> Result<Config, Cause> {

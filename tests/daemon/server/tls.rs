@@ -135,6 +135,28 @@ fn the_port_for_outside_clients_uses_tls_if_there_is_a_tls_port() {
 }
 
 #[test]
+fn a_read_only_port_for_outside_clients_answers_only_queries() {
+    let (mut general, port) = (general(), free_port());
+    let inside = free_port();
+    (general.port, general.outside_read_only) = (inside, true);
+    let _server = Running::of(ServerConfig { outside_port: Some(port), ..config(general, Identity::Redis70) });
+    let mut outside = super::running::Client::connect(port);
+    outside.expect_reply("CLIENT SETNAME shop", "+OK\n");
+    outside.expect_reply("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", "*-1\n");
+    for (command, name) in [
+        ("SENTINEL FAILOVER mymaster", "sentinel|failover"),
+        ("SHUTDOWN", "shutdown"),
+        ("CLIENT KILL ID 999", "client|kill"),
+        ("ACL SETUSER default off", "acl|setuser"),
+        ("PUBLISH __sentinel__:hello x", "publish"),
+    ] {
+        let refusal = format!("-NOPERM '{name}' is not allowed at this port, which only answers queries\n");
+        outside.expect_reply(command, &refusal);
+    }
+    super::running::Client::connect(inside).expect_reply("CLIENT KILL ID 999", ":0\n");
+}
+
+#[test]
 fn clients_without_tls_disturb_no_other_client() {
     let authority = Authority::new();
     authority.issue("server");
