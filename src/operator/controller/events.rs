@@ -6,16 +6,16 @@ use tokio::time::timeout;
 
 use super::{LIMIT, Operator};
 use crate::operator::plan::BACKED_UP;
-use crate::operator::types::{Condition, GroupStatus, RedisGroup};
+use crate::operator::types::{GroupStatus, RedisGroup};
 use crate::types::action::Level;
 use crate::types::text::cut;
 
 /// Longest note that the API server accepts, in bytes.
 const LONGEST_NOTE: usize = 1024;
 /// The conditions whose changes are reported.
-const REPORTED: [&str; 5] = ["Ready", "Spread", "PasswordClean", BACKED_UP, "Restored"];
+const REPORTED: [&str; 6] = ["Ready", "Spread", "PasswordClean", BACKED_UP, "Restored", "DataKept"];
 /// Reasons that need a person's attention, although they may end by themselves.
-const WARNINGS: [&str; 4] = ["NodeLost", "InstanceUnreachable", "Crowded", "LineFeed"];
+const WARNINGS: [&str; 5] = ["NodeLost", "InstanceUnreachable", "Crowded", "LineFeed", "RestartedEmpty"];
 
 impl Operator {
     /// Creates an Event for each condition whose reason has changed.
@@ -26,25 +26,25 @@ impl Operator {
             if REPORTED.contains(&condition.kind.as_str()) && !is_known {
                 let is_stalled = condition.kind == "Ready" && new.condition("Stalled").is_some()
                     || condition.kind == BACKED_UP && condition.status == "False";
-                self.publish(group, condition, is_stalled || WARNINGS.contains(&condition.reason.as_str()))
-                    .await;
+                let is_warning = is_stalled || WARNINGS.contains(&condition.reason.as_str());
+                self.publish(group, &condition.reason, &condition.message, is_warning).await;
             }
         }
     }
 
-    async fn publish(&self, group: &RedisGroup, condition: &Condition, is_warning: bool) {
+    pub(super) async fn publish(&self, group: &RedisGroup, reason: &str, message: &str, is_warning: bool) {
         let event = Event {
             type_: if is_warning { EventType::Warning } else { EventType::Normal },
-            reason: condition.reason.clone(),
-            note: Some(cut(&condition.message, LONGEST_NOTE).to_owned()),
-            action: condition.reason.clone(),
+            reason: reason.to_owned(),
+            note: Some(cut(message, LONGEST_NOTE).to_owned()),
+            action: reason.to_owned(),
             secondary: None,
         };
         // A recorder that is kept would count this as a repetition of the last Event with the reason, and keep its text.
         let reporter =
             Reporter { controller: "vedette.dev/operator".to_owned(), instance: Some(self.identity.clone()) };
         let recorder = Recorder::new(self.client.clone(), reporter);
-        // The status has the same text, so a lost Event is only logged.
+        // The status or the log has the same text, so a lost Event is only logged.
         let error = match timeout(LIMIT, recorder.publish(&event, &group.object_ref(&()))).await {
             Ok(Ok(())) => return,
             Ok(Err(error)) => error.to_string(),

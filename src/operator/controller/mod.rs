@@ -5,6 +5,7 @@
 
 mod admin;
 mod backups;
+mod cluster;
 mod copies;
 mod events;
 mod leader;

@@ -13,13 +13,17 @@ use super::{LIMIT, Operator};
 use crate::daemon::random;
 use crate::kubernetes::{Error, Failure, ObjectId};
 use crate::operator::plan::{
-    NewPasswords, Observed, adopted, id, ids, inquiries, lacks_pods, other_operator, postpone,
+    NewPasswords, Observed, adopted, further_ids, id, ids, inquiries, other_operator, postpone, survey,
 };
 use crate::operator::render::{fleet, selector};
 use crate::operator::types::RedisGroup;
 
 /// Most Events that are read about one StatefulSet.
 const MOST_EVENTS: u32 = 100;
+/// Most StatefulSets whose Events are read. The status names one cause.
+const MOST_EXPLAINED: usize = 4;
+/// Most objects of a group that are read at the same time.
+const MOST_REQUESTS: usize = 64;
 
 /// Where objects may come from. Pods, claims and Leases are always read from the API server.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -34,6 +38,17 @@ impl Operator {
             Some(copy) => Ok(Some(copy)),
             None => self.watched.copies.renew(id, self.documents.get(id, LIMIT)).await,
         }
+    }
+
+    /// The objects among these that exist.
+    async fn get_all(&self, ids: Vec<ObjectId>, source: Source) -> Result<BTreeMap<ObjectId, Value>, Error> {
+        let mut objects = BTreeMap::new();
+        for batch in ids.chunks(MOST_REQUESTS) {
+            for (id, object) in batch.iter().zip(join_all(batch.iter().map(|id| self.get(id, source))).await) {
+                objects.extend(object?.map(|object| (id.clone(), object)));
+            }
+        }
+        Ok(objects)
     }
 
     /// The group as it is now, and what exists of it. `None` if it doesn't exist or is being deleted.
@@ -54,13 +69,7 @@ impl Operator {
         groups.push(Arc::new(group.clone()));
         groups.sort_by(|one, other| one.uid().cmp(other.uid()));
 
-        let ids = ids(&group, &groups);
-        let found = join_all(ids.iter().map(|id| self.get(id, source))).await;
-        let mut objects = BTreeMap::new();
-        for (id, object) in ids.into_iter().zip(found) {
-            objects.extend(object?.map(|object| (id, object)));
-        }
-        let mut seen = Observed::of(&group, objects)?;
+        let mut seen = Observed::of(&group, self.get_all(ids(&group, &groups), source).await?)?;
         (seen.groups, seen.nodes, seen.now) = (groups, self.watched.nodes(), jiff::Timestamp::now());
         let [default_user, fleet, operator, seed] = [(); 4].map(|()| random::hex40());
         seen.new_passwords = NewPasswords { default_user, fleet, operator, seed };
@@ -73,12 +82,17 @@ impl Operator {
         }
         group.adopted = adopted(&group, &seen);
         self.read_lists(&group, &mut seen).await?;
+        seen.extend(&group, self.get_all(further_ids(&group, &seen), source).await?)?;
+        for uid in seen.lacking_pods().iter().take(MOST_EXPLAINED) {
+            seen.failed_creations.extend(self.failed_creations(&group, uid).await);
+        }
         self.read_backups(&group, source, &mut seen).await;
         postpone(&mut group, &seen);
         if let Some(inquiries) = inquiries(&group, &seen) {
             seen.servers.answers = servers.ask(&inquiries).await;
             seen.servers.are_asked = true;
         }
+        survey(&group, &mut seen);
         Ok(Some((group, seen)))
     }
 
@@ -91,17 +105,13 @@ impl Operator {
         let pods = id(group, "v1", "Pod", "");
         seen.pods = self.documents.list_as(&pods, &own, LIMIT).await?;
         seen.pods.sort_by(|one, other| one.metadata.name.cmp(&other.metadata.name));
-        seen.members =
-            self.documents.list_as(&pods, &ListParams::default().labels(fleet::MEMBERS), LIMIT).await?;
+        if !group.is_cluster() {
+            seen.members = self.documents.list_as(&pods, &ListParams::default().labels(fleet::MEMBERS), LIMIT).await?;
+        }
         if group.spec.storage.is_some() {
             seen.claims =
                 self.documents.list_as(&id(group, "v1", "PersistentVolumeClaim", ""), &own, LIMIT).await?;
             seen.claims.sort_by(|one, other| one.metadata.name.cmp(&other.metadata.name));
-        }
-        for (set, pods) in [(&seen.set, &seen.pods), (&seen.fleet_set, &seen.members)] {
-            let set = set.as_ref().filter(|set| lacks_pods(set, pods));
-            let Some(uid) = set.and_then(|set| set.metadata.uid.as_ref()) else { continue };
-            seen.failed_creations.extend(self.failed_creations(group, uid).await);
         }
         Ok(())
     }

@@ -26,14 +26,19 @@ const RETRY: Duration = Duration::from_secs(1);
 impl Operator {
     /// Does the next steps for a group. Returns when it is due again, if nothing changes before.
     pub(super) async fn reconcile(&self, watched: &RedisGroup) -> Result<Option<Duration>, Error> {
-        let mut decided = self.decide(watched, Source::Copies).await?;
+        let mut servers = Connections::default();
+        let mut decided = self.decide(watched, Source::Copies, &mut servers).await?;
         if decided.as_ref().is_some_and(|(.., plan)| !plan.steps.iter().all(Step::is_reversible)) {
-            decided = self.decide(watched, Source::ApiServer).await?;
+            servers = Connections::default();
+            decided = self.decide(watched, Source::ApiServer, &mut servers).await?;
         }
-        let Some((group, seen, Plan { steps, backup_steps, mut status, again })) = decided else {
+        let Some((group, seen, Plan { steps, backup_steps, cluster_commands, mut status, again })) = decided else {
             return Ok(None);
         };
         let retry = self.write_backups(&group, &seen, &backup_steps, &mut status).await;
+        self.export(&group, &seen, &mut servers).await;
+        let is_done = self.change_cluster(&group, &cluster_commands, &mut servers, &mut status).await;
+        let again = if is_done { again } else { Some(RETRY) };
         for step in &steps {
             if let Err(error) = self.carry_out(&group, step).await {
                 let (status, wait) = after_refusal(&group, &seen, status, step, error)?;
@@ -54,12 +59,12 @@ impl Operator {
         &self,
         watched: &RedisGroup,
         source: Source,
+        servers: &mut Connections,
     ) -> Result<Option<(RedisGroup, Observed, Plan)>, Error> {
-        let mut servers = Connections::default();
-        let Some((group, mut seen)) = self.read(watched, source, &mut servers).await? else {
+        let Some((group, mut seen)) = self.read(watched, source, servers).await? else {
             return Ok(None);
         };
-        self.send_commands(&group, &mut servers, &mut seen).await;
+        self.send_commands(&group, servers, &mut seen).await;
         let plan = plan(&group, &seen, &self.settings);
         Ok(Some((group, seen, plan)))
     }
@@ -84,7 +89,7 @@ impl Operator {
         error.retry_after.unwrap_or(RETRY)
     }
 
-    fn log_for_group(&self, group: &RedisGroup, level: Level, text: &str) {
+    pub(super) fn log_for_group(&self, group: &RedisGroup, level: Level, text: &str) {
         self.log.line(level, None, &format!("RedisGroup '{}/{}': {text}", group.namespace(), group.name()));
     }
 
@@ -203,6 +208,12 @@ pub(super) fn is_refusal(error: &Error) -> bool {
     is_malformed || matches!(error.failure, Failure::Invalid | Failure::Refused)
 }
 
+/// Adds a text to the conditions that say why a group isn't ready.
+pub(super) fn add_to_reason(status: &mut GroupStatus, text: &str) {
+    let concerned = status.conditions.iter_mut().filter(|one| ["Ready", "Reconciling", "Stalled"].contains(&one.kind.as_str()));
+    concerned.for_each(|condition| condition.message.push_str(text));
+}
+
 /// The status after a step has failed, and the time until the next attempt. The error is one that says nothing about
 /// the group.
 fn after_refusal(
@@ -213,10 +224,7 @@ fn after_refusal(
     error: Error,
 ) -> Result<(GroupStatus, Duration), Error> {
     if matches!(step, Step::Evict(..)) && error.failure == Failure::Throttled {
-        let why = format!(" as soon as a PodDisruptionBudget allows it ({error})");
-        let concerned =
-            status.conditions.iter_mut().filter(|one| one.kind == "Ready" || one.kind == "Reconciling");
-        concerned.for_each(|condition| condition.message.push_str(&why));
+        add_to_reason(&mut status, &format!(" as soon as a PodDisruptionBudget allows it ({error})"));
         return Ok((status, error.retry_after.unwrap_or(RETRY)));
     }
     let is_unknown = error.failure == Failure::NotFound && is_certificate(step);

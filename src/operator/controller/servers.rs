@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -9,7 +10,7 @@ use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 
 use crate::link::client::{Client, Error};
-use crate::link::tls;
+use crate::link::{cluster, tls};
 use crate::operator::plan::{Answer, Certificates, Command, Failure, Inquiry, Report};
 use crate::protocol::resp::Reply;
 
@@ -18,7 +19,7 @@ const LIMIT: Duration = Duration::from_secs(2);
 
 /// The connections to the servers, by the names of their Pods. They stay logged in while the passwords change.
 #[derive(Default)]
-pub(super) struct Connections(BTreeMap<String, Client>);
+pub(super) struct Connections(pub(super) BTreeMap<String, Client>);
 
 impl Connections {
     /// Asks the first server, and then the others at once. Changes nothing.
@@ -95,6 +96,13 @@ async fn report(client: &mut Client, inquiry: &Inquiry) -> Result<Report, Error>
     let mut report = Report::from_info(client.ask(&["INFO"]).await?.text().unwrap_or_default());
     (report.users, report.settings) = (users, settings);
     (report.refuses_certificate, report.has_old_certificate) = (refuses_certificate, has_old_certificate);
+    if inquiry.is_cluster {
+        // A server that loads its data refuses the question.
+        report.cluster = match cluster::report(client).await {
+            Err(Error::Refused(_)) if report.is_loading => None,
+            own => Some(Arc::new(own?)),
+        };
+    }
     Ok(report)
 }
 

@@ -341,12 +341,13 @@ fn trim(metadata: &mut ObjectMeta) {
     metadata.annotations.iter_mut().for_each(|all| drop(all.remove(LAST_APPLIED)));
 }
 
-/// Keeps what decides whether a Pod can run there.
+/// Keeps what decides whether a Pod can run there, and where clients reach it.
 fn trim_node(node: &mut Node) {
     (node.metadata.managed_fields, node.metadata.annotations) = (None, None);
     let NodeSpec { taints, unschedulable, .. } = node.spec.take().unwrap_or_default();
     node.spec = Some(NodeSpec { taints, unschedulable, ..NodeSpec::default() });
-    let mut conditions = node.status.take().and_then(|status| status.conditions).unwrap_or_default();
+    let NodeStatus { conditions, addresses, .. } = node.status.take().unwrap_or_default();
+    let mut conditions = conditions.unwrap_or_default();
     conditions.retain(|condition| condition.type_ == "Ready");
-    node.status = Some(NodeStatus { conditions: Some(conditions), ..NodeStatus::default() });
+    node.status = Some(NodeStatus { conditions: Some(conditions), addresses, ..NodeStatus::default() });
 }

@@ -15,6 +15,7 @@ use super::{data, objects, passwords, records, rivals, source};
 use crate::kubernetes::ObjectId;
 use crate::operator::render::backups::{JOB_FOR, cron_job, cron_job_name, job_template};
 use crate::operator::render::{self, AUTHORITY, BACKUP, PRIVATE_KEY, TEMPLATE};
+use crate::protocol::cluster::SLOTS;
 use crate::operator::settings::Settings;
 use crate::operator::types::{Backup, LastBackup, RedisBackup, RedisGroup};
 
@@ -73,6 +74,12 @@ fn instance(group: &RedisGroup, seen: &Observed) -> Option<Value> {
     serde_json::from_str(seen.recorded(group, TEMPLATE)?).ok()
 }
 
+/// A backup of a Redis Cluster fails while slots move. A move that can't begin must not stop the backups.
+fn is_resharding(seen: &Observed) -> bool {
+    let cluster = seen.cluster.as_ref();
+    cluster.is_some_and(|cluster| cluster.is_moving || cluster.to_move > 0 && !cluster.commands.is_empty())
+}
+
 /// The next writes. Each is independent of the others.
 pub(super) fn steps(group: &RedisGroup, seen: &Observed, settings: &Settings) -> Vec<Step> {
     if group.spec.paused || rivals::problem(seen).is_some() || seen.backups.error.is_some() {
@@ -87,7 +94,9 @@ pub(super) fn steps(group: &RedisGroup, seen: &Observed, settings: &Settings) ->
             Err(format!("The Job '{}' must end first", jobs::name(job)))
         } else if lacks_data {
             Err(format!("The RedisGroup '{}' doesn't have the data of its source yet", group.name()))
-        } else if data::primary(seen).is_none() {
+        } else if is_resharding(seen) {
+            Err(format!("The RedisGroup '{}' moves slots", group.name()))
+        } else if seen.cluster.as_ref().map_or(data::primary(seen).is_none(), |cluster| cluster.served < usize::from(SLOTS)) {
             Err(format!("The RedisGroup '{}' has no primary", group.name()))
         } else {
             Ok(template)
@@ -97,7 +106,7 @@ pub(super) fn steps(group: &RedisGroup, seen: &Observed, settings: &Settings) ->
     // A CronJob knows only its own Jobs. It makes up for the run that it misses while it is suspended.
     let is_foreign =
         |job: &Job| !job.metadata.owner_references.iter().flatten().any(|owner| owner.kind == "CronJob");
-    let must_wait = lacks_data || group.spec.replicas == 0 || seen.backups.running().any(is_foreign);
+    let must_wait = lacks_data || is_resharding(seen) || group.spec.replicas == 0 || seen.backups.running().any(is_foreign);
     let known = seen.backups.cron_job.as_ref();
     if !is_name_taken(group, seen) {
         let has_schedule = group.spec.backup.as_ref().is_some_and(|backup| backup.schedule.is_some());

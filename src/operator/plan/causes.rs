@@ -42,9 +42,9 @@ pub(super) fn of_pod(pod: &Pod, seen: &Observed) -> Option<Problem> {
 }
 
 /// Whether a StatefulSet has fewer Pods than it should.
-pub(in crate::operator) fn lacks_pods(set: &StatefulSet, pods: &[Pod]) -> bool {
+pub(super) fn lacks_pods(set: &StatefulSet, pods: usize) -> bool {
     let wanted = set.spec.as_ref().and_then(|spec| spec.replicas).unwrap_or_default();
-    usize::try_from(wanted).is_ok_and(|wanted| pods.len() < wanted)
+    usize::try_from(wanted).is_ok_and(|wanted| pods < wanted)
 }
 
 /// Reports that the API server refuses a Pod of the group or of the fleet, for example because of a quota.
@@ -59,7 +59,7 @@ pub(super) fn refused_pod(seen: &Observed) -> Option<Problem> {
         (&seen.fleet_set, &seen.members, "Correct fleet.template or assignedIds in the operator's chart"),
     ];
     all.into_iter().find_map(|(set, pods, advice)| {
-        let set = set.as_ref().filter(|set| lacks_pods(set, pods))?;
+        let set = set.as_ref().filter(|set| lacks_pods(set, pods.len()))?;
         let is_about_set =
             |event: &&Event| event.regarding.as_ref().is_some_and(|one| one.uid == set.metadata.uid);
         let event = seen.failed_creations.iter().filter(is_about_set).max_by_key(|event| last_seen(event))?;

@@ -6,13 +6,15 @@ use std::sync::Arc;
 
 use super::model::{Observed, Problem, Step, id};
 use super::{objects, passwords, recovery, spread};
+use crate::kubernetes::ObjectId;
 use crate::operator::render::fleet::{self, NAME, PASSWORD, SECRET};
+use crate::operator::render::outside::FLEET_OUTSIDE;
 use crate::operator::settings::Settings;
 use crate::operator::types::RedisGroup;
 
 /// The keeper among the groups of a namespace, which are sorted by uid.
 pub(in crate::operator) fn keeper(groups: &[Arc<RedisGroup>]) -> Option<&RedisGroup> {
-    groups.iter().map(Arc::as_ref).find(|group| !group.spec.paused)
+    groups.iter().map(Arc::as_ref).find(|group| !group.spec.paused && !group.is_cluster())
 }
 
 /// Whether this change of a group needs a plan of the keeper.
@@ -34,6 +36,10 @@ pub(super) fn plan(
     seen: &Observed,
     settings: &Settings,
 ) -> Result<(Vec<Step>, String), Problem> {
+    if group.is_cluster() {
+        let own = passwords::replication_password(group, seen);
+        return Ok((Vec::new(), own.unwrap_or_else(|| seen.new_passwords.fleet.clone())));
+    }
     // A fleet that the operator didn't create is used, but not changed.
     let is_own = seen.objects.get(&id(group, "apps/v1", "StatefulSet", NAME)).is_none_or(objects::is_managed);
     let password = passwords::fleet_password(group, seen);
@@ -52,12 +58,19 @@ pub(super) fn plan(
     let password = password.unwrap_or_else(|| seen.new_passwords.fleet.clone());
     let wanted = fleet::objects(group.namespace(), &seen.groups, settings, &password);
     objects::name_taken(&wanted, seen, objects::is_managed)?;
-    let mut steps: Vec<Step> = wanted.into_iter().flat_map(|wanted| objects::writes(wanted, seen)).collect();
+    let unused = outside_ids(group).into_iter().filter(|id| wanted.iter().all(|wanted| ObjectId::of(&wanted.object) != *id));
+    let mut steps: Vec<Step> = unused.filter_map(|id| objects::deletion(group, seen, id)).collect();
+    steps.extend(wanted.into_iter().flat_map(|wanted| objects::writes(wanted, seen)));
     steps.extend(recovery::of_members(group, seen));
     if steps.is_empty() {
         steps = spread::of_members(group, seen);
     }
     Ok((steps, password))
+}
+
+/// The objects that open the fleet to clients outside Kubernetes, while a group has `spec.service.perInstance`.
+pub(super) fn outside_ids(group: &RedisGroup) -> [ObjectId; 2] {
+    [("v1", "Service"), ("networking.k8s.io/v1", "NetworkPolicy")].map(|(version, kind)| id(group, version, kind, FLEET_OUTSIDE))
 }
 
 fn without_password() -> Problem {

@@ -1,13 +1,16 @@
 //! What a group has once: its certificate, its passwords, and the objects around its instances.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::adoption::{self, Takeover};
 use super::certificates::{self, Certificates};
 use super::model::{Observed, Problem, Step};
-use super::set::{self, POLL_INTERVAL};
-use super::{causes, data, formats, live, moving, objects, passwords, recovery, source, volumes};
+use super::set::{self, POLL_INTERVAL, Set};
+use super::{causes, data, formats, live, moving, objects, outside, passwords, recovery, shards, source, volumes};
 use crate::kubernetes::ObjectId;
+use crate::operator::render::cluster::SHARDS;
+use crate::operator::render::outside::WITH_SERVICE;
 use crate::operator::render::{self, Inputs, Passwords, Wanted};
 use crate::operator::settings::Settings;
 use crate::operator::types::RedisGroup;
@@ -28,15 +31,16 @@ impl From<Problem> for Outcome {
     }
 }
 
-/// Decides the writes for the objects of a group whose StatefulSet is to have `replicas` instances. The error is a
-/// problem during which nothing is written.
+/// Decides the writes for the objects of a group. Each of its StatefulSets comes with the number of instances that it is
+/// to have. The error is a problem during which nothing is written.
 pub(super) fn plan(
     group: &RedisGroup,
     seen: &Observed,
     settings: &Settings,
     fleet_password: &str,
-    replicas: i32,
+    sets: &[(&Set<'_>, i32)],
 ) -> Result<Outcome, Problem> {
+    let of_sets = |find: fn(&RedisGroup, &Observed) -> Option<Problem>| sets.iter().find_map(|(set, _)| find(&set.group, &set.seen));
     adoption::check_source(group, seen)?;
     source::check(group, seen)?;
     moving::check(group, seen)?;
@@ -51,11 +55,11 @@ pub(super) fn plan(
     };
     let passwords = passwords::passwords(group, seen, fleet_password);
     let again = due_in(seen, &passwords, certificates.as_ref());
-    let inputs =
-        Inputs { passwords, replicas, origin, ..inputs(group, seen, settings, certificates.as_ref()) };
+    let mut inputs = Inputs { passwords, origin, ..inputs(group, seen, settings, certificates.as_ref()) };
+    inputs.held.extend(sets.iter().flat_map(|(set, _)| data::held(&set.group, &set.seen)));
     let takeover = adoption::takeover(group, seen);
     let replaced = passwords::replaced(group, seen);
-    let mut wanted = render::objects(group, &inputs);
+    let mut wanted = all_objects(group, seen, &inputs, sets);
     wanted.retain(|wanted| {
         // These would concern Pods that still are the user's.
         let is_early = takeover != Takeover::Done
@@ -67,8 +71,8 @@ pub(super) fn plan(
     let has_invalid_user = missing.is_some() || live::has_invalid_user(seen);
     if let Some(problem) = live::refused(group, seen)
         .or(missing)
-        .or_else(|| data::too_little_memory(group, seen))
-        .or_else(|| data::too_few_databases(group, seen))
+        .or_else(|| of_sets(data::too_little_memory))
+        .or_else(|| of_sets(data::too_few_databases))
     {
         // No instance may start with the refused value. The other objects must follow the running instances.
         let held_back: &[&str] = if has_invalid_user {
@@ -79,24 +83,26 @@ pub(super) fn plan(
         wanted.retain(|wanted| objects::known(wanted, seen).is_some() && !is_of_kind(wanted, held_back));
         let mut steps = writes(group, seen, wanted)?;
         if takeover == Takeover::Done {
-            steps.extend(recovery::of_instances(group, seen));
+            steps.extend(sets.iter().flat_map(|(set, _)| recovery::of_instances(&set.group, &set.seen)));
         }
         return Ok(Outcome { steps, again, ..problem.into() });
     }
 
     let is_new =
-        seen.service.is_none() && group.source_set().is_none() && !inputs.is_moving && seen.lease.is_none();
+        !group.is_cluster() && seen.service.is_none() && group.source_set().is_none() && !inputs.is_moving && seen.lease.is_none();
     let mut steps = Vec::from_iter(is_new.then(|| Step::Create(render::first_lease(group))));
     steps.extend(writes(group, seen, wanted)?);
+    steps.extend(outside::removals(group, seen).into_iter().chain(shards::removals(group, seen)));
     let problem = match takeover {
         Takeover::Done => {
             let expired = certificates.and_then(|certificates| certificates.expired(seen.now));
             let problem = expired
                 .or_else(|| certificates::member_without_certificate(group, seen))
                 .or_else(|| data::full_volume(seen))
-                .or_else(|| formats::problem(group, seen))
+                .or_else(|| of_sets(formats::problem))
                 .or_else(|| live::unreachable(group, seen))
-                .or_else(|| source::problem(group, seen));
+                .or_else(|| source::mixed_parts(group, seen))
+                .or_else(|| of_sets(source::problem));
             let again =
                 again.into_iter().chain(moving::is_changing(group, seen).then_some(POLL_INTERVAL)).min();
             return Ok(Outcome { steps, problem, frees_instances: true, again });
@@ -112,6 +118,20 @@ pub(super) fn plan(
     };
     let again = again.into_iter().chain(group.may_change().then_some(POLL_INTERVAL)).min();
     Ok(Outcome { steps, again, ..problem.into() })
+}
+
+/// All objects of a group, in the order in which they are written.
+fn all_objects(group: &RedisGroup, seen: &Observed, inputs: &Inputs<'_>, sets: &[(&Set<'_>, i32)]) -> Vec<Wanted> {
+    let replicas = sets.iter().map(|(_, replicas)| *replicas).max().unwrap_or_default();
+    let mut all = render::objects(group, &Inputs { replicas, ..inputs.clone() });
+    all.extend(outside::services(group, seen));
+    for (set, replicas) in sets {
+        let adopted_size = || Some(group.adopted.as_ref()?.claim.as_ref()?.1.clone());
+        let size = set::own(&set.group, &set.seen).and_then(volumes::size).map(|size| size.0.into());
+        let inputs = Inputs { replicas: *replicas, volume_size: size.or_else(adopted_size), ..inputs.clone() };
+        all.extend(render::set_objects(&set.group, &inputs));
+    }
+    all
 }
 
 fn is_of_kind(wanted: &Wanted, kinds: &[&str]) -> bool {
@@ -132,13 +152,14 @@ fn inputs<'s>(
     settings: &Settings,
     certificates: Option<&'s Certificates>,
 ) -> Inputs<'s> {
-    let adopted_size = || Some(group.adopted.as_ref()?.claim.as_ref()?.1.clone());
     let is_moving = moving::pending(group, seen).is_some();
-    let mut held = data::held(group, seen);
+    let mut held = BTreeMap::new();
     if is_moving {
         held.extend([(moving::PRIORITY, Some("0".to_owned())), ("slave-priority", None)]);
     }
+    let shards = group.is_cluster().then(|| (SHARDS, shards::to_record(group, seen).to_string()));
     Inputs {
+        records: shards.into_iter().chain(outside::to_record(group, seen).map(|pods| (WITH_SERVICE, pods))).collect(),
         progress: source::progress(group, seen).map(|progress| serde_json::json!(progress).to_string()),
         is_moving,
         awaits_cutover: is_moving && !moving::cuts_over(group, seen),
@@ -150,10 +171,6 @@ fn inputs<'s>(
         awaits_last_primary: data::awaited_primary(group, seen).is_some(),
         needs_restart: live::needs_restart(group, seen),
         record: seen.record(group),
-        volume_size: set::own(group, seen)
-            .and_then(volumes::size)
-            .map(|size| size.0.into())
-            .or_else(adopted_size),
         authority: certificates.map(|certificates| certificates.authority.as_str()),
         identity: certificates.and_then(|certificates| certificates.identities.last()).map(String::as_str),
         ..Inputs::default()

@@ -86,6 +86,8 @@ pub(crate) enum Waiting {
     Files,
     /// The user, who must let the servers save their data before all instances can stop.
     Persistence,
+    /// Another shard of the Redis Cluster, or slots that move.
+    Turn,
 }
 
 impl Instances {
@@ -145,6 +147,16 @@ impl Instances {
             Some(pod) if pod.ordinal == primary && self.is_manual => Next::Wait(Waiting::Switchover(primary)),
             Some(pod) => Next::Evict(pod.ordinal),
             None => Next::Rest,
+        }
+    }
+
+    /// Whether a step takes away an instance that works, or its role.
+    pub(crate) fn is_disruptive(&self, next: Next) -> bool {
+        match next {
+            Next::Evict(ordinal) => self.pods.iter().any(|pod| pod.ordinal == ordinal && !self.is_away_already(pod)),
+            Next::Scale(count) => count < self.replicas,
+            Next::HandOver(_) => true,
+            Next::Rest | Next::Wait(_) => false,
         }
     }
 

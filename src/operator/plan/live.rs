@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::Pod;
 use super::certificates::{self, Certificates};
 use super::model::{Observed, Problem};
 use super::servers::{Command, Failure, Report};
-use super::{adoption, data, formats, moving, passwords, pods};
+use super::{adoption, data, formats, moving, outside, passwords, pods};
 use crate::operator::render::{
     self, APPENDONLY, AUTH_CLIENTS, BACKUP_USER, MAX_LAG, MAXMEMORY, MIN_REPLICAS, OPERATOR_USER, directives,
 };
@@ -33,6 +33,8 @@ pub(in crate::operator) struct Inquiry {
     pub(in crate::operator) passwords: Vec<String>,
     /// The certificates, with those of former CAs. `None` without TLS.
     pub(in crate::operator) certificates: Option<Certificates>,
+    /// Whether it is a node of a Redis Cluster.
+    pub(in crate::operator) is_cluster: bool,
     /// The directives whose values are needed.
     pub(in crate::operator) directives: BTreeSet<String>,
 }
@@ -41,8 +43,7 @@ pub(in crate::operator) struct Inquiry {
 fn fleet_password(group: &RedisGroup, seen: &Observed) -> Option<String> {
     let users =
         passwords::users_secret(group, seen).filter(|users| render::text(users, render::OPERATOR).is_some());
-    let users = users.filter(|_| !group.spec.paused)?;
-    passwords::fleet_password(group, seen).or_else(|| render::text(users, "vedette"))
+    users.filter(|_| !group.spec.paused).and_then(|_| passwords::replication_password(group, seen))
 }
 
 /// The servers to ask, the primary first. `None` if the group isn't far enough.
@@ -56,6 +57,7 @@ pub(in crate::operator) fn inquiries(group: &RedisGroup, seen: &Observed) -> Opt
     directives
         .extend([CERT_FILE, MAXMEMORY, data::DATABASES, "save"].into_iter().chain(LOGIN).map(str::to_owned));
     directives.extend(moving::address(group).into_iter().flat_map(|_| moving::DIRECTIVES.map(str::to_owned)));
+    directives.extend(group.spec.shards.into_iter().flat_map(|_| outside::DIRECTIVES.map(str::to_owned)));
     let inquiry = |pod: &Pod| {
         let certificates = certificates.clone().filter(|_| certificates::has_certificates(pod));
         let own = Inquiry {
@@ -65,6 +67,7 @@ pub(in crate::operator) fn inquiries(group: &RedisGroup, seen: &Observed) -> Opt
             user: Some(OPERATOR_USER.to_owned()),
             passwords: vec![passwords.operator.clone(), passwords.recovery.clone()],
             certificates,
+            is_cluster: group.is_cluster(),
             directives: directives.clone(),
         };
         if !pods::is_foreign(pod) {
@@ -78,8 +81,9 @@ pub(in crate::operator) fn inquiries(group: &RedisGroup, seen: &Observed) -> Opt
         let foreign = Inquiry { user: None, passwords: known.collect(), directives: paths.collect(), ..own };
         pods::is_ready(pod).then_some(foreign)
     };
+    // A node of a Redis Cluster has its slots until it has handed them over.
     let mut all: Vec<Inquiry> =
-        seen.pods.iter().filter(|pod| !pods::is_leaving(pod)).filter_map(inquiry).collect();
+        seen.pods.iter().filter(|pod| group.is_cluster() || !pods::is_leaving(pod)).filter_map(inquiry).collect();
     all.sort_by_key(|inquiry| Some(inquiry.pod.as_str()) != seen.primary());
     Some(all)
 }
@@ -97,12 +101,15 @@ pub(super) fn commands(group: &RedisGroup, seen: &Observed) -> BTreeMap<String, 
             let user =
                 if formats::is_unreadable(group, seen, report) { "vedette-stopped" } else { "vedette" };
             settings.extend(LOGIN.map(str::to_owned).into_iter().zip([user.to_owned(), fleet.clone()]));
+            if group.is_cluster() {
+                settings.extend(outside::settings(group, seen, pod, report));
+            }
             let (before, after) = moving::adjust(group, seen, pod, report, &mut settings);
             before.into_iter().chain(for_own(&users, settings, report)).chain(after).collect()
         };
         (!commands.is_empty()).then(|| (pods::name(pod).to_owned(), commands))
     };
-    seen.pods.iter().filter_map(for_pod).collect()
+    seen.pods.iter().filter(|pod| !pods::is_leaving(pod)).filter_map(for_pod).collect()
 }
 
 fn for_own(
@@ -224,7 +231,7 @@ pub(super) fn refused(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
         Problem::stalled("SettingRefused", message)
     };
     let mistake = |(name, value): (&String, &String)| {
-        Some(describe("operator", name, &directives::mistake(name, value)?))
+        Some(describe("operator", name, &render::mistake(&group.spec, name, value)?))
     };
     let by_server =
         || errors(seen).find(|(.., needs_restart)| !needs_restart).map(|(name, why, _)| (name, why));
@@ -238,7 +245,7 @@ pub(super) fn refused(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
 
 /// Reports the first server that the operator can't reach or use.
 pub(super) fn unreachable(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
-    seen.pods.iter().find_map(|pod| {
+    seen.pods.iter().filter(|pod| !pods::is_leaving(pod)).find_map(|pod| {
         let (name, answer) = (pods::name(pod), seen.servers.answers.get(pods::name(pod))?);
         let message = match &answer.failure {
             Some(Failure::Silent(why) | Failure::Refused(why)) if answer.closes_connections => format!(

@@ -7,6 +7,7 @@ mod adoption;
 mod backups;
 mod causes;
 mod certificates;
+mod cluster_status;
 mod data;
 mod fleet;
 mod formats;
@@ -17,6 +18,7 @@ mod live;
 mod model;
 mod moving;
 mod objects;
+mod outside;
 mod ownership;
 mod passwords;
 mod pods;
@@ -25,6 +27,7 @@ mod recovery;
 mod rivals;
 mod servers;
 mod set;
+mod shards;
 mod source;
 mod spread;
 mod status;
@@ -38,11 +41,11 @@ use std::time::Duration;
 
 pub(super) use self::adoption::adopted;
 pub(super) use self::backups::{BACKED_UP, cron_job_id};
-pub(super) use self::causes::lacks_pods;
 pub(super) use self::certificates::Certificates;
 pub(super) use self::fleet::{changes_fleet, keeper};
 use self::group::Outcome;
-use self::instances::{Next, Waiting};
+use self::instances::{Instances, Next, Waiting};
+use self::set::Set;
 pub(super) use self::jobs::{ended, pods_of};
 pub(super) use self::live::{Inquiry, inquiries};
 use self::model::Problem;
@@ -50,6 +53,7 @@ pub(super) use self::model::{NewPasswords, Observed, Plan, Step, id};
 pub(super) use self::objects::is_managed;
 pub(super) use self::rivals::other_operator;
 pub(super) use self::servers::{Answer, Command, Failure, Report};
+pub(super) use self::shards::number as shard_of;
 pub(super) use self::spread::{TRIED, is_ready as is_ready_node};
 use super::render::{self, Inputs, Password};
 use super::settings::Settings;
@@ -66,12 +70,26 @@ pub(super) fn ids(group: &RedisGroup, groups: &[Arc<RedisGroup>]) -> Vec<ObjectI
     let mut shared = render::fleet::objects(group.namespace(), &[], &inputs.settings, "");
     let is_keeper = fleet::is_keeper(group, groups);
     shared.retain(|wanted| {
-        is_keeper || wanted.object["kind"] == "StatefulSet" || wanted.object["kind"] == "Secret"
+        let is_read = wanted.object["kind"] == "StatefulSet" || wanted.object["kind"] == "Secret";
+        is_keeper || is_read && !group.is_cluster()
     });
-    let own = render::objects(group, &inputs);
+    let mut own = render::objects(group, &inputs);
+    own.extend((!group.is_cluster()).then(|| render::set_objects(group, &inputs)).into_iter().flatten());
+    let for_outside = is_keeper.then(|| fleet::outside_ids(group)).into_iter().flatten();
+    let lease = (!group.is_cluster()).then(|| model::lease_id(group));
     let named = group.named_secrets().into_iter().map(|name| id(group, "v1", "Secret", &name));
     let created = shared.iter().chain(&own).map(|wanted| ObjectId::of(&wanted.object));
-    created.chain(named).chain([model::lease_id(group)]).collect()
+    created.chain(for_outside).chain(named).chain(lease).collect()
+}
+
+/// The objects whose names follow from the Pods and the ConfigMap.
+pub(super) fn further_ids(group: &RedisGroup, seen: &Observed) -> Vec<ObjectId> {
+    [shards::ids(group, seen), outside::ids(group, seen)].concat()
+}
+
+/// Adds the state of a Redis Cluster to what its servers have replied.
+pub(super) fn survey(group: &RedisGroup, seen: &mut Observed) {
+    seen.cluster = shards::survey(group, seen).map(Arc::new);
 }
 
 /// Takes back the changes of the spec for which the Pods, the fleet or the clients aren't prepared yet.
@@ -84,27 +102,40 @@ pub(super) fn postpone(group: &mut RedisGroup, seen: &Observed) {
 /// Decides the commands for the servers, by the names of their Pods. They are sent before [`plan`] is called, and their
 /// errors are added to `seen`: only a server can tell whether it accepts a setting.
 pub(super) fn commands(group: &RedisGroup, seen: &Observed) -> BTreeMap<String, Vec<Command>> {
-    if rivals::problem(seen).is_some() { BTreeMap::new() } else { live::commands(group, seen) }
+    let sets = if rivals::problem(seen).is_some() { Vec::new() } else { Set::all(group, seen) };
+    sets.iter().flat_map(|set| live::commands(&set.group, &set.seen)).collect()
 }
 
 /// Decides the next writes for a group.
 pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> Plan {
-    let instances = set::instances(group, seen);
-    let mut next = source::next(group, seen, &instances).unwrap_or_else(|| instances.next());
-    let replicas = if let Next::Scale(replicas) = next { replicas } else { instances.replicas };
-    let Outcome { mut steps, problem, frees_instances, again } = rivals::problem(seen)
-        .map_or_else(|| plan_objects(group, seen, settings, replicas), Err)
-        .unwrap_or_else(Outcome::from);
+    let all = Set::all(group, seen);
+    // The shards beyond these are being deleted.
+    let sets = all.get(..shards::kept(group, seen)).filter(|_| group.is_cluster()).unwrap_or(&all);
+    let instances: Vec<Instances> = sets.iter().map(Set::instances).collect();
+    let mut next: Vec<Next> = match &seen.cluster {
+        Some(cluster) => shards::next(cluster, sets, &instances),
+        None => instances.iter().map(|own| source::next(group, seen, own).unwrap_or_else(|| own.next())).collect(),
+    };
+    let count = |(next, instances): (&Next, &Instances)| if let Next::Scale(count) = next { *count } else { instances.replicas };
+    let counted: Vec<(&Set<'_>, i32)> = sets.iter().zip(next.iter().zip(&instances).map(count)).collect();
+    let rival = rivals::problem(seen);
+    let cluster_commands = if rival.is_some() { Vec::new() } else { shards::commands(group, seen) };
+    let Outcome { mut steps, problem, frees_instances, again } =
+        rival.map_or_else(|| plan_objects(group, seen, settings, &counted), Err).unwrap_or_else(Outcome::from);
     if frees_instances && steps.is_empty() {
-        steps = set::steps(group, seen, next);
+        steps = set::steps_of_all(seen, sets, &next);
     }
-    if !steps.is_empty() && next == Next::Rest {
-        next = Next::Wait(Waiting::Controller);
+    if !steps.is_empty() && next.iter().all(|next| *next == Next::Rest) {
+        next.fill(Next::Wait(Waiting::Controller));
     }
-    let again = again.into_iter().chain(set::due_in(seen, next).filter(|_| frees_instances)).min();
-    let again = again.into_iter().chain(seen.backups.need_polling().then_some(JOB_INTERVAL)).min();
-    let status = status::status(group, &instances, seen, next, problem);
-    Plan { steps, backup_steps: backups::steps(group, seen, settings), status, again }
+    let of_sets = sets.iter().zip(&next).filter_map(|(set, next)| set::due_in(&set.seen, *next)).filter(|_| frees_instances);
+    let of_cluster = seen.cluster.as_ref().map(|cluster| shards::due_in(cluster, !cluster_commands.is_empty()));
+    let of_backups = seen.backups.need_polling().then_some(JOB_INTERVAL);
+    let again = of_sets.chain(again).chain(of_cluster).chain(of_backups).min();
+    let of_instances = sets.iter().zip(&instances).zip(&next).map(|((set, instances), next)| (set, instances, *next));
+    let problem = status::first_problem(group, seen, problem, &of_instances.collect::<Vec<_>>());
+    let status = status::status(group, seen, &all, problem);
+    Plan { steps, backup_steps: backups::steps(group, seen, settings), cluster_commands, status, again }
 }
 
 /// The writes for the fleet, and then those for the group's own objects.
@@ -112,7 +143,7 @@ fn plan_objects(
     group: &RedisGroup,
     seen: &Observed,
     settings: &Settings,
-    replicas: i32,
+    sets: &[(&Set<'_>, i32)],
 ) -> Result<Outcome, Problem> {
     if group.spec.paused {
         return Err(Problem::passing(
@@ -122,11 +153,11 @@ fn plan_objects(
     }
     let predecessor = match objects::predecessor(group, seen) {
         // The fleet is being deleted with it.
-        Some(problem) if seen.groups.len() == 1 => return Err(problem),
+        Some(problem) if seen.groups.iter().filter(|other| !other.is_cluster()).count() == 1 => return Err(problem),
         other => other,
     };
     let (mut steps, password) = fleet::plan(group, seen, settings)?;
-    let own = predecessor.map_or_else(|| group::plan(group, seen, settings, &password, replicas), Err);
+    let own = predecessor.map_or_else(|| group::plan(group, seen, settings, &password, sets), Err);
     let own = own.unwrap_or_else(Outcome::from);
     steps.extend(own.steps);
     Ok(Outcome { steps, ..own })
@@ -154,7 +185,7 @@ pub(super) fn refused(
     } else {
         Problem::stalled("WriteRefused", format!("The API server refuses a write of the operator: {why}"))
     };
-    let mut conditions = status::conditions(group, seen, Some(problem));
+    let mut conditions = status::conditions(group, seen, &Set::all(group, seen), Some(problem));
     // A refusal for a backup stays.
     conditions.retain(|condition| condition.kind != BACKED_UP);
     conditions.extend(status.condition(BACKED_UP).cloned());

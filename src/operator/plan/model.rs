@@ -13,9 +13,11 @@ use serde_json::Value;
 
 use super::backups::Backups;
 use super::servers::Servers;
+use super::{causes, objects, shards};
 use crate::kubernetes::{Error, ObjectId};
 use crate::operator::render::{fleet, lease_name};
 use crate::operator::types::{BackupStatus, GroupStatus, Quantity, RedisGroup};
+use crate::redis_cluster::{Command, Decision};
 use crate::types::objects::POD_KEY;
 
 /// What exists, read after the last write.
@@ -24,9 +26,15 @@ pub(in crate::operator) struct Observed {
     /// All RedisGroups of the namespace, sorted by uid. The others are as a watch has shown them.
     pub(in crate::operator) groups: Vec<Arc<RedisGroup>>,
     /// The objects that [`super::ids`] names, if they exist. They are compared with the rendered ones.
-    pub(super) objects: BTreeMap<ObjectId, Value>,
+    pub(super) objects: Arc<BTreeMap<ObjectId, Value>>,
     /// The StatefulSet of the instances. It may be that of `spec.source`.
     pub(in crate::operator) set: Option<StatefulSet>,
+    /// The StatefulSets of a Redis Cluster, by the numbers of their shards.
+    pub(super) shard_sets: BTreeMap<usize, StatefulSet>,
+    /// The state of a Redis Cluster, and what it needs.
+    pub(in crate::operator) cluster: Option<Arc<Decision>>,
+    /// If these are the objects of one shard: the name of its primary.
+    pub(super) shard_primary: Option<String>,
     /// The StatefulSet of the fleet.
     pub(in crate::operator) fleet_set: Option<StatefulSet>,
     /// The Service that leads to the primary.
@@ -68,18 +76,46 @@ impl Observed {
         let service = found(id(group, "v1", "Service", group.name())).map(|(id, service)| id.typed(service));
         let lease = found(lease_id(group)).map(|(id, lease)| id.typed(lease));
         Ok(Self {
-            set: set(group.set_name())?,
+            set: set(group.set_name())?.filter(|_| !group.is_cluster()),
             fleet_set: set(fleet::NAME)?,
             service: service.transpose()?,
             lease: lease.transpose()?,
-            objects,
+            objects: Arc::new(objects),
             ..Self::default()
         })
     }
 
-    /// The name of the Pod to which the Service leads.
+    /// Adds the objects that [`super::further_ids`] names.
+    pub(in crate::operator) fn extend(&mut self, group: &RedisGroup, more: BTreeMap<ObjectId, Value>) -> Result<(), Error> {
+        // A StatefulSet with such a name may be that of another group.
+        for (id, set) in more.iter().filter(|(id, set)| id.kind == "StatefulSet" && objects::belongs_to(group, set)) {
+            if let Some(number) = id.name.rsplit('-').next().and_then(|number| number.parse().ok()) {
+                self.shard_sets.insert(number, id.typed(set)?);
+            }
+        }
+        Arc::make_mut(&mut self.objects).extend(more);
+        Ok(())
+    }
+
+    /// The StatefulSets of the instances.
+    pub(super) fn sets(&self) -> impl Iterator<Item = &StatefulSet> {
+        self.set.iter().chain(self.shard_sets.values())
+    }
+
+    /// The uids of the StatefulSets that have fewer Pods than they should.
+    pub(in crate::operator) fn lacking_pods(&self) -> Vec<String> {
+        let of_shard = |(number, set): (&usize, _)| {
+            (set, self.pods.iter().filter(|pod| shards::number(&pod.metadata) == Some(*number)).count())
+        };
+        let own = self.set.iter().map(|set| (set, self.pods.len())).chain(self.shard_sets.iter().map(of_shard));
+        let all = own.chain(self.fleet_set.iter().map(|set| (set, self.members.len())));
+        all.filter(|(set, pods)| causes::lacks_pods(set, *pods)).filter_map(|(set, _)| set.metadata.uid.clone()).collect()
+    }
+
+    /// The name of the Pod to which the Service leads, or that of a shard's primary.
     pub(in crate::operator) fn primary(&self) -> Option<&str> {
-        self.service.as_ref()?.spec.as_ref()?.selector.as_ref()?.get(POD_KEY).map(String::as_str)
+        let selected = || self.service.as_ref()?.spec.as_ref()?.selector.as_ref()?.get(POD_KEY);
+        self.shard_primary.as_ref().or_else(selected).map(String::as_str)
     }
 
     /// That Pod.
@@ -146,7 +182,7 @@ pub(in crate::operator) enum Step {
     Grow(ObjectId, Quantity),
     /// Delete the StatefulSet with this id and uid, but not its Pods. The next plan creates it again.
     Replace(ObjectId, String),
-    /// Delete the CronJob, Job or RedisBackup with this id and uid.
+    /// Delete the object with this id and uid, and all that it owns.
     Delete(ObjectId, String),
     /// Note on this Job that it has got its RedisBackup.
     MarkRecorded(ObjectId),
@@ -167,6 +203,8 @@ pub(in crate::operator) struct Plan {
     pub(in crate::operator) steps: Vec<Step>,
     /// The writes for backups. Neither kind of steps waits for the other.
     pub(in crate::operator) backup_steps: Vec<Step>,
+    /// The commands that form, repair or change a Redis Cluster. They wait for no write.
+    pub(in crate::operator) cluster_commands: Vec<Command>,
     pub(in crate::operator) status: GroupStatus,
     /// When the group must be reconciled again, even if nothing changes.
     pub(in crate::operator) again: Option<Duration>,

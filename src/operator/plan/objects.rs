@@ -42,7 +42,7 @@ pub(super) fn predecessor(group: &RedisGroup, seen: &Observed) -> Option<Problem
         belongs_to(group, object) && owners(object).next().is_some() && owners(object).all(is_earlier)
     };
     let object = seen.objects.iter().find(|(_, object)| is_doomed(object)).map(|(id, _)| id.clone());
-    let is_gone = seen.set.is_none() && seen.service.is_none();
+    let is_gone = seen.sets().next().is_none() && seen.service.is_none();
     let is_ending = |pod: &&Pod| {
         let has_owner = pod.metadata.owner_references.iter().flatten().next().is_some();
         is_gone
@@ -124,6 +124,13 @@ pub(super) fn writes_over(wanted: Wanted, existing: Option<&Value>) -> Vec<Step>
         Some(_) => vec![Step::Apply(wanted.object)],
         None => wanted.first.map(Step::Create).into_iter().chain([Step::Apply(wanted.object)]).collect(),
     }
+}
+
+/// The step that deletes an object of the group, unless it is gone or going.
+pub(super) fn deletion(group: &RedisGroup, seen: &Observed, id: ObjectId) -> Option<Step> {
+    let metadata = &seen.objects.get(&id).filter(|object| belongs_to(group, object))?["metadata"];
+    let uid = metadata["uid"].as_str().filter(|_| metadata.get("deletionTimestamp").is_none())?;
+    Some(Step::Delete(id, uid.to_owned()))
 }
 
 /// Reports the first object that exists, and isn't the operator's.

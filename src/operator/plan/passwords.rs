@@ -115,6 +115,7 @@ pub(super) fn passwords(group: &RedisGroup, seen: &Observed, fleet: &str) -> Pas
         recovery: render::password_hash(&format!("{}{current}", group.uid())),
         default_user: with_previous("default", current, source.filter(|_| has_foreign_pods)),
         is_open: !group.spec.auth.enabled,
+        is_cluster: group.is_cluster(),
         users: group.spec.users.iter().map(of_user).collect(),
         fleet: fleet.to_owned(),
         operator: text(render::OPERATOR).unwrap_or_else(|| seen.new_passwords.operator.clone()),
@@ -136,6 +137,12 @@ pub(super) fn fleet_password(group: &RedisGroup, seen: &Observed) -> Option<Stri
         .map(str::trim_ascii_end)
         .find(|line| !line.is_empty())
         .map(str::to_owned)
+}
+
+/// The password by which the replicas and the probes log in. A Redis Cluster has no fleet, and so one of its own.
+pub(super) fn replication_password(group: &RedisGroup, seen: &Observed) -> Option<String> {
+    let of_fleet = fleet_password(group, seen).filter(|_| !group.is_cluster());
+    of_fleet.or_else(|| render::text(users_secret(group, seen)?, "vedette"))
 }
 
 /// The rules of each user for ACL SETUSER. Empty rules leave a user unchanged.

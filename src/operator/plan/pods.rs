@@ -80,6 +80,11 @@ pub(super) fn may_run(pod: &Pod) -> bool {
     statuses(pod).find(|container| container.name == SERVER).map_or_else(|| statuses(pod).any(runs), runs)
 }
 
+/// Whether the server's container has ended and was started again.
+pub(super) fn has_restarted(pod: &Pod) -> bool {
+    statuses(pod).any(|container| container.name == SERVER && container.restart_count > 0)
+}
+
 /// Whether the kubelet last reported the server's container as ready.
 pub(super) fn has_ready_server(pod: &Pod) -> bool {
     statuses(pod).any(|container| container.name == SERVER && container.ready)

@@ -1,9 +1,11 @@
 //! What the servers of a group report, the commands that they get, and their replies.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use crate::protocol::info::{Info, fields};
 use crate::protocol::role::Role;
+use crate::redis_cluster;
 use crate::types::explanation::Server;
 
 /// A command that changes a server. Repeating it does no harm.
@@ -51,7 +53,7 @@ pub(in crate::operator) struct Report {
     pub(super) received_bytes: u64,
     /// All bytes that it has received from primaries since its start.
     pub(super) replicated_bytes: u64,
-    pub(super) is_loading: bool,
+    pub(in crate::operator) is_loading: bool,
     /// Bytes of the replication stream that it has.
     pub(super) offset: u64,
     /// For each replica that it has, the address and the seconds since the last acknowledgement.
@@ -70,6 +72,10 @@ pub(in crate::operator) struct Report {
     pub(super) has_modules: bool,
     /// The highest number of a database with keys, plus one.
     pub(super) used_databases: u64,
+    /// Whether it has taken over the data of another primary since its start.
+    pub(super) was_promoted: bool,
+    /// What it knows about its Redis Cluster.
+    pub(in crate::operator) cluster: Option<Arc<redis_cluster::Report>>,
     /// Its users, each as a line of an ACL file.
     pub(in crate::operator) users: Vec<String>,
     /// The values of the directives that it was asked for, and knows.
@@ -111,6 +117,7 @@ impl Report {
             has_failed_write: info.has_failed_write,
             has_modules: modules
                 .any(|(_, line)| !["name=lua,", "name=vectorset,"].iter().any(|own| line.starts_with(own))),
+            was_promoted: number("second_repl_offset") > 0,
             used_databases: databases.max().map_or(0, |highest| highest.saturating_add(1)),
             ..Self::default()
         }
@@ -151,8 +158,14 @@ pub(in crate::operator) struct Servers {
 }
 
 impl Servers {
+    /// What came from these Pods.
+    pub(super) fn of<'p>(&self, pods: impl Iterator<Item = &'p str>) -> Self {
+        let answers = pods.filter_map(|pod| Some((pod.to_owned(), self.answers.get(pod)?.clone())));
+        Self { are_asked: self.are_asked, answers: answers.collect() }
+    }
+
     /// The report of the server in this Pod.
-    pub(super) fn report(&self, pod: &str) -> Option<&Report> {
+    pub(in crate::operator) fn report(&self, pod: &str) -> Option<&Report> {
         self.answers.get(pod)?.report.as_ref()
     }
 

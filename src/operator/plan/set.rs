@@ -1,5 +1,6 @@
 //! What each StatefulSet of instances needs: their number, their replacement, their recovery and their volumes.
 
+use std::borrow::Cow;
 use std::time::Duration;
 
 use k8s_openapi::api::apps::v1::StatefulSet;
@@ -7,7 +8,7 @@ use k8s_openapi::api::core::v1::Pod;
 
 use super::instances::{self, Instances, Next, Waiting};
 use super::model::{Observed, Step};
-use super::{adoption, data, pods, recovery, source, spread, volumes};
+use super::{adoption, data, pods, recovery, shards, source, spread, volumes};
 use crate::operator::types::{PrimaryUpdate, RedisGroup};
 
 /// Poll interval while an instance isn't in sync, writes its file or has an old certificate.
@@ -18,16 +19,39 @@ const PROXY_DELAY: Duration = Duration::from_millis(2500);
 /// Poll interval while writes are stopped.
 const DRAIN_INTERVAL: Duration = Duration::from_millis(250);
 
+/// One StatefulSet: a group with one primary, or a shard with only its own Pods, claims and replies.
+pub(super) struct Set<'a> {
+    pub(super) group: Cow<'a, RedisGroup>,
+    pub(super) seen: Cow<'a, Observed>,
+}
+
+impl<'a> Set<'a> {
+    /// Those of a group.
+    pub(super) fn all(group: &'a RedisGroup, seen: &'a Observed) -> Vec<Self> {
+        if group.is_cluster() {
+            shards::all(group, seen)
+        } else {
+            vec![Self { group: Cow::Borrowed(group), seen: Cow::Borrowed(seen) }]
+        }
+    }
+
+    pub(super) fn instances(&self) -> Instances {
+        instances(&self.group, &self.seen)
+    }
+}
+
 /// The StatefulSet, if it is the operator's.
 pub(super) fn own<'s>(group: &RedisGroup, seen: &'s Observed) -> Option<&'s StatefulSet> {
     seen.set.as_ref().filter(|_| adoption::theirs(group, seen).is_none())
 }
 
 /// The state of all instances.
-pub(super) fn instances(group: &RedisGroup, seen: &Observed) -> Instances {
+fn instances(group: &RedisGroup, seen: &Observed) -> Instances {
     let set = own(group, seen);
     let status = set.and_then(|set| set.status.as_ref());
     let revision = status.and_then(|status| status.update_revision.as_ref());
+    // An instance that hasn't joined its shard is a primary, too.
+    let shard = group.shard.as_ref().zip(seen.cluster.as_ref()).and_then(|((number, _), all)| all.shards.get(*number));
     let describe = |pod: &Pod| {
         let own_revision =
             pod.metadata.labels.as_ref().and_then(|labels| labels.get("controller-revision-hash"));
@@ -35,7 +59,8 @@ pub(super) fn instances(group: &RedisGroup, seen: &Observed) -> Instances {
             ordinal: pods::ordinal(group, pods::name(pod))?,
             is_updated: !pods::is_asked_to_leave(pod) && revision.is_some() && own_revision == revision,
             is_ready: pods::is_ready(pod),
-            is_in_sync: seen.servers.is_in_sync(pods::name(pod)),
+            is_in_sync: seen.servers.is_in_sync(pods::name(pod))
+ && shard.is_none_or(|shard| shard.in_sync.contains(pods::name(pod))),
             may_run: pods::may_run(pod),
             is_leaving: pods::is_leaving(pod),
         })
@@ -43,7 +68,8 @@ pub(super) fn instances(group: &RedisGroup, seen: &Observed) -> Instances {
     let found: Vec<instances::Pod> = seen.pods.iter().filter_map(describe).collect();
     // A StatefulSet that is created again gets all existing Pods.
     let existing = found.iter().map(|pod| pod.ordinal + 1).max().unwrap_or(0);
-    let count_to_start = data::count_to_start(group, seen);
+    let count_to_start =
+ if group.is_cluster() { shards::count_to_start(group, seen) } else { data::count_to_start(group, seen) };
     let at_creation = if count_to_start.is_some() { existing } else { existing.max(group.spec.replicas) };
     Instances {
         wanted: group.spec.replicas,
@@ -63,8 +89,19 @@ pub(super) fn instances(group: &RedisGroup, seen: &Observed) -> Instances {
     }
 }
 
-/// The next steps, for a group whose objects are up to date.
-pub(super) fn steps(group: &RedisGroup, seen: &Observed, next: Next) -> Vec<Step> {
+/// The next steps of all StatefulSets, for a group whose objects are up to date.
+pub(super) fn steps_of_all(seen: &Observed, sets: &[Set<'_>], next: &[Next]) -> Vec<Step> {
+    // Volumes grow and Pods are spread in one shard at a time, while nothing else happens in the cluster.
+    let is_calm = seen.cluster.as_ref().is_none_or(|cluster| cluster.trouble.is_none());
+    let of_set = |(set, next): (&Set<'_>, &Next)| steps(&set.group, &set.seen, *next);
+    if is_calm && next.iter().all(|next| *next == Next::Rest) {
+        return sets.iter().zip(next).map(of_set).find(|steps| !steps.is_empty()).unwrap_or_default();
+    }
+    let next = next.iter().map(|next| if *next == Next::Rest { &Next::Wait(Waiting::Turn) } else { next });
+    sets.iter().zip(next).flat_map(of_set).collect()
+}
+
+fn steps(group: &RedisGroup, seen: &Observed, next: Next) -> Vec<Step> {
     let repairs = recovery::of_instances(group, seen);
     if !repairs.is_empty() {
         return repairs;

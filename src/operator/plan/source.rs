@@ -4,6 +4,8 @@
 //! empty one while the first still loads. Then the Pod template loses the container that restores, the other instances
 //! start, and an ordinary update replaces the first Pod. [`super::moving`] has the rules for a running server.
 
+use std::collections::BTreeSet;
+
 use k8s_openapi::api::core::v1::{Pod, PodSpec};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -13,6 +15,7 @@ use super::model::{Observed, Problem};
 use super::{data, jobs, moving, objects, passwords, pods, set, volumes};
 use crate::operator::render::{self, AUTHORITY, Origin, PRIVATE_KEY, RESTORE, SOURCE};
 use crate::operator::types::{Phase, RedisGroup, Source, SourceObject};
+use crate::protocol::cluster::SLOTS;
 
 /// The condition that says where the data came from.
 pub(super) const RESTORED: &str = "Restored";
@@ -71,7 +74,7 @@ pub(super) fn progress(group: &RedisGroup, seen: &Observed) -> Option<Progress> 
         None if !has_arrived(group, source, seen) => (Stage::Loading, String::new()),
         None => {
             let has_keys = data::primary(seen).is_some_and(|primary| primary.used_databases > 0);
-            let is_at_risk = has_keys && group.spec.storage.is_none() && source.address.is_none();
+            let is_at_risk = has_keys && !group.is_cluster() && group.spec.storage.is_none() && source.address.is_none();
             (if is_at_risk { Stage::Copying } else { Stage::Done }, note(source, seen))
         }
     };
@@ -83,9 +86,11 @@ pub(super) fn is_loading(group: &RedisGroup, seen: &Observed) -> bool {
 }
 
 fn has_arrived(group: &RedisGroup, source: &Source, seen: &Observed) -> bool {
-    let Some(set) = seen.set.as_ref().filter(|set| objects::has_owner(&set.metadata, group)) else {
-        return false;
-    };
+    let Some(set) = seen.sets().find(|set| objects::has_owner(&set.metadata, group)) else { return false };
+    if group.is_cluster() {
+        let is_served = seen.cluster.as_ref().is_some_and(|cluster| cluster.served == usize::from(SLOTS));
+        return is_served && has_all_parts(group, seen);
+    }
     if source.address.is_some() {
         // The fleet records a primary before a client can write to it.
         return data::has_recorded_primary(seen);
@@ -143,13 +148,35 @@ fn note(source: &Source, seen: &Observed) -> String {
     }
 }
 
+/// The names of the snapshots that the first Pods have restored.
+fn restored_names(seen: &Observed) -> BTreeSet<String> {
+    let reports = seen.pods.iter().filter_map(|pod| jobs::report(jobs::container(pod, RESTORE)?));
+    reports.filter_map(|report| Some(report.snapshot?.name)).collect()
+}
+
+/// Whether each shard runs with its part of the same snapshot. Only then may the shards meet, and serve clients.
+pub(super) fn has_all_parts(group: &RedisGroup, seen: &Observed) -> bool {
+    seen.servers.reports().count() >= group.wanted_shards() && restored_names(seen).len() <= 1
+}
+
+/// Reports shards that have restored different snapshots, because a backup was completed between their starts.
+pub(super) fn mixed_parts(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
+    let names = Vec::from_iter(restored_names(seen));
+    let message = format!(
+        "The shards have restored different snapshots: {}. Delete the RedisGroup and its volumes, and create it again with \
+         source.object.name",
+        names.join(", ")
+    );
+    (names.len() > 1 && is_loading(group, seen)).then(|| Problem::stalled("RestoreFailed", message))
+}
+
 /// Refuses what an earlier group of this name has left: its data would take the place of the source's.
 pub(super) fn check(group: &RedisGroup, seen: &Observed) -> Result<(), Problem> {
     let known = recorded(group, seen);
     if !is_loading(group, seen) || known.as_ref().is_some_and(|known| known.group == group.uid()) {
         return Ok(());
     }
-    let has_begun = seen.set.as_ref().is_some_and(|set| objects::has_owner(&set.metadata, group));
+    let has_begun = seen.sets().any(|set| objects::has_owner(&set.metadata, group));
     // Even a group that never had a primary leaves files. Only those of the same source may count as restored.
     let digest = group.data_source().map(|source| render::digest(&json!(source)));
     let is_unused = known.is_some_and(|known| known.stage == Stage::Loading && Some(known.source) == digest)
@@ -181,6 +208,13 @@ pub(super) fn origin<'s>(group: &RedisGroup, seen: &'s Observed) -> Result<Optio
     let Some(source) = group.data_source().filter(|_| is_loading(group, seen)) else { return Ok(None) };
     if let Some(name) = &source.group {
         let other = seen.groups.iter().find(|other| other.name() == name);
+        if other.is_some_and(|other| other.is_cluster()) {
+            let message = format!(
+                "The RedisGroup '{name}' of spec.source is a Redis Cluster. Create this group without a source, and run \
+                 'vedette restore --into-group'"
+            );
+            return Err(Problem::stalled("SourceUnsuitable", message));
+        }
         let message = format!("The RedisGroup '{name}' of spec.source doesn't exist in this namespace");
         return other.map(|other| Some(Origin::Group(other))).ok_or_else(|| missing(message));
     }

@@ -7,7 +7,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use super::instances::{Instances, Next, Waiting};
 use super::model::{Observed, Problem, id};
 use super::source::{self, RESTORED, Stage};
-use super::{backups, causes, data, passwords, pods, spread, volumes};
+use super::set::Set;
+use super::{backups, causes, cluster_status, data, outside, passwords, pods, shards, spread, volumes};
 use crate::operator::render::GROUP_LABEL;
 use crate::operator::types::{Binding, Condition, GroupStatus, Instance, RedisGroup};
 use crate::types::objects::LEAVING;
@@ -15,27 +16,49 @@ use crate::types::objects::LEAVING;
 /// The label of a node that names its zone.
 const ZONE: &str = "topology.kubernetes.io/zone";
 
-/// The status that follows from what exists. `problem` has priority over the reason that follows from `next`.
-pub(super) fn status(
+/// What the status names: a problem of the group, or else that of a StatefulSet or of the cluster.
+pub(super) fn first_problem(
     group: &RedisGroup,
-    instances: &Instances,
     seen: &Observed,
-    next: Next,
-    problem: Option<Problem>,
-) -> GroupStatus {
+    of_group: Option<Problem>,
+    sets: &[(&Set<'_>, &Instances, Next)],
+) -> Option<Problem> {
+    let of_sets = |counts: fn(Next) -> bool| {
+        let mut counted = sets.iter().filter(|(.., next)| counts(*next));
+        counted.find_map(|(set, instances, next)| reason(&set.group, instances, &set.seen, *next))
+    };
+    let outside = || sets.iter().find_map(|(set, ..)| outside::problem(set));
+    let Some(cluster) = &seen.cluster else { return of_group.or_else(|| of_sets(|_| true)).or_else(outside) };
+    // A cluster that isn't asked, or that is stopped, seems to have lost all its instances.
+    let of_cluster = cluster_status::problem(group, cluster).filter(|_| seen.servers.are_asked && group.spec.replicas > 0);
+    let of_pods = || sets.iter().filter(|(.., next)| *next != Next::Rest).find_map(|(set, ..)| cause(&set.group, &set.seen));
+    let is_stalled = |problem: &Option<Problem>| problem.as_ref().is_some_and(|problem| problem.is_stalled);
+    if is_stalled(&of_cluster) && !is_stalled(&of_group) {
+        return of_cluster;
+    }
+    // The cluster knows best why an instance isn't ready or in sync.
+    let is_own = |next| !matches!(next, Next::Wait(Waiting::Instance(_) | Waiting::Link(_) | Waiting::Primary | Waiting::Turn));
+    let first = of_group.or_else(of_pods).or_else(|| of_sets(is_own)).or(of_cluster);
+    first.or_else(|| of_sets(|next| next != Next::Wait(Waiting::Turn))).or_else(|| of_sets(|_| true)).or_else(outside)
+}
+
+/// The status that follows from what exists.
+pub(super) fn status(group: &RedisGroup, seen: &Observed, sets: &[Set<'_>], problem: Option<Problem>) -> GroupStatus {
     let ready = seen.pods.iter().filter(|pod| works(pod, seen)).count();
     let binding = id(group, "v1", "Secret", &format!("{}-auth", group.name()));
     let has_binding = !passwords::replaced(group, seen).contains(&binding);
     GroupStatus {
         observed_generation: group.metadata.generation.unwrap_or_default(),
         primary: seen.primary().map(str::to_owned),
-        ready: format!("{ready}/{}", group.spec.replicas),
-        replicas: i32::try_from(seen.pods.len()).unwrap_or(i32::MAX),
+        ready: format!("{ready}/{}", group.spec.replicas * group.spec.shards.unwrap_or(1)),
+        replicas: i32::try_from(sets.iter().map(|set| set.seen.pods.len()).max().unwrap_or_default()).unwrap_or(i32::MAX),
         selector: format!("{GROUP_LABEL}={}", group.name()),
         binding: has_binding.then_some(Binding { name: binding.name }),
-        instances: seen.pods.iter().map(|pod| instance(pod, seen)).collect(),
+        instances: sets.iter().flat_map(|set| set.seen.pods.iter().map(|pod| instance(group, pod, &set.seen))).collect(),
+        shards: seen.cluster.as_ref().map(|cluster| cluster_status::entries(cluster, sets, shards::kept(group, seen))).unwrap_or_default(),
+        slots_to_move: seen.cluster.as_ref().and_then(|cluster| cluster.to_move.try_into().ok()).filter(|count| *count > 0),
         last_backup: backups::last(group, seen),
-        conditions: conditions(group, seen, problem.or_else(|| reason(group, instances, seen, next))),
+        conditions: conditions(group, seen, sets, problem),
     }
 }
 
@@ -46,7 +69,7 @@ fn works(pod: &Pod, seen: &Observed) -> bool {
         && !(seen.servers.is_silent(pods::name(pod)) && seen.servers.reports().next().is_some())
 }
 
-fn instance(pod: &Pod, seen: &Observed) -> Instance {
+fn instance(group: &RedisGroup, pod: &Pod, seen: &Observed) -> Instance {
     let name = pods::name(pod);
     let role = match (seen.primary() == Some(name), works(pod, seen)) {
         (true, _) => "Primary",
@@ -63,6 +86,7 @@ fn instance(pod: &Pod, seen: &Observed) -> Instance {
         version: seen.servers.report(name).map(|report| report.product.clone()),
         // A replica acknowledges once a second, so 1 would come and go.
         lag: lag.and_then(|lag| i64::try_from(if *lag < 2 { 0 } else { *lag }).ok()),
+        outside: outside::address(group, seen, pod),
     }
 }
 
@@ -81,15 +105,19 @@ fn with_way_out(mut problem: Problem, group: &RedisGroup, pod: &Pod, seen: &Obse
     problem
 }
 
-/// Why the group isn't ready. `None` if it is.
+/// What Kubernetes says about the first Pod that doesn't start.
+fn cause(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
+    let of_pod = |pod: &Pod| Some(with_way_out(causes::of_pod(pod, seen)?, group, pod, seen));
+    seen.pods.iter().filter(|pod| !pods::is_ready(pod)).find_map(of_pod).or_else(|| causes::refused_pod(seen))
+}
+
+/// Why the instances of a StatefulSet aren't ready. `None` if they are.
 fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next) -> Option<Problem> {
-    if next != Next::Rest {
-        let of_pod = |pod: &Pod| Some(with_way_out(causes::of_pod(pod, seen)?, group, pod, seen));
-        let of_pods = seen.pods.iter().filter(|pod| !pods::is_ready(pod)).find_map(of_pod);
-        if let Some(problem) = of_pods.or_else(|| causes::refused_pod(seen)) {
-            return Some(problem);
-        }
+    if let Some(problem) = cause(group, seen).filter(|_| next != Next::Rest) {
+        return Some(problem);
     }
+    // Who moves the role of the primary.
+    let log = if group.is_cluster() { "the log of the operator" } else { "'kubectl logs vedette-0'" };
     let updates = instances.pods.iter().any(|pod| !pod.is_updated);
     let waiting = if updates { "UpdatingReplicas" } else { "WaitingForInstance" };
     let pod = |ordinal| format!("{}-{ordinal}", group.set_name());
@@ -98,7 +126,7 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
         Next::Scale(count) => ("Scaling", format!("The number of instances changes to {count}")),
         Next::HandOver(ordinal) => {
             let message = format!(
-                "The primary '{}' hands over its role and is removed. If this takes long, see 'kubectl logs vedette-0'",
+                "The primary '{}' hands over its role and is removed. If this takes long, see {log}",
                 pod(ordinal)
             );
             ("Scaling", message)
@@ -115,7 +143,7 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
         }
         Next::Evict(ordinal) if instances.primary == Some(ordinal) => {
             let message = format!(
-                "The primary '{}' hands over its role and is replaced. If this takes long, see 'kubectl logs vedette-0'",
+                "The primary '{}' hands over its role and is replaced. If this takes long, see {log}",
                 pod(ordinal)
             );
             ("UpdatingPrimary", message)
@@ -143,9 +171,13 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
             let name = pod(ordinal);
             let message = format!(
                 "The instance '{name}' has no link to a primary. If this takes long, see 'kubectl logs {name} -c redis' \
-                 and 'kubectl logs vedette-0'"
+                 and {log}"
             );
             (waiting, message)
+        }
+        Next::Wait(Waiting::Turn) => (waiting, format!("The shard '{}' waits until no slot moves", group.set_name())),
+        Next::Wait(Waiting::Primary) if group.is_cluster() => {
+            ("WaitingForPrimary", format!("The shard '{}' has no primary that is ready", group.set_name()))
         }
         Next::Wait(Waiting::Primary) => {
             let message = "The fleet has not chosen a primary yet. If this takes long, see 'kubectl logs vedette-0' and \
@@ -195,33 +227,31 @@ pub(super) fn condition(
     }
 }
 
-pub(super) fn conditions(group: &RedisGroup, seen: &Observed, problem: Option<Problem>) -> Vec<Condition> {
+/// The status, the reason and the message of the condition `Available`, for a group with one primary.
+fn availability(seen: &Observed) -> (&'static str, &'static str, String) {
+    let (status, reason, message) = match seen.primary_pod().filter(|pod| pods::is_ready(pod)) {
+        None => ("False", "NoPrimary", "No primary is ready"),
+        Some(pod) if seen.servers.is_silent(pods::name(pod)) => {
+            ("Unknown", "PrimarySilent", "The primary doesn't answer the operator")
+        }
+        Some(pod) if seen.servers.report(pods::name(pod)).is_some_and(|report| !report.is_primary) => {
+            ("False", "NoPrimary", "The Service leads to an instance that is not a primary")
+        }
+        Some(_) if data::refuses_writes(seen) => {
+            ("False", "WritesRefused", "The primary has too few replicas in sync, has a full volume, or is stopping")
+        }
+        Some(_) => ("True", "PrimaryReady", "The Service leads to a primary that is ready"),
+    };
+    (status, reason, message.to_owned())
+}
+
+pub(super) fn conditions(group: &RedisGroup, seen: &Observed, sets: &[Set<'_>], problem: Option<Problem>) -> Vec<Condition> {
     let condition = |kind: &str, status: &str, reason: &str, message: &str| {
         condition(&group.metadata, &group.status.conditions, seen.now, [kind, status, reason, message])
     };
-    let mut all = vec![match seen.primary_pod().filter(|pod| pods::is_ready(pod)) {
-        None => condition("Available", "False", "NoPrimary", "No primary is ready"),
-        Some(pod) if seen.servers.is_silent(pods::name(pod)) => {
-            condition("Available", "Unknown", "PrimarySilent", "The primary doesn't answer the operator")
-        }
-        Some(pod) if seen.servers.report(pods::name(pod)).is_some_and(|report| !report.is_primary) => {
-            condition(
-                "Available",
-                "False",
-                "NoPrimary",
-                "The Service leads to an instance that is not a primary",
-            )
-        }
-        Some(_) if data::refuses_writes(seen) => condition(
-            "Available",
-            "False",
-            "WritesRefused",
-            "The primary has too few replicas in sync, has a full volume, or is stopping",
-        ),
-        Some(_) => {
-            condition("Available", "True", "PrimaryReady", "The Service leads to a primary that is ready")
-        }
-    }];
+    let (status, reason, message) =
+        seen.cluster.as_ref().map_or_else(|| availability(seen), |cluster| cluster_status::availability(cluster, seen, sets));
+    let mut all = vec![condition("Available", status, reason, &message)];
     match problem {
         None => all.push(condition("Ready", "True", "Ready", "The instances are as the spec describes them")),
         Some(Problem { reason, message, is_stalled }) => {
@@ -229,9 +259,10 @@ pub(super) fn conditions(group: &RedisGroup, seen: &Observed, problem: Option<Pr
             all.push(condition(if is_stalled { "Stalled" } else { "Reconciling" }, "True", reason, &message));
         }
     }
-    all.extend(
-        spread::warning(group, seen).map(|(reason, message)| condition("Spread", "False", reason, &message)),
-    );
+    let crowded = sets.iter().find_map(|set| spread::warning(&set.group, &set.seen));
+    all.extend(crowded.map(|(reason, message)| condition("Spread", "False", reason, &message)));
+    let emptied = sets.iter().find_map(|set| cluster_status::emptied(seen.cluster.as_ref()?, set));
+    all.extend(emptied.map(|message| condition("DataKept", "False", "RestartedEmpty", &message)));
     all.extend(
         passwords::line_feed(group, seen)
             .map(|message| condition("PasswordClean", "False", "LineFeed", &message)),

@@ -5,7 +5,7 @@ use std::sync::{Arc, LazyLock};
 use k8s_openapi::api::core::v1::Toleration;
 use serde_json::{Value, json};
 
-use super::{IDENTITY, MANAGED_BY, Wanted, digest, leave_ids_open, merge, owner, secret_data};
+use super::{IDENTITY, MANAGED_BY, Wanted, digest, leave_ids_open, merge, outside, owner, secret_data};
 use crate::operator::settings::Settings;
 use crate::operator::types::RedisGroup;
 
@@ -26,7 +26,7 @@ const CPU_LIMIT: &str = "500m";
 static OBJECTS: LazyLock<Vec<Value>> =
     LazyLock::new(|| serde_json::from_str(include_str!("fleet.json")).unwrap_or_default());
 
-/// All objects of the fleet of a namespace. Each of its `groups` is an owner, so the garbage collector
+/// All objects of the fleet of a namespace. Each of its `groups` with one primary is an owner, so the garbage collector
 /// deletes the fleet with the last one. `password` is only written if there is none yet.
 pub(in crate::operator) fn objects(
     namespace: &str,
@@ -34,6 +34,8 @@ pub(in crate::operator) fn objects(
     settings: &Settings,
     password: &str,
 ) -> Vec<Wanted> {
+    let groups: &[Arc<RedisGroup>] = &groups.iter().filter(|group| !group.is_cluster()).cloned().collect::<Vec<_>>();
+    let outside = groups.iter().filter_map(|group| group.spec.service.per_instance).max();
     let owners: Vec<Value> = groups.iter().map(|group| owner(group, false)).collect();
     let metadata = json!({
         "namespace": namespace,
@@ -42,8 +44,7 @@ pub(in crate::operator) fn objects(
     });
     let mut config = Value::Null;
     let mut wanted = Vec::new();
-    for object in &*OBJECTS {
-        let mut object = object.clone();
+    for mut object in OBJECTS.iter().cloned().chain(outside.into_iter().flat_map(outside::of_fleet)) {
         merge::merge(&mut object, &json!({"metadata": metadata}));
         match object["kind"].as_str() {
             Some("ConfigMap") => config = object["data"].clone(),
@@ -56,6 +57,9 @@ pub(in crate::operator) fn objects(
                 merge::merge(&mut object, &json!({"spec": template}));
                 for group in groups.iter().filter(|group| group.spec.requires_client_certificates()) {
                     merge::merge(&mut object["spec"]["template"]["spec"], &certificate_volume(group));
+                }
+                if outside.is_some() {
+                    outside::open_port(&mut object["spec"]["template"]["spec"]["containers"][0]);
                 }
                 follow(&mut object["spec"]["template"]["spec"], groups);
                 leave_ids_open(&mut object["spec"]["template"]["spec"], settings);

@@ -4,11 +4,13 @@
 //! contains only the fields that the operator sets, so that fields of others survive each apply.
 
 pub(super) mod backups;
+pub(super) mod cluster;
 pub(super) mod directives;
 pub(super) mod fleet;
 mod lease;
 mod merge;
 mod network;
+pub(super) mod outside;
 mod pods;
 mod restore;
 mod secrets;
@@ -30,7 +32,7 @@ pub(super) use self::secrets::{
     record_keys, text, user_rules, user_secret,
 };
 pub(super) use self::server::{
-    APPENDONLY, AUTH_CLIENTS, MAX_LAG, MAXMEMORY, MIN_REPLICAS, maxmemory, recorded, settings,
+    APPENDONLY, AUTH_CLIENTS, MAX_LAG, MAXMEMORY, MIN_REPLICAS, maxmemory, mistake, recorded, settings,
 };
 pub(super) use self::store::{AUTHORITY, PRIVATE_KEY};
 use super::settings::Settings;
@@ -84,6 +86,8 @@ pub(super) struct Inputs<'a> {
     pub(super) awaits_cutover: bool,
     /// The CA certificates of that server.
     pub(super) source_authority: Option<String>,
+    /// Further annotations of the ConfigMap.
+    pub(super) records: BTreeMap<&'static str, String>,
 }
 
 /// An object that is to exist.
@@ -130,12 +134,9 @@ pub(super) fn certificate(group: &RedisGroup, settings: &Settings) -> Option<Wan
     Some(Wanted::applied(object(group, "cert-manager.io/v1", "Certificate", "-tls", json!({"spec": spec}))))
 }
 
-/// All objects of a group, in the order in which they are created.
+/// The objects that a group has once, in the order in which they are created.
 pub(super) fn objects(group: &RedisGroup, inputs: &Inputs<'_>) -> Vec<Wanted> {
-    let (mut template, record) = pods::template(group, inputs);
-    if let Some(origin) = &inputs.origin {
-        template = restore::template(group, &inputs.settings, origin, &template);
-    }
+    let (_, record) = pods::template(group, inputs);
     let config = json!({
         "metadata": {"annotations": record, "ownerReferences": lasting_owners(group, inputs)},
         "data": {server::FILE: server::config(&group.spec, &inputs.held)},
@@ -148,15 +149,27 @@ pub(super) fn objects(group: &RedisGroup, inputs: &Inputs<'_>) -> Vec<Wanted> {
         secrets::binding(group, inputs),
         secrets::users(group, inputs),
         Wanted::applied(object(group, "v1", "ConfigMap", "", config)),
-        network::primary_service(group, inputs),
-        network::replica_service(group),
-        network::pod_service(group),
-        network::disruption_budget(group),
-        network::policy(group, &inputs.settings.namespace),
-        pods::stateful_set(group, inputs, &template),
     ]);
+    if group.is_cluster() {
+        objects.push(network::cluster_service(group));
+    } else {
+        objects.extend([network::primary_service(group, inputs), network::replica_service(group)]);
+    }
+    objects.extend([network::pod_service(group), network::policy(group, &inputs.settings.namespace)]);
     objects.extend(certificate(group, &inputs.settings));
     objects
+}
+
+/// The StatefulSet of a group or of a shard, after its PodDisruptionBudget.
+pub(super) fn set_objects(group: &RedisGroup, inputs: &Inputs<'_>) -> [Wanted; 2] {
+    let (mut template, _) = pods::template(group, inputs);
+    if let Some(origin) = &inputs.origin {
+        template = restore::template(group, &inputs.settings, origin, &template);
+    }
+    if let Some((number, _)) = &group.shard {
+        cluster::name_shard(&mut template, *number);
+    }
+    [network::disruption_budget(group), pods::stateful_set(group, inputs, &template)]
 }
 
 /// An object of a group. `suffix` follows the group's name.
@@ -181,11 +194,12 @@ fn labels(group: &RedisGroup) -> Value {
     })
 }
 
-/// The labels that select the Pods and claims of a group.
+/// The labels that select the Pods and claims of a group, or of a shard.
 pub(super) fn selector(group: &RedisGroup) -> Value {
-    match &group.adopted {
-        Some(adopted) => json!(adopted.selector),
-        None => json!({(GROUP_LABEL): group.name()}),
+    match (&group.adopted, &group.shard) {
+        (Some(adopted), _) => json!(adopted.selector),
+        (None, Some((number, _))) => json!({(GROUP_LABEL): group.name(), (cluster::SHARD_LABEL): number.to_string()}),
+        (None, None) => json!({(GROUP_LABEL): group.name()}),
     }
 }
 

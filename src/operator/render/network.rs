@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::{IDENTITY, Inputs, Wanted, fleet, merge, object, selector};
-use crate::operator::types::{PLAIN_PORT, RedisGroup, ServiceType, TLS_PORT};
+use super::{GROUP_LABEL, IDENTITY, Inputs, Wanted, fleet, merge, object, selector};
+use crate::operator::types::{BUS_PORT, PLAIN_PORT, RedisGroup, ServiceType, TLS_PORT};
 use crate::types::objects::{AWAIT_PRIMARY, FALL_BACK, TLS_CA, TLS_CLIENT_FILE};
 
 /// The Service that leads to the primary. The fleet adds the primary's Pod to its selector, and server-side apply
@@ -52,6 +52,13 @@ pub(super) fn primary_service(group: &RedisGroup, inputs: &Inputs<'_>) -> Wanted
     Wanted::created(first, service)
 }
 
+/// The Service of a Redis Cluster. It leads to all ready instances, each of which tells a client the others.
+pub(super) fn cluster_service(group: &RedisGroup) -> Wanted {
+    let mut service = service(group, "", json!({"type": group.spec.service.kind, "selector": selector(group)}));
+    merge::merge(&mut service, &json!({"metadata": {"annotations": group.spec.service.annotations}}));
+    Wanted::applied(service)
+}
+
 /// The Service that leads to the replicas. The fleet writes its endpoints.
 pub(super) fn replica_service(group: &RedisGroup) -> Wanted {
     let own = group.spec.service.replicas.clone().unwrap_or_default();
@@ -67,12 +74,17 @@ pub(super) fn pod_service(group: &RedisGroup) -> Wanted {
     Wanted::applied(service(group, "-pods", spec))
 }
 
-fn service(group: &RedisGroup, suffix: &str, spec: Value) -> Value {
+/// The ports of each Service.
+pub(super) fn ports(group: &RedisGroup) -> Vec<Value> {
     // The vedettes use the first port. Its number never changes, so that clients needn't change it either.
     let mut ports = vec![json!({"name": "redis", "port": PLAIN_PORT, "targetPort": group.spec.port()})];
     if group.spec.tls.is_some() {
         ports.push(json!({"name": "redis-tls", "port": TLS_PORT, "targetPort": TLS_PORT}));
     }
+    ports
+}
+
+fn service(group: &RedisGroup, suffix: &str, spec: Value) -> Value {
     // Those of a load balancer name its address or its DNS name, which only one Service can have.
     let is_shared = group.spec.service.kind == ServiceType::ClusterIp;
     let annotations = if is_shared { json!(group.spec.service.annotations) } else { json!({}) };
@@ -85,7 +97,7 @@ fn service(group: &RedisGroup, suffix: &str, spec: Value) -> Value {
             "metadata": {"annotations": annotations},
             "spec": {
                 "ipFamilyPolicy": "PreferDualStack",
-                "ports": ports,
+                "ports": ports(group),
             },
         }),
     );
@@ -100,7 +112,8 @@ pub(super) fn disruption_budget(group: &RedisGroup) -> Wanted {
         "unhealthyPodEvictionPolicy": "AlwaysAllow",
         "selector": {"matchLabels": selector(group)},
     });
-    Wanted::applied(object(group, "policy/v1", "PodDisruptionBudget", "", json!({"spec": spec})))
+    let suffix = group.shard.as_ref().map(|(number, _)| format!("-{number}")).unwrap_or_default();
+    Wanted::applied(object(group, "policy/v1", "PodDisruptionBudget", &suffix, json!({"spec": spec})))
 }
 
 /// Pods of the namespace and the operator may connect. Any client may connect if the Service is reachable from
@@ -110,17 +123,21 @@ pub(super) fn policy(group: &RedisGroup, operator_namespace: &str) -> Wanted {
     let ports: Vec<Value> = ports.map(|(_, port)| json!({"port": port, "protocol": "TCP"})).collect();
     let replicas = group.spec.service.replicas.as_ref().map(|own| own.kind).unwrap_or_default();
     let mut rule = json!({"ports": ports});
-    if [group.spec.service.kind, replicas] == [ServiceType::ClusterIp; 2] {
+    if [group.spec.service.kind, replicas] == [ServiceType::ClusterIp; 2] && group.spec.service.per_instance.is_none() {
         let operator = json!({
             "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": operator_namespace}},
             "podSelector": {"matchLabels": {"app.kubernetes.io/name": "vedette-operator"}},
         });
         rule["from"] = json!([{"podSelector": {}}, operator]);
     }
+    // The bus has no password.
+    let own = json!({"podSelector": {"matchLabels": {(GROUP_LABEL): group.name()}}});
+    let bus = group.is_cluster().then(|| json!({"ports": [{"port": BUS_PORT, "protocol": "TCP"}], "from": [own]}));
+    let rules: Vec<Value> = [rule].into_iter().chain(bus).collect();
     let spec = json!({
         "podSelector": {"matchLabels": selector(group)},
         "policyTypes": ["Ingress"],
-        "ingress": [rule],
+        "ingress": rules,
     });
     Wanted::applied(object(group, "networking.k8s.io/v1", "NetworkPolicy", "", json!({"spec": spec})))
 }

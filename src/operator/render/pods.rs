@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{Inputs, Wanted, digest, directives, leave_ids_open, merge, object, selector, server};
+use super::{GROUP_LABEL, Inputs, Wanted, cluster, digest, directives, leave_ids_open, merge, object, selector, server};
 use crate::operator::settings::Settings;
 use crate::operator::types::{Delete, GroupSpec, RedisGroup, Spread};
 
@@ -20,7 +20,7 @@ const TEMPLATE_FOR: &str = "vedette.dev/template-for";
 /// Pods end at once.
 const GRACE_SECONDS: u32 = 600;
 /// How long the preStop hook waits at most, in seconds.
-const LEAVE_SECONDS: u32 = GRACE_SECONDS - 20;
+pub(super) const LEAVE_SECONDS: u32 = GRACE_SECONDS - 20;
 /// The annotation of the ConfigMap with what was taken over from `spec.source`.
 pub(in crate::operator) const ADOPTED: &str = "vedette.dev/adopted";
 /// The annotation of the ConfigMap that says how far the data of `spec.source` are.
@@ -35,7 +35,7 @@ pub(in crate::operator) const WRITER: &str = "vedette.dev/operator";
 const USER: u32 = 999;
 /// Where the probes and the preStop hook reach the server. With TLS they would fail after a change of the CA, until the
 /// operator lets the server load the new files.
-const SOCKET: &str = "/vedette-socket/redis.sock";
+pub(super) const SOCKET: &str = "/vedette-socket/redis.sock";
 
 /// The StatefulSet. The operator itself replaces its Pods, so the StatefulSet does so only when one is
 /// deleted.
@@ -121,6 +121,7 @@ pub(super) fn template(group: &RedisGroup, inputs: &Inputs<'_>) -> (Value, Value
     };
     let mut concerning = vec![concerning_pods(&group.spec), json!(restart_for)];
     concerning.extend(group.adopted.iter().map(|adopted| json!(adopted)));
+    concerning.extend(group.is_cluster().then(|| json!("cluster")));
     let wanted = digest(&json!(concerning));
     let server_image =
         inputs.source_image.or(annotation(SERVER_IMAGE)).unwrap_or(&inputs.settings.server_image);
@@ -156,6 +157,9 @@ pub(super) fn template(group: &RedisGroup, inputs: &Inputs<'_>) -> (Value, Value
     if let Some(authority) = inputs.authority {
         annotations[TRUSTED] = authority.into();
     }
+    for (name, text) in &inputs.records {
+        annotations[name] = text.as_str().into();
+    }
     (template, annotations)
 }
 
@@ -164,10 +168,12 @@ fn concerning_pods(spec: &GroupSpec) -> Value {
     json!([spec.image, spec.image_pull_secrets, spec.resources, spec.placement, spec.template, spec.tls])
 }
 
+/// The options by which a command of vedette reaches the server of its Pod.
+pub(super) const OWN_SERVER: [&str; 6] = ["--node-socket", SOCKET, "--user", "vedette", "--pass-file", "/auth/vedette"];
+
 /// A command of vedette that asks the instance and the fleet.
 fn agent<'a>(words: &[&'a str]) -> Vec<&'a str> {
-    let node = ["--node-socket", SOCKET, "--user", "vedette", "--pass-file", "/auth/vedette"];
-    [&["/vedette/vedette"], words, &node, &["--vedettes", "vedette:26379"]].concat()
+    [&["/vedette/vedette"], words, &OWN_SERVER, &["--vedettes", "vedette:26379"]].concat()
 }
 
 /// The security context of each container.
@@ -279,6 +285,9 @@ fn render(group: &RedisGroup, settings: &Settings, image: &str, restart_for: &st
         more["spec"]["imagePullSecrets"] = json!(group.spec.image_pull_secrets);
     }
     merge::merge(&mut template, &more);
+    if group.is_cluster() {
+        merge::merge(&mut template, &cluster::pod(group));
+    }
     if let Some(own) = &group.spec.template {
         merge::merge(&mut template, own);
     }
@@ -289,15 +298,22 @@ fn render(group: &RedisGroup, settings: &Settings, image: &str, restart_for: &st
 fn anti_affinity(group: &RedisGroup) -> Option<Value> {
     let placement = group.spec.placement;
     let (mut required, mut preferred) = (Vec::new(), Vec::new());
+    let apart = if group.is_cluster() { cluster::of_any_shard(group) } else { selector(group) };
     for (spread, key) in
         [(placement.nodes, "kubernetes.io/hostname"), (placement.zones, "topology.kubernetes.io/zone")]
     {
-        let term = json!({"topologyKey": key, "labelSelector": {"matchLabels": selector(group)}});
+        let term = json!({"topologyKey": key, "labelSelector": {"matchLabels": apart}});
         match spread {
             Spread::Required => required.push(term),
             Spread::Preferred => preferred.push(json!({"weight": 100, "podAffinityTerm": term})),
             Spread::Any => {}
         }
+    }
+    if group.is_cluster() && placement.nodes != Spread::Any {
+        // The shards share the nodes evenly, as far as the rules above leave a choice.
+        let all = json!({"matchLabels": {(GROUP_LABEL): group.name()}});
+        let term = json!({"topologyKey": "kubernetes.io/hostname", "labelSelector": all});
+        preferred.push(json!({"weight": 1, "podAffinityTerm": term}));
     }
     let mut rules = json!({});
     if !required.is_empty() {

@@ -40,6 +40,10 @@ pub(super) fn template(group: &RedisGroup, settings: &Settings, origin: &Origin<
         }
     };
     task.option("into", "/data");
+    if let Some((number, _)) = &group.shard {
+        task.option("shard", number);
+        task.option("shards", group.wanted_shards());
+    }
     // An init container runs again after a restart of its node.
     task.words.push("--skip-if-data".to_owned());
     task.use_server(group, &["databases", "loadmodule", "maxmemory", "appendonly"]);

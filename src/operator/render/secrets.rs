@@ -7,6 +7,7 @@ use sha2::{Digest as _, Sha256};
 use super::{Inputs, Wanted, lasting_owners, object, secret_data};
 use crate::operator::types::RedisGroup;
 use crate::protocol::hex::hex;
+use crate::redis_cluster;
 
 /// The ACL user by which the operator logs in to the instances.
 pub(in crate::operator) const OPERATOR_USER: &str = "vedette-operator";
@@ -67,6 +68,8 @@ pub(in crate::operator) struct Passwords {
     /// A second password of that user, for the case that the Secret `NAME-users` is deleted. It is derived from the
     /// group's uid and the password of the default user, who has all rights anyway.
     pub(in crate::operator) recovery: String,
+    /// Whether the users need the rights for a Redis Cluster.
+    pub(in crate::operator) is_cluster: bool,
 }
 
 impl Passwords {
@@ -87,12 +90,18 @@ impl Passwords {
 
     /// The ACL rules of that user.
     pub(in crate::operator) fn backup_rules(&self) -> String {
-        format!("on #{} resetchannels -@all +psync +replconf +info +ping", password_hash(&self.backup()))
+        let rules = format!("on #{} resetchannels -@all +psync +replconf +info +ping", password_hash(&self.backup()));
+        self.with_cluster_rights(rules, CLUSTER_BACKUP_RIGHTS)
+    }
+
+    fn with_cluster_rights(&self, rules: String, more: &str) -> String {
+        if self.is_cluster { format!("{rules} {more}") } else { rules }
     }
 
     /// The ACL rules of the user `vedette`.
     pub(in crate::operator) fn fleet_rules(&self) -> String {
-        format!("on #{} {FLEET_RIGHTS}", password_hash(&self.fleet))
+        let rules = format!("on #{} {FLEET_RIGHTS}", password_hash(&self.fleet));
+        self.with_cluster_rights(rules, redis_cluster::REPLICA_RIGHTS)
     }
 }
 
@@ -105,6 +114,12 @@ pub(in crate::operator) fn password_hash(password: &str) -> String {
 const FLEET_RIGHTS: &str = "resetchannels &* -@all +multi +slaveof +ping +exec +subscribe +config|rewrite +role \
     +publish +info +client|setname +client|kill +client|list +script|kill +client|pause +client|unpause \
     +failover +sync +psync +replconf";
+
+/// What a backup of a Redis Cluster needs. A server refuses a rule for a subcommand that it doesn't have, such as that
+/// which lists migrations. So the rules allow CLUSTER, and forbid what changes a node.
+const CLUSTER_BACKUP_RIGHTS: &str = "+cluster -cluster|reset -cluster|flushslots -cluster|forget -cluster|meet \
+    -cluster|setslot -cluster|addslots -cluster|addslotsrange -cluster|delslots -cluster|delslotsrange \
+    -cluster|failover -cluster|replicate -cluster|bumpepoch -cluster|set-config-epoch";
 
 /// A text in the data of a Secret. `None` if the key is missing or no text.
 pub(in crate::operator) fn text(secret: &Value, key: &str) -> Option<String> {
@@ -156,10 +171,11 @@ pub(super) fn users(group: &RedisGroup, inputs: &Inputs<'_>) -> Wanted {
     let additional = || group.spec.users.iter().zip(&passwords.users);
     let links = if inputs.is_moving { " +replicaof" } else { "" };
     let backup = group.spec.backup.as_ref();
+    let operator = format!("on {} {OPERATOR_RIGHTS}{links}", passwords.operator_hashes());
     let fixed = [
         ("default", format!("on {} ~* &* +@all", passwords.default_rules())),
         ("vedette", passwords.fleet_rules()),
-        (OPERATOR_USER, format!("on {} {OPERATOR_RIGHTS}{links}", passwords.operator_hashes())),
+        (OPERATOR_USER, passwords.with_cluster_rights(operator, redis_cluster::OPERATOR_RIGHTS)),
     ];
     let users = additional().map(|(user, password)| (&*user.name, user_rules(&user.rules, password)));
     let users = fixed.into_iter().chain(backup.map(|_| (BACKUP_USER, passwords.backup_rules()))).chain(users);

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use serde_json::Value;
 
-use super::{directives, milliseconds};
+use super::{cluster, directives, milliseconds};
 use crate::operator::types::{ClientCertificates, GroupSpec, PLAIN_PORT};
 
 /// The file's name, a key of the ConfigMap.
@@ -65,10 +65,16 @@ pub(in crate::operator) fn settings(spec: &GroupSpec) -> BTreeMap<String, String
             settings.insert("port".to_owned(), PLAIN_PORT.to_string());
         }
     }
+    settings.extend(cluster::settings(spec));
     // The plan reports the others.
-    let valid = spec.config.iter().filter(|(name, value)| directives::mistake(name, value).is_none());
+    let valid = spec.config.iter().filter(|(name, value)| mistake(spec, name, value).is_none());
     settings.extend(valid.map(|(name, value)| (name.clone(), value.clone())));
     settings
+}
+
+/// Why a directive of `spec.config` is refused without asking a server.
+pub(in crate::operator) fn mistake(spec: &GroupSpec, name: &str, value: &str) -> Option<String> {
+    directives::mistake(name, value).or_else(|| spec.shards.and_then(|_| cluster::mistake(name, value)))
 }
 
 /// The content of redis.conf.
@@ -89,6 +95,7 @@ pub(super) fn config(spec: &GroupSpec, held: &BTreeMap<&str, Option<String>>) ->
     if spec.is_encrypted() {
         text.push_str("port 0\n");
     }
+    text.push_str(&cluster::fixed_lines(spec));
     let mut settings = settings(spec);
     if spec.storage.is_none() {
         settings.entry("save".to_owned()).or_default();

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::directives;
 use crate::config::grammar::split_words;
-use crate::operator::types::{Destination, RedisGroup};
+use crate::operator::types::{Destination, PLAIN_PORT, RedisGroup};
 
 /// The key of a Secret with a private age key.
 pub(in crate::operator) const PRIVATE_KEY: &str = "identity";
@@ -79,9 +79,13 @@ impl Task {
         }
     }
 
-    /// Finds the instances of a group through the fleet, and logs in to them.
+    /// Finds the instances of a group through the fleet, or those of a Redis Cluster through its Service, and logs in to them.
     pub(super) fn use_instances(&mut self, group: &RedisGroup, user: &str, password_file: &str) {
-        self.option("at", "vedette:26379");
+        if group.is_cluster() {
+            self.option("node", format!("{}:{PLAIN_PORT}", group.name()));
+        } else {
+            self.option("at", "vedette:26379");
+        }
         self.option("node-user", user);
         self.option("node-pass-file", password_file);
         let Some(secret) = group.tls_secret().filter(|_| group.spec.is_encrypted()) else { return };

@@ -224,10 +224,12 @@ pub(super) fn definition() -> Value {
                     column("Status", "string", r#".status.conditions[?(@.type=="Ready")].reason"#),
                     column("Backup", "date", ".status.lastBackup.time"),
                     column("Age", "date", ".metadata.creationTimestamp"),
+                    {"name": "Shards", "type": "integer", "jsonPath": ".spec.shards", "priority": 1},
+                    {"name": "Slots to move", "type": "integer", "jsonPath": ".status.slotsToMove", "priority": 1},
                 ],
                 "schema": {"openAPIV3Schema": {
                     "type": "object",
-                    "description": "A highly available Redis or Valkey: one primary with replicas.",
+                    "description": "A highly available Redis or Valkey: one primary with replicas, or a Redis Cluster.",
                     "required": ["spec"],
                     "properties": {
                         "apiVersion": {"type": "string"},

@@ -9,6 +9,7 @@ mod definition;
 mod quantity;
 #[cfg(test)]
 mod reference;
+mod service;
 mod source;
 mod spec;
 mod status;
@@ -27,12 +28,13 @@ pub(super) use self::backup::{BACKUP_KIND, BackupStatus, Phase, RedisBackup, Sto
 pub use self::backup::{Backup, Destination, LastBackup, Verify};
 pub use self::quantity::Quantity;
 pub use self::source::{Source, SourceAddress, SourceObject};
+pub use self::service::{OutsideType, ReplicaService, Service, ServiceType};
+pub(super) use self::spec::BUS_PORT;
 pub use self::spec::{
     Auth, CertificateIssuer, ClientCertificates, Delete, Failover, GroupSpec, PLAIN_PORT, Placement,
-    PrimaryUpdate, ReplicaService, Resources, SecretKey, SecretReference, Service, ServiceType, SourceSet,
-    Spread, Storage, TLS_PORT, Tls, Update, User,
+    PrimaryUpdate, Resources, SecretKey, SecretReference, SourceSet, Spread, Storage, TLS_PORT, Tls, Update, User,
 };
-pub use self::status::{Binding, Condition, GroupStatus, Instance};
+pub use self::status::{Binding, Condition, GroupStatus, Instance, ShardStatus};
 
 /// The API group of the resource.
 pub const API_GROUP: &str = "vedette.dev";
@@ -55,6 +57,9 @@ pub struct RedisGroup {
     /// What it keeps of the StatefulSet in `spec.source`.
     #[serde(skip)]
     pub adopted: Option<Adopted>,
+    /// If this value stands for one shard of the group: its number, and the name of its StatefulSet.
+    #[serde(skip)]
+    pub shard: Option<(usize, String)>,
 }
 
 /// The annotation of a RedisGroup by which the user lets it take over the instances or the data of `spec.source`.
@@ -79,7 +84,35 @@ impl RedisGroup {
     /// The name of its StatefulSet, with which the names of its Pods begin.
     #[must_use]
     pub fn set_name(&self) -> &str {
-        self.source_set().map_or_else(|| self.name(), |set| &set.name)
+        let of_shard = self.shard.as_ref().map(|(_, name)| name.as_str());
+        of_shard.or_else(|| Some(&self.source_set()?.name)).unwrap_or_else(|| self.name())
+    }
+
+    /// Whether it is a Redis Cluster.
+    pub(super) const fn is_cluster(&self) -> bool {
+        self.spec.shards.is_some()
+    }
+
+    /// The value of `spec.shards`, or 0.
+    pub(super) fn wanted_shards(&self) -> usize {
+        self.spec.shards.and_then(|count| usize::try_from(count).ok()).unwrap_or_default()
+    }
+
+    /// One of its shards, as a group with one StatefulSet.
+    pub(super) fn for_shard(&self, number: usize) -> Self {
+        let ObjectMeta { name, namespace, uid, annotations, .. } = self.metadata.clone();
+        Self {
+            metadata: ObjectMeta { name, namespace, uid, annotations, ..ObjectMeta::default() },
+            spec: self.spec.clone(),
+            status: GroupStatus { conditions: self.status.conditions.clone(), ..GroupStatus::default() },
+            adopted: None,
+            shard: Some((number, format!("{}-{number}", self.name()))),
+        }
+    }
+
+    /// The DNS name of one of its Pods. The search list of each Pod completes it.
+    pub(super) fn host_of(&self, pod: &str) -> String {
+        format!("{pod}.{}-pods.{}.svc", self.name(), self.namespace())
     }
 
     /// The StatefulSet that it takes over.

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{Backup, Quantity, Source};
+use super::{Backup, Quantity, Service, Source};
 
 /// Desired state. An empty spec creates one primary and two replicas, without volumes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -23,13 +23,30 @@ use super::{Backup, Quantity, Source};
      "message": "replicas can be 0 only with storage: without volumes, all data would be lost"},
     {"rule": "!has(self.failover) || !has(self.failover.minReplicas) || self.failover.minReplicas < self.replicas || self.replicas == 0",
      "message": "failover.minReplicas must be less than replicas"},
+    {"rule": "has(self.shards) == has(oldSelf.shards)",
+     "message": "shards cannot be added or removed after creation; create a new RedisGroup, and restore a backup into it"},
+    {"rule": "!has(self.shards) || self.shards * self.replicas <= 1024",
+     "message": "shards times replicas can be at most 1024; use fewer and larger instances"},
+    {"rule": "!has(self.shards) || has(self.tls) == has(oldSelf.tls) && (!has(self.tls) || (has(self.tls.plain) && self.tls.plain) == (has(oldSelf.tls.plain) && oldSelf.tls.plain))",
+     "message": "with shards, tls cannot be added or removed and tls.plain cannot be changed; create a new RedisGroup, and restore a backup into it"},
+    {"rule": "!has(self.shards) || !has(self.source) || has(self.source.backup) || has(self.source.object)",
+     "message": "with shards, source must be backup or object; for other data, create the group empty and run 'vedette restore --into-group'"},
+    {"rule": "!has(self.shards) || !has(self.service) || !has(self.service.replicas)",
+     "message": "with shards there is no Service for replicas: remove service.replicas, and let clients send READONLY"},
+    {"rule": "!has(self.shards) || !has(self.service) || !has(self.service.type) || self.service.type == 'ClusterIP' || has(self.service.perInstance)",
+     "message": "a client of a Redis Cluster must reach each instance: set service.perInstance, or use the type ClusterIP"},
 ])))]
 #[serde(rename_all = "camelCase", default)]
 pub struct GroupSpec {
-    /// Number of instances, including the primary. 0 stops all instances and keeps the volumes; it requires
-    /// storage. Default: 3.
+    /// Number of instances, including the primary. With shards, the number in each shard. 0 stops all instances and keeps
+    /// the volumes; it requires storage. Default: 3.
     #[cfg_attr(test, schemars(range(min = 0, max = 16)))]
     pub replicas: i32,
+    /// Number of shards of a Redis Cluster. It needs Redis 7.0 or later, or Valkey, and clients that support Redis Cluster.
+    /// Without this field, the group has one primary. The number can change, but the field cannot be added or removed after
+    /// creation.
+    #[cfg_attr(test, schemars(range(min = 3, max = 256)))]
+    pub shards: Option<i32>,
     /// Image with redis-server 6.2 or later, or with valkey-server. The image needs nothing else. Without
     /// this field, the operator uses its default image at creation, and keeps that image when its default
     /// changes.
@@ -93,6 +110,7 @@ impl Default for GroupSpec {
     fn default() -> Self {
         Self {
             replicas: 3,
+            shards: None,
             image: None,
             image_pull_secrets: Vec::new(),
             config: BTreeMap::new(),
@@ -117,6 +135,8 @@ impl Default for GroupSpec {
 pub const PLAIN_PORT: u16 = 6379;
 /// The port with TLS.
 pub const TLS_PORT: u16 = 6380;
+/// The port at which the nodes of a Redis Cluster talk to each other.
+pub(in crate::operator) const BUS_PORT: u16 = 16379;
 
 impl GroupSpec {
     /// Whether replication and the vedettes use TLS.
@@ -340,48 +360,6 @@ pub enum ClientCertificates {
     /// Certificates of clients are ignored.
     #[default]
     None,
-}
-
-/// Services through which clients reach the instances.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct Service {
-    /// Type of the Service that leads to the primary. Default: ClusterIP.
-    #[serde(rename = "type")]
-    pub kind: ServiceType,
-    /// Annotations of that Service. With the type ClusterIP, the other Services get them too.
-    #[cfg_attr(test, schemars(extend("maxProperties" = 64, "additionalProperties" = {"type": "string", "maxLength": 4096})))]
-    pub annotations: BTreeMap<String, String>,
-    /// The Service NAME-replicas. Without this field, a new one has the type ClusterIP.
-    pub replicas: Option<ReplicaService>,
-}
-
-/// The Service that leads to the replicas, or to the primary while no replica is ready.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct ReplicaService {
-    /// Type of the Service. Default: ClusterIP.
-    #[serde(rename = "type")]
-    pub kind: ServiceType,
-    /// Annotations of the Service.
-    #[cfg_attr(test, schemars(extend("maxProperties" = 64, "additionalProperties" = {"type": "string", "maxLength": 4096})))]
-    pub annotations: BTreeMap<String, String>,
-}
-
-/// The type of a Service.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-pub enum ServiceType {
-    /// Reachable inside the Kubernetes cluster.
-    #[default]
-    #[serde(rename = "ClusterIP")]
-    ClusterIp,
-    /// Reachable at a port of each node.
-    NodePort,
-    /// Reachable through a load balancer.
-    LoadBalancer,
 }
 
 /// How instances are spread over nodes and zones.

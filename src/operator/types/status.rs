@@ -11,11 +11,11 @@ use super::LastBackup;
 pub struct GroupStatus {
     /// Value of metadata.generation that the status describes.
     pub observed_generation: i64,
-    /// Name of the Pod that is the primary.
+    /// Name of the Pod that is the primary. Missing with spec.shards.
     pub primary: Option<String>,
     /// Number of instances that are ready, and number of all instances, for example 3/3.
     pub ready: String,
-    /// Number of existing instances.
+    /// Number of existing instances. With spec.shards, the number in the shard that has the most.
     pub replicas: i32,
     /// Label selector of the Pods, for autoscalers.
     pub selector: String,
@@ -23,15 +23,21 @@ pub struct GroupStatus {
     /// specification.
     pub binding: Option<Binding>,
     /// One entry for each Pod.
-    #[cfg_attr(test, schemars(length(max = 64), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"])))]
+    #[cfg_attr(test, schemars(length(max = 8192), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"])))]
     pub instances: Vec<Instance>,
+    /// One entry for each shard, including those that are being removed. Missing without spec.shards.
+    #[cfg_attr(test, schemars(length(max = 256), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"])))]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub shards: Vec<ShardStatus>,
+    /// Number of slots that must still move to another shard. Missing if there is none.
+    pub slots_to_move: Option<i32>,
     /// The newest verified snapshot that this group has stored.
     pub last_backup: Option<LastBackup>,
-    /// Available: the Service leads to a primary that accepts writes. Ready: the observed state matches the
+    /// Available: the Service leads to a primary that accepts writes; with spec.shards, each slot has one. Ready: the observed state matches the
     /// spec. Reconciling and Stalled: present only while Ready is not true. Spread: present only while the loss of one
     /// node would take all instances, or a majority of the vedettes. PasswordClean: present only while a password ends
     /// with a line feed. BackedUp: the last backup is stored and verified; present only with spec.backup. Restored: present
-    /// once the data of spec.source have arrived.
+    /// once the data of spec.source have arrived. DataKept: present for an hour after a shard has restarted without its data.
     #[cfg_attr(test, schemars(length(max = 16), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"])))]
     pub conditions: Vec<Condition>,
 }
@@ -74,6 +80,24 @@ pub struct Instance {
     /// than two. Missing if the replica has no link.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag: Option<i64>,
+    /// HOST:PORT at which clients outside Kubernetes reach it. Missing without spec.service.perInstance, and until its
+    /// Service has an address.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outside: Option<String>,
+}
+
+/// One shard of a Redis Cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct ShardStatus {
+    /// Name of its StatefulSet.
+    pub name: String,
+    /// Name of the Pod that is its primary. Missing if that is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub primary: Option<String>,
+    /// Number of its slots, as far as the instances report them.
+    #[serde(default)]
+    pub slots: i32,
 }
 
 /// One condition, in the form of metav1.Condition.

@@ -175,6 +175,11 @@ impl Kubelet {
         self.shared.dir.path().join(claim)
     }
 
+    /// The file that replaces the cluster's DNS.
+    pub(crate) fn hosts(&self) -> PathBuf {
+        self.shared.dir.path().join("hosts")
+    }
+
     /// Deletes all files of the volume of a PersistentVolumeClaim.
     pub(crate) fn erase_volume(&self, claim: &str) {
         std::fs::remove_dir_all(self.shared.dir.path().join(claim)).unwrap();
@@ -217,7 +222,7 @@ impl Shared {
         let listed = self.ask(|api| async move { api.list(&ListParams::default()).await });
         if let Ok(listed) = listed {
             self.end_missing(&listed.items);
-            self.write_hosts();
+            self.write_hosts(&listed.items);
             for pod in &listed.items {
                 self.reconcile(pod);
             }
@@ -347,13 +352,17 @@ impl Shared {
         }
     }
 
-    /// Writes the file that replaces the cluster's DNS: the Service `vedette` has the addresses of the fleet.
-    fn write_hosts(&self) {
+    /// Writes the file that replaces the cluster's DNS. The Service `vedette` has the addresses of the fleet. Each Pod of
+    /// a Redis Cluster has its name, and that of the group's Service while it is ready.
+    fn write_hosts(&self, listed: &[core::Pod]) {
         let state = self.state();
-        let runs = |pod: &Pod| !state.lost.contains(&pod.node);
-        let members = state.pods.iter().filter(|(name, pod)| name.starts_with("vedette-") && runs(pod));
-        let lines = members.map(|(_, pod)| format!("{} vedette\n", pod.host.address()));
-        let text = format!("127.0.0.1 localhost\n{}", lines.collect::<String>());
+        let line = |pod: &core::Pod| {
+            let name = pod.metadata.name.as_ref()?;
+            let running = state.pods.get(name).filter(|running| !state.lost.contains(&running.node))?;
+            let names = if name.starts_with("vedette-") { "vedette".to_owned() } else { cluster_names(pod)? };
+            Some(format!("{} {names}\n", running.host.address()))
+        };
+        let text = format!("127.0.0.1 localhost\n{}", listed.iter().filter_map(line).collect::<String>());
         let path = self.dir.path().join("hosts");
         // Containers mount this file, so it is never replaced.
         if std::fs::read_to_string(&path).ok().as_ref() != Some(&text) {
@@ -426,6 +435,15 @@ impl Shared {
 }
 
 /// Whether the Pod mounts a volume other than the ServiceAccount token, which the API server adds to every Pod.
+fn cluster_names(pod: &core::Pod) -> Option<String> {
+    let labels = pod.metadata.labels.as_ref().filter(|labels| labels.contains_key("vedette.dev/shard"))?;
+    let (group, namespace) = (labels.get("vedette.dev/redisgroup")?, pod.metadata.namespace.as_ref()?);
+    let mut conditions = pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
+    let is_ready = conditions.any(|one| one.type_ == "Ready" && one.status == "True") && pod.metadata.deletion_timestamp.is_none();
+    let service = if is_ready { format!(" {group} {group}.{namespace}.svc") } else { String::new() };
+    Some(format!("{}.{group}-pods.{namespace}.svc{service}", pod.metadata.name.as_ref()?))
+}
+
 fn has_mounts(pod: &core::Pod) -> bool {
     let containers = pod.spec.iter().flat_map(|spec| &spec.containers);
     let mut mounts = containers.flat_map(|container| container.volume_mounts.iter().flatten());

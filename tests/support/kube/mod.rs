@@ -19,6 +19,7 @@ pub(crate) mod member;
 mod operator;
 mod pod;
 mod root;
+pub(crate) mod shards;
 pub(crate) mod site;
 mod task;
 mod volumes;

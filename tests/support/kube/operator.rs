@@ -51,6 +51,11 @@ impl Operator {
         self.state.lock().unwrap().is_killed_after_writes = true;
     }
 
+    /// Ends [`Operator::kill_after_each_write`].
+    pub(crate) fn stop_killing(&self) {
+        self.state.lock().unwrap().is_killed_after_writes = false;
+    }
+
     /// Kills the process, and starts the next one only after `work`.
     pub(crate) fn stop_during(&self, work: impl FnOnce()) {
         let mut state = self.state.lock().unwrap();

@@ -71,6 +71,7 @@ guides! {
     alerts: "docs/alerts.md",
     backup_format: "docs/backup-format.md",
     backups: "docs/backups.md",
+    cluster: "docs/cluster.md",
     console: "docs/console.md",
     install: "docs/install.md",
     kubernetes: "docs/kubernetes.md",

@@ -15,7 +15,7 @@ use crate::kubernetes::ObjectId;
 use crate::operator::plan::model::lease_id;
 use crate::operator::plan::objects::is_managed;
 use crate::operator::plan::{
-    Answer, NewPasswords, Observed, Plan, Step, commands, id, ids, inquiries, plan, postpone,
+    Answer, NewPasswords, Observed, Plan, Step, commands, further_ids, id, ids, inquiries, plan, postpone,
 };
 use crate::operator::render::MANAGER;
 use crate::operator::settings::Settings;
@@ -277,6 +277,8 @@ impl Cluster {
             },
             ..Observed::of(&group, objects).unwrap()
         };
+        let further = further_ids(&group, &seen).into_iter().filter_map(read).collect();
+        seen.extend(&group, further).unwrap();
         postpone(&mut group, &seen);
         let inquiries = inquiries(&group, &seen);
         seen.servers.are_asked = inquiries.is_some();

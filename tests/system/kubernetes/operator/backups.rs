@@ -67,7 +67,7 @@ fn change(site: &Site, group: &str, backup: &Value) {
 }
 
 /// Creates a RedisBackup, and returns its last status.
-fn back_up(site: &Site, name: &str, group: &str) -> Value {
+pub(super) fn back_up(site: &Site, name: &str, group: &str) -> Value {
     let metadata = json!({"name": name, "namespace": NAMESPACE});
     site.admin().apply(
         json!({"apiVersion": API, "kind": "RedisBackup", "metadata": metadata, "spec": {"group": group}}),

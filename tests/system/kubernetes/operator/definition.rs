@@ -80,6 +80,21 @@ fn bad_input_is_refused_with_a_sentence_that_says_what_to_do() {
         refused("bad", json!({"source": source}), expected);
     }
 
+    for (mut spec, expected) in [
+        (json!({"shards": 2}), "greater than or equal to 3"),
+        (json!({"shards": 256, "replicas": 5}), "shards times replicas"),
+        (json!({"source": {"group": "other"}}), "source must be backup or object"),
+        (json!({"service": {"replicas": {}}}), "no Service for replicas"),
+        (json!({"service": {"type": "NodePort"}}), "set service.perInstance"),
+        (json!({"service": {"perInstance": "ClusterIP"}}), "LoadBalancer"),
+    ] {
+        spec.as_object_mut().unwrap().entry("shards").or_insert(json!(3));
+        refused("bad", spec, expected);
+    }
+    refused("new", json!({"shards": 3}), "shards cannot be added or removed");
+    plane.admin().apply(group("sharded", json!({"shards": 3})));
+    refused("sharded", json!({"shards": 3, "tls": {"secretName": "a"}}), "with shards, tls cannot be added");
+
     let source = |name: &str| json!({"source": {"statefulSet": {"name": name}}, "tls": {"secretName": "a"}});
     plane.admin().apply(group("taken", source("redis")));
     refused("taken", source("other"), "source cannot be changed after creation");

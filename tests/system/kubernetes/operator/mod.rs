@@ -12,4 +12,6 @@ mod losses;
 mod many;
 mod memory;
 mod moving;
+mod outside;
+mod shards;
 mod surroundings;

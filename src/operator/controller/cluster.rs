@@ -1,0 +1,69 @@
+//! Sends the commands that form, repair and change a Redis Cluster, and passes on what its instances report as metrics.
+
+use futures_util::future::join_all;
+
+use super::Operator;
+use super::exported::{ClusterSample, Sample};
+use super::reconcile::add_to_reason;
+use super::servers::Connections;
+use crate::link::client::Client;
+use crate::link::cluster::carry_out;
+use crate::operator::plan::{Observed, shard_of};
+use crate::operator::types::{GroupStatus, RedisGroup};
+use crate::redis_cluster::Command;
+use crate::types::action::Level;
+use crate::types::text::with_port;
+
+impl Operator {
+    /// Carries out commands until one fails, and then adds the error to the status. Returns whether all have succeeded.
+    pub(super) async fn change_cluster(
+        &self,
+        group: &RedisGroup,
+        commands: &[Command],
+        servers: &mut Connections,
+        status: &mut GroupStatus,
+    ) -> bool {
+        for command in commands {
+            match carry_out(command, &mut servers.0).await {
+                Ok(done) => self.log_for_group(group, Level::Notice, &done),
+                Err(error) => {
+                    self.log_for_group(group, Level::Warning, &error);
+                    add_to_reason(status, &format!(". The last command has failed: {error}"));
+                    return false;
+                }
+            }
+            if let Some((reason, message)) = command.event() {
+                self.publish(group, reason, &message, true).await;
+            }
+        }
+        true
+    }
+
+    /// Renews the metrics of a Redis Cluster, which has no fleet to export them.
+    pub(super) async fn export(&self, group: &RedisGroup, seen: &Observed, servers: &mut Connections) {
+        let Some(cluster) = seen.cluster.as_ref().filter(|_| seen.servers.are_asked) else { return };
+        // A silent server would cost another timeout.
+        let answering = servers.0.iter_mut().filter(|(pod, _)| seen.servers.report(pod).is_some());
+        let texts = join_all(answering.map(|(pod, client)| async move { (pod.as_str(), texts(client).await) })).await;
+        let instances = seen.pods.iter().filter_map(|pod| {
+            let name = pod.metadata.name.clone()?;
+            let (info, cluster_info) = texts.iter().find(|(own, _)| *own == name).and_then(|(_, texts)| texts.clone()).unzip();
+            let address = with_port(pod.status.as_ref()?.pod_ip.as_ref()?, group.spec.port());
+            Some(Sample { pod: name, shard: shard_of(&pod.metadata)?, address, info, cluster_info: cluster_info.unwrap_or_default() })
+        });
+        let sample = ClusterSample {
+            instances: instances.collect(),
+            served_slots: cluster.served,
+            slots_to_move: cluster.to_move,
+            replicas_in_sync: cluster.shards.iter().map(|shard| shard.in_sync.len().saturating_sub(1)).collect(),
+        };
+        self.admin.export(group.namespace(), group.name(), sample);
+    }
+}
+
+/// The replies to INFO and CLUSTER INFO. A server that loads its data refuses the second.
+async fn texts(client: &mut Client) -> Option<(String, String)> {
+    let info = client.ask(&["INFO", "everything"]).await.ok()?.text()?.to_owned();
+    let cluster = client.ask(&["CLUSTER", "INFO"]).await.ok();
+    Some((info, cluster.as_ref().and_then(|reply| reply.text()).unwrap_or_default().to_owned()))
+}
