@@ -13,6 +13,7 @@ use super::servers::{Command, Report};
 use super::{pods, source};
 use crate::operator::render::{self, AUTHORITY, MAXMEMORY, SOURCE_CA};
 use crate::operator::types::{ALLOW_EVICTION, CUTOVER, RedisGroup, SourceAddress};
+use crate::types::text::with_port;
 
 /// The directive without which no instance is promoted.
 pub(super) const PRIORITY: &str = "replica-priority";
@@ -31,8 +32,7 @@ pub(super) fn address(group: &RedisGroup) -> Option<&SourceAddress> {
 }
 
 pub(super) fn name(address: &SourceAddress) -> String {
-    let SourceAddress { host, port, .. } = address;
-    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+    with_port(&address.host, address.port)
 }
 
 /// The server, until the group has a primary.
@@ -49,7 +49,7 @@ const fn has_data(report: &Report) -> bool {
     !report.was_never_linked && !report.is_receiving && !report.is_loading
 }
 
-/// Whether it has received a snapshot in vain. It would request one after the other, and the server forks for each.
+/// Whether a replica has received a snapshot and failed to load it. It would request one after the other, and the server forks for each.
 fn has_failed(group: &RedisGroup, report: &Report) -> bool {
     // With that directive, INFO doesn't show a transfer.
     let is_idle = !report.is_receiving && !report.is_loading && !group.spec.config.contains_key(DUAL_CHANNEL);
@@ -91,7 +91,7 @@ pub(super) fn authority(group: &RedisGroup, seen: &Observed) -> Option<String> {
     render::text(seen.secret(group, pending(group, seen)?.ca_secret_name.as_ref()?)?, AUTHORITY)
 }
 
-/// Changes the directives for an instance. Returns the commands that come before them, and those that come after them.
+/// Changes the directives for an instance. Returns two lists of commands: to send before the directives, and after.
 pub(super) fn adjust(
     group: &RedisGroup,
     seen: &Observed,

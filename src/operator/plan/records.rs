@@ -1,4 +1,4 @@
-//! The RedisBackups of a group: those by which the user requests a backup, and those that record a scheduled one.
+//! The RedisBackups of a group. Each is a request of the user, or the record of a scheduled backup.
 //!
 //! They come from a watch, and may be outdated. So each write names the version or the uid that it was decided for.
 
