@@ -6,7 +6,7 @@
 mod backups;
 mod groups;
 mod kubernetes;
-mod nodes;
+pub(crate) mod nodes;
 mod own;
 mod process;
 

@@ -9,7 +9,7 @@ use crate::protocol::info::fields;
 use crate::types::view::{GroupView, InstanceView, View};
 
 /// Fields of INFO whose metric has another name. All other numbers keep their name.
-const NAMES: [(&str, &str); 67] = [
+const NAMES: [(&str, &str); 69] = [
     ("acl_access_denied_auth", "acl_access_denied_auth_total"),
     ("acl_access_denied_channel", "acl_access_denied_channel_total"),
     ("acl_access_denied_cmd", "acl_access_denied_cmd_total"),
@@ -31,6 +31,8 @@ const NAMES: [(&str, &str); 67] = [
     ("client_query_buffer_limit_disconnections", "client_query_buffer_limit_disconnections_total"),
     ("client_recent_max_input_buffer", "client_recent_max_input_buffer_bytes"),
     ("client_recent_max_output_buffer", "client_recent_max_output_buffer_bytes"),
+    ("cluster_stats_messages_received", "cluster_messages_received_total"),
+    ("cluster_stats_messages_sent", "cluster_messages_sent_total"),
     ("current_eviction_exceeded_time", "current_eviction_exceeded_time_ms"),
     ("eventloop_cycles", "eventloop_cycles_total"),
     ("eventloop_duration_cmd_sum", "eventloop_duration_cmd_sum_usec_total"),
@@ -105,13 +107,38 @@ fn name(field: &str) -> String {
     }
     match field.strip_prefix("total_net_") {
         Some(rest) => format!("net_{rest}_total"),
-        None => field.to_owned(),
+        // CLUSTER INFO has fields such as `cluster_stats_messages_auth-req_sent`.
+        None => field.replace(|letter: char| !letter.is_ascii_alphanumeric(), "_"),
     }
 }
 
 /// Series by the name of their metric.
 #[derive(Default)]
-struct Families(BTreeMap<String, String>);
+pub(crate) struct Families(BTreeMap<String, String>);
+
+impl Families {
+    /// Adds the series of one data node. `info` has the lines of INFO, and in a cluster also those of CLUSTER INFO.
+    pub(crate) fn add(&mut self, labels: &[(&str, &str)], is_up: bool, info: Option<&[u8]>) {
+        let labels: Vec<_> =
+            labels.iter().map(|(label, text)| format!("{label}=\"{}\"", escaped(text))).collect();
+        let mut own = Node { families: self, labels: labels.join(",") };
+        own.set("up", &[], f64::from(u8::from(is_up)));
+        if let Some(text) = info.filter(|_| is_up) {
+            own.info(text);
+        }
+    }
+
+    /// In Prometheus's text format.
+    pub(crate) fn text(self) -> String {
+        let mut text = String::new();
+        for (name, series) in self.0 {
+            let kind = if name.ends_with("_total") { "counter" } else { "gauge" };
+            // Writing to a String can't fail.
+            let _ = write!(text, "# TYPE {name} {kind}\n{series}");
+        }
+        text
+    }
+}
 
 /// One data node's labels, which each of its series has.
 struct Node<'f> {
@@ -182,7 +209,8 @@ impl Node<'_> {
         {
             text.parse().into_iter().for_each(|value| self.set(field, primary, value));
         } else {
-            let state = field.ends_with("_status").then(|| f64::from(u8::from(text == "ok")));
+            let is_state = field.ends_with("_status") || field == "cluster_state";
+            let state = is_state.then(|| f64::from(u8::from(text == "ok")));
             let (name, value) = (name(field), state.or_else(|| text.parse().ok()));
             if let Some(value) = value.filter(|value: &f64| value.is_finite() && !name.is_empty()) {
                 self.set(&name, &[], value);
@@ -201,22 +229,11 @@ pub(super) fn text(view: &View) -> String {
     for group in view.groups.iter().filter(|group| is_answered_here(view, group)) {
         for node in once(&group.primary).chain(&group.replicas) {
             let address = format!("{}:{}", node.host, node.port);
-            let labels =
-                format!("master_name=\"{}\",instance=\"{}\"", escaped(&group.name), escaped(&address));
-            let mut own = Node { families: &mut families, labels };
-            own.set("up", &[], f64::from(u8::from(!node.down)));
-            if let Some(text) = node.info.as_ref().filter(|_| !node.down) {
-                own.info(text);
-            }
+            let labels = [("master_name", &*group.name), ("instance", &address)];
+            families.add(&labels, !node.down, node.info.as_deref());
         }
     }
-    let mut text = String::new();
-    for (name, series) in families.0 {
-        let kind = if name.ends_with("_total") { "counter" } else { "gauge" };
-        // Writing to a String can't fail.
-        let _ = write!(text, "# TYPE {name} {kind}\n{series}");
-    }
-    text
+    families.text()
 }
 
 /// Whether this daemon exports the metrics of the group's data nodes. Of the daemons that aren't down, the

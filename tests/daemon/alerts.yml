@@ -1,5 +1,6 @@
 # Input of `promtool test rules`. A healthy fleet fires no alert. Each alert fires when its fault persists.
-rule_files: [../../deploy/alerts.yml]
+# documents.rs runs it beside copies of the rules; operator.yml is the spec of the operator's PrometheusRule.
+rule_files: [daemons.yml, operator.yml]
 evaluation_interval: 1m
 
 tests:
@@ -175,3 +176,37 @@ tests:
     promql_expr_test:
       - {eval_time: 2m, expr: *firing, exp_samples: [{labels: '{alertname="VedetteBackupShrank"}', value: 1}]}
       - {eval_time: 7m, expr: *firing, exp_samples: []}
+
+  # A failover in a cluster is no alert. A shard that stays away is one.
+  - interval: 1m
+    input_series:
+      - {series: 'vedette_operator_slots_served{group_namespace="n",group="c"}', values: '16384 10923 16384x3 10923x5 16384x3'}
+    promql_expr_test:
+      - {eval_time: 1m, expr: *firing, exp_samples: []}
+      - {eval_time: 3m, expr: *firing, exp_samples: []}
+      - {eval_time: 9m, expr: *firing, exp_samples: [{labels: '{alertname="RedisClusterSlotsNotServed"}', value: 1}]}
+      - {eval_time: 14m, expr: *firing, exp_samples: []}
+
+  # Shard 1 loses its replica. A group with one instance in each shard has none to lose.
+  - interval: 1m
+    input_series:
+      - {series: 'vedette_operator_shard_replicas_in_sync{group_namespace="n",group="c",shard="0"}', values: '1x20'}
+      - {series: 'vedette_operator_shard_instances{group_namespace="n",group="c",shard="0"}', values: '2x20'}
+      - {series: 'vedette_operator_shard_replicas_in_sync{group_namespace="n",group="c",shard="1"}', values: '1 0x14 1x4'}
+      - {series: 'vedette_operator_shard_instances{group_namespace="n",group="c",shard="1"}', values: '2x20'}
+      - {series: 'vedette_operator_shard_replicas_in_sync{group_namespace="n",group="single",shard="0"}', values: '0x20'}
+      - {series: 'vedette_operator_shard_instances{group_namespace="n",group="single",shard="0"}', values: '1x20'}
+    promql_expr_test:
+      - {eval_time: 9m, expr: *firing, exp_samples: []}
+      - {eval_time: 13m, expr: *firing, exp_samples: [{labels: '{alertname="RedisClusterShardWithoutReplica"}', value: 1}]}
+      - {eval_time: 18m, expr: *firing, exp_samples: []}
+
+  # Slots move for 20 minutes, then none for 20 minutes, and then the rest.
+  - interval: 1m
+    input_series:
+      - {series: 'vedette_operator_slots_to_move{group_namespace="n",group="c"}', values: '4000-100x20 2000x20 0x20'}
+    promql_expr_test:
+      - {eval_time: 19m, expr: *firing, exp_samples: []}
+      - {eval_time: 30m, expr: *firing, exp_samples: []}
+      - {eval_time: 38m, expr: *firing, exp_samples: [{labels: '{alertname="RedisClusterMoveStuck"}', value: 1}]}
+      - {eval_time: 60m, expr: *firing, exp_samples: []}

@@ -253,6 +253,8 @@ fn the_documented_fields_of_the_state_are_those_that_exist() {
     assert_eq!(rows.map(|(field, _)| field.to_owned()).collect::<BTreeSet<String>>(), shown);
 }
 
+const OPERATOR_RULES: &str = "deploy/helm/vedette-operator/monitoring/alerts.yaml";
+
 #[test]
 fn alerts_use_metrics_that_exist_and_are_explained() {
     let rules = read("deploy/alerts.yml");
@@ -268,6 +270,7 @@ fn alerts_use_metrics_that_exist_and_are_explained() {
     }
     assert!(used > 5);
     let page = read("docs/alerts.md");
+    let rules = rules + read(OPERATOR_RULES).split_once("- name: redis-cluster").unwrap().1;
     let alerts: Vec<&str> = rules.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")).collect();
     assert!(!alerts.is_empty());
     let tests = read("tests/daemon/alerts.yml");
@@ -298,9 +301,17 @@ fn the_dashboard_shows_metrics_that_exist() {
 
 #[test]
 fn each_alert_fires_only_for_its_own_fault() {
+    let folder = tempfile::tempdir().unwrap();
+    for (name, text) in [
+        ("daemons.yml", &*read("deploy/alerts.yml")),
+        ("operator.yml", read(OPERATOR_RULES).split_once("\nspec:\n").unwrap().1),
+        ("tests.yml", &read("tests/daemon/alerts.yml")),
+    ] {
+        std::fs::write(folder.path().join(name), text).unwrap();
+    }
     let output = std::process::Command::new("promtool")
         .args(["test", "rules"])
-        .arg(path("tests/daemon/alerts.yml"))
+        .arg(folder.path().join("tests.yml"))
         .output()
         .expect("promtool (Debian: prometheus)");
     assert!(output.status.success(), "{output:?}");

@@ -1,4 +1,4 @@
-# A PodMonitor and alert rules for the instances of all RedisGroups. Needs the Prometheus operator.
+# PodMonitors and alert rules for the instances of all RedisGroups. Needs the Prometheus operator.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: vedette-operator

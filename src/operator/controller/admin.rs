@@ -2,6 +2,7 @@
 //!
 //! A thread of its own serves it, so it can tell when the operator's event loop hangs.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
@@ -16,6 +17,7 @@ use prometheus::{
 };
 use tokio::time::{Instant, sleep};
 
+use super::exported::{ClusterSample, Exported};
 use crate::operator::plan::BACKED_UP;
 use crate::operator::types::RedisGroup;
 
@@ -36,6 +38,7 @@ struct State {
     groups: OnceLock<Store<RedisGroup>>,
     reconciles: IntCounterVec,
     durations: Histogram,
+    clusters: Exported,
 }
 
 impl Admin {
@@ -53,6 +56,7 @@ impl Admin {
             groups: OnceLock::new(),
             reconciles,
             durations: Histogram::with_opts(durations)?,
+            clusters: Exported::default(),
         })))
     }
 
@@ -77,6 +81,11 @@ impl Admin {
     pub(super) fn count(&self, is_ok: bool, took: Duration) {
         self.0.reconciles.with_label_values(&[if is_ok { "ok" } else { "error" }]).inc();
         self.0.durations.observe(took.as_secs_f64());
+    }
+
+    /// Replaces the metrics of a group with shards. They vanish after a minute, or with the group.
+    pub(super) fn export(&self, namespace: &str, group: &str, sample: ClusterSample) {
+        self.0.clusters.insert(namespace, group, sample, Instant::now());
     }
 
     pub(in crate::operator) fn routes(&self) -> Router {
@@ -105,7 +114,8 @@ impl Admin {
         let conditions =
             Opts::new("vedette_operator_group_condition", "1 if this condition of a RedisGroup is true.");
         let conditions = IntGaugeVec::new(conditions, &["group_namespace", "group", "condition"])?;
-        for group in self.0.groups.get().map(Store::state).unwrap_or_default() {
+        let groups = self.0.groups.get().map(Store::state).unwrap_or_default();
+        for group in &groups {
             for kind in CONDITIONS.into_iter().chain(group.spec.backup.as_ref().map(|_| BACKED_UP)) {
                 let holds = group.status.condition(kind).is_some_and(|condition| condition.status == "True");
                 conditions
@@ -118,6 +128,9 @@ impl Admin {
         registry.register(Box::new(conditions))?;
         registry.register(Box::new(self.0.reconciles.clone()))?;
         registry.register(Box::new(self.0.durations.clone()))?;
-        TextEncoder::new().encode_to_string(&registry.gather())
+        let names: BTreeSet<_> = groups.iter().map(|group| (group.namespace(), group.name())).collect();
+        let exists = |namespace: &str, group: &str| names.contains(&(namespace, group));
+        let clusters = self.0.clusters.text(Instant::now(), exists)?;
+        Ok(TextEncoder::new().encode_to_string(&registry.gather())? + &clusters)
     }
 }

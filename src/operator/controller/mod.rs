@@ -7,6 +7,7 @@ mod admin;
 mod backups;
 mod copies;
 mod events;
+mod exported;
 mod leader;
 mod read;
 mod reconcile;

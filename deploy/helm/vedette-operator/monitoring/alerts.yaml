@@ -1,5 +1,5 @@
 # Alert rules for the instances of RedisGroups. docs/kubernetes-operator-problems.md says what to do about each. The
-# rules also work with redis_exporter. Rules for the vedettes are in deploy/alerts.yml.
+# group "redis" also works with redis_exporter. Rules for the vedettes are in deploy/alerts.yml.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
@@ -48,3 +48,32 @@ spec:
             severity: warning
           annotations:
             summary: "{{ $labels.instance }} of {{ $labels.master_name }} has reached maxclients"
+
+    - name: redis-cluster
+      rules:
+        - alert: RedisClusterSlotsNotServed
+          expr: max by (group_namespace, group) (vedette_operator_slots_served) < 16384
+          for: 2m
+          labels:
+            severity: critical
+          annotations:
+            summary: "{{ $labels.group_namespace }}/{{ $labels.group }} serves only {{ $value }} of 16384 slots"
+            runbook_url: docs/alerts.md#redisclusterslotsnotserved
+
+        - alert: RedisClusterShardWithoutReplica
+          expr: max by (group_namespace, group, shard) (vedette_operator_shard_replicas_in_sync and vedette_operator_shard_instances > 1) == 0
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: "Shard {{ $labels.shard }} of {{ $labels.group_namespace }}/{{ $labels.group }} has no replica that is in sync"
+            runbook_url: docs/alerts.md#redisclustershardwithoutreplica
+
+        - alert: RedisClusterMoveStuck
+          expr: max by (group_namespace, group) (vedette_operator_slots_to_move > 0 and changes(vedette_operator_slots_to_move[5m]) == 0)
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $labels.group_namespace }}/{{ $labels.group }} has {{ $value }} slots to move, and moves none"
+            runbook_url: docs/alerts.md#redisclustermovestuck

@@ -20,3 +20,21 @@ spec:
         nodes: [all]
       # Keeps the label "instance", which names the data node.
       honorLabels: true
+---
+# A group with shards has no vedettes. The operator exports its metrics.
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: vedette-operator-clusters
+  labels:
+    app.kubernetes.io/name: vedette-operator
+spec:
+  jobLabel: app.kubernetes.io/name
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: vedette-operator
+  podMetricsEndpoints:
+    - port: admin
+      path: /metrics
+      # Keeps the labels "instance", "namespace" and "pod", which name the data node.
+      honorLabels: true
