@@ -36,8 +36,8 @@ pub(crate) struct Snapshot {
     pub(crate) verification: Option<Verification>,
     /// Why the record of the latest verification can't be read.
     pub(crate) bad_record: Option<String>,
-    /// What the listing shows to be wrong with the data object.
-    pub(super) bad_data: Option<String>,
+    /// What the listing shows to be wrong with data objects, by their names.
+    pub(super) bad_data: BTreeMap<String, String>,
     /// In the order in which they are deleted.
     pub(super) objects: Vec<String>,
 }
@@ -58,7 +58,17 @@ impl Snapshot {
     /// Why it can't be restored, as far as that is known.
     pub(crate) fn damage(&self) -> Option<&str> {
         let failed = self.verification.as_ref().filter(|last| last.result == Verdict::Damaged);
-        self.bad_data.as_deref().or(failed.map(|last| last.detail.as_str()))
+        self.bad_data.values().next().map(String::as_str).or(failed.map(|last| last.detail.as_str()))
+    }
+
+    /// One snapshot for each RDB file: see [`Manifest::parts`].
+    pub(super) fn parts(&self) -> Vec<Self> {
+        let part = |manifest: Manifest| {
+            let bad = self.bad_data.get_key_value(&manifest.data_object());
+            let bad_data = bad.map(|(name, why)| (name.clone(), why.clone())).into_iter().collect();
+            Self { manifest, bad_data, ..Self::default() }
+        };
+        self.manifest.parts().into_iter().map(part).collect()
     }
 
     /// A wrong clock has dated it, so its age is unknown.
@@ -72,7 +82,7 @@ impl Snapshot {
 
     pub(crate) fn summary(&self) -> Summary {
         let manifest = &self.manifest;
-        let verified = match (&self.bad_data, &self.verification) {
+        let verified = match (self.bad_data.values().next(), &self.verification) {
             (Some(_), _) => Some(Verified { result: Verdict::Damaged, at_ms: millis(super::now()) }),
             (None, last) => {
                 last.as_ref().map(|last| Verified { result: last.result, at_ms: millis(last.time) })
@@ -209,37 +219,43 @@ async fn examine(store: &Store, name: String, mut objects: Vec<(Kind, Object)>) 
     let last = |wanted| objects.iter().rfind(|(kind, _)| *kind == wanted).map(|(_, object)| object);
     let Some(listed) = last(Kind::Manifest) else {
         // A verification is written after the manifest, and deleted before it.
-        if last(Kind::Verification).is_some() && last(Kind::Data).is_some() {
-            let why = format!("{} is missing", store.locate(&format::manifest_object(&name)));
+        if let Some(verification) = last(Kind::Verification).filter(|_| last(Kind::Data).is_some()) {
+            let why = format!("{} is missing", store.locate(&format::manifest_of(&verification.name)));
             return Ok(Found::Unreadable(name, why));
         }
         return Ok(Found::Leftovers(objects.into_iter().map(|(_, object)| object).collect()));
     };
-    let manifest = match document(store, listed, |read: &Manifest| format::manifest_object(&read.name)).await
-    {
+    let manifest = match document(store, listed, Manifest::object).await {
         Ok(Some(manifest)) => manifest,
         // Another command has just pruned it.
         Ok(None) => return Ok(Found::Leftovers(Vec::new())),
         Err(Error::Damaged(why)) => return Ok(Found::Unreadable(name, why)),
         Err(error) => return Err(error),
     };
+    if let Err(why) = manifest.slots() {
+        return Ok(Found::Unreadable(name, format!("{} is damaged: {why}", store.locate(&listed.name))));
+    }
+    let is_of_cluster = !manifest.shards.is_empty();
     let mut snapshot = Snapshot::from(manifest);
     if let Some(listed) = last(Kind::Verification) {
-        match document(store, listed, Verification::object).await {
+        match document(store, listed, |read: &Verification| read.object(is_of_cluster)).await {
             Ok(verification) => snapshot.verification = verification,
             Err(Error::Damaged(why)) => snapshot.bad_record = Some(why),
             Err(error) => return Err(error),
         }
     }
-    let (data, expected) = (snapshot.manifest.data_object(), snapshot.manifest.stored.bytes);
-    let place = store.locate(&data);
-    snapshot.bad_data = match objects.iter().find(|(_, object)| object.name == data) {
-        Some((_, object)) if object.bytes == expected => None,
-        Some((_, object)) => {
-            Some(format!("{place} is damaged: it has {} bytes instead of {expected}", object.bytes))
-        }
-        None => Some(format!("{place} is missing")),
-    };
+    for part in snapshot.manifest.parts() {
+        let (data, expected) = (part.data_object(), part.stored.bytes);
+        let place = store.locate(&data);
+        let why = match objects.iter().find(|(_, object)| object.name == data) {
+            Some((_, object)) if object.bytes == expected => continue,
+            Some((_, object)) => {
+                format!("{place} is damaged: it has {} bytes instead of {expected}", object.bytes)
+            }
+            None => format!("{place} is missing"),
+        };
+        snapshot.bad_data.insert(data, why);
+    }
     snapshot.objects = objects.into_iter().map(|(_, object)| object.name).collect();
     Ok(Found::Snapshot(Box::new(snapshot)))
 }

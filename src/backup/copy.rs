@@ -1,27 +1,29 @@
-//! Copies keys from a scratch server to a running primary, by DUMP and RESTORE. It deletes no key, and changes no role.
+//! Copies the keys of a snapshot to running primaries. It deletes no key, and changes no role.
+//!
+//! One scratch server runs at a time. So each shard of a cluster's snapshot is loaded twice: all are checked before the
+//! first key is written.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
 
 use bytes::Bytes;
 use serde::Serialize;
 
-use super::catalog::Catalog;
+use super::catalog::{Catalog, Snapshot};
 use super::fleet::{Login, Nodes};
-use super::node::Node;
 use super::peer::{Peer, bytes, number};
 use super::restore::Loader;
 use super::scratch::Scratch;
+use super::store::Store;
+use super::targets::Targets;
+use super::transfer::Transfer;
 use super::{Error, Screen, Work};
-use crate::link::client::Client;
-use crate::link::wire::Side;
-use crate::protocol::hex::hex;
+use crate::protocol::cluster::Slots;
 use crate::protocol::resp::Reply;
 use crate::types::explanation::{grouped, size};
 
 /// The values of one pipeline should have this size. The scratch server holds them in memory a second time.
 const BATCH_BYTES: usize = 4 << 20;
-/// No server refuses a smaller value for its size.
-const SMALLEST_LIMIT: usize = 1 << 20;
 const CORE_TYPES: [&str; 7] = ["none", "string", "list", "set", "zset", "hash", "stream"];
 
 /// What is copied, and where to.
@@ -36,8 +38,10 @@ pub(crate) struct Request {
 /// What the user is asked about.
 #[derive(Debug, Default)]
 pub(crate) struct Plan {
+    /// Or a node of the cluster.
     pub(crate) primary: String,
-    /// Keys in the primary.
+    pub(crate) is_cluster: bool,
+    /// Keys in the primary, or in the cluster.
     pub(crate) present: u64,
     /// Keys of the snapshot that match, and how many of those exist in the primary.
     pub(crate) selected: u64,
@@ -57,215 +61,219 @@ pub(crate) struct Copied {
     pub(crate) functions: u64,
 }
 
-/// A loaded snapshot and a primary that can take it.
+/// A snapshot, and primaries that can take it.
 pub(crate) struct Copier<'a> {
     request: &'a Request,
+    loader: &'a Loader,
+    store: &'a Store,
     snapshot: String,
-    scratch: Scratch,
-    is_before_7: bool,
-    from: Peer,
-    to: Peer,
-    /// The primary before the copy.
-    before: Node,
-    /// The databases with selected keys.
-    databases: Vec<u32>,
-    libraries: Vec<Bytes>,
-    /// The size of the largest value in the present pipeline.
-    largest: usize,
+    targets: Targets,
+    parts: Vec<Part>,
+    /// The scratch server of the last part.
+    loaded: Option<Scratch>,
+    /// The code of each library of functions, by its name.
+    libraries: BTreeMap<String, Bytes>,
+    /// Keys that had expired when their part was first loaded.
+    expired: u64,
     pub(crate) plan: Plan,
 }
 
-fn random_key() -> Vec<u8> {
-    format!("vedette:{}", hex(&rand::random::<[u8; 16]>())).into_bytes()
+/// An RDB file with selected keys.
+struct Part {
+    snapshot: Snapshot,
+    slots: Slots,
+    /// The databases with selected keys.
+    databases: Vec<u32>,
+}
+
+/// The connections to a scratch server and to each primary.
+struct Links {
+    from: Peer,
+    /// With the selected database.
+    to: Vec<(Peer, u32)>,
+    is_before_7: bool,
+    replace: bool,
+}
+
+impl Links {
+    async fn open(scratch: &Scratch, targets: &Targets, request: &Request) -> Result<Self, Error> {
+        Ok(Self {
+            from: Peer::connect(&scratch.client, &scratch.node.address).await?,
+            to: targets.connect().await?.into_iter().map(|peer| (peer, 0)).collect(),
+            is_before_7: scratch.node.server().is_before_7(),
+            replace: request.replace,
+        })
+    }
+
+    /// The way into this database of one of the primaries.
+    async fn transfer<'a>(
+        &'a mut self,
+        targets: &'a Targets,
+        index: usize,
+        database: u32,
+    ) -> Result<Transfer<'a>, Error> {
+        if targets.is_cluster && database != 0 {
+            return Err(Error::Failed(format!(
+                "the snapshot has keys in database {database}, but only database 0 can be copied to a cluster; \
+                 select keys of that database with --keys, or copy to a single server"
+            )));
+        }
+        let (to, selected) = &mut self.to[index];
+        if mem::replace(selected, database) != database {
+            to.select(database).await?;
+        }
+        let (target, replace, is_before_7) = (&targets.primaries[index], self.replace, self.is_before_7);
+        Ok(Transfer { from: &mut self.from, to, target, replace, is_before_7, largest: 0 })
+    }
 }
 
 impl Request {
-    /// The present primary.
-    async fn primary(&self) -> Result<(Client, Node), Error> {
-        let (client, node) = self.login.examine(&self.nodes.primary().await?).await?;
-        match node.wrong_kind().or((!node.is_primary()).then_some("is a replica, and accepts no writes")) {
-            Some(why) => Err(Error::Failed(format!("{} {why}", node.address))),
-            None => Ok((client, node)),
-        }
+    async fn targets(&self, screen: &Screen) -> Result<Targets, Error> {
+        Targets::find(&self.nodes, &self.login, &**screen).await
     }
 }
 
 impl<'a> Copier<'a> {
-    /// Loads the snapshot, and checks that the primary can take it. Changes nothing there.
+    /// Loads the snapshot, and checks that the primaries can take it. Changes nothing there.
     pub(crate) async fn prepare(
         request: &'a Request,
-        catalog: &Catalog,
+        catalog: &'a Catalog,
         index: usize,
-        loader: &Loader,
+        loader: &'a Loader,
         screen: &Screen,
     ) -> Result<Self, Error> {
-        let product = request.primary().await?.1.server().product;
-        let scratch = loader.load(&catalog.store, &catalog.snapshots[index], Some(&product), screen).await?;
-        // Loading takes time, in which the primary may have changed.
-        let (client, before) = request.primary().await?;
-        let from = Peer::connect(&scratch.client, &scratch.node.address).await?;
-        let to = Peer::connect(&client, &before.address).await?;
-        let plan =
-            Plan { primary: before.address.clone(), present: before.server().keys(), ..Plan::default() };
-        let snapshot = catalog.snapshots[index].manifest.name.clone();
-        let is_before_7 = scratch.node.server().is_before_7();
+        let whole = &catalog.snapshots[index];
         let mut copy = Self {
             request,
-            snapshot,
-            is_before_7,
-            scratch,
-            from,
-            to,
-            before,
-            databases: Vec::new(),
-            libraries: Vec::new(),
-            largest: 0,
-            plan,
+            loader,
+            store: &catalog.store,
+            snapshot: whole.manifest.name.clone(),
+            targets: request.targets(screen).await?,
+            parts: Vec::new(),
+            loaded: None,
+            libraries: BTreeMap::new(),
+            expired: 0,
+            plan: Plan::default(),
         };
-        copy.check_format().await?;
-        copy.survey(screen).await?;
-        if request.pattern.is_none() {
-            copy.read_the_rest(screen).await?;
+        let (slots, mut needed) = (whole.manifest.slots().map_err(Error::Damaged)?, Vec::new());
+        for (number, (snapshot, slots)) in whole.parts().into_iter().zip(slots).enumerate() {
+            copy.loaded = None;
+            let scratch = copy.load(&snapshot, screen).await?;
+            if number == 0 {
+                // Loading takes time, in which a primary may have changed.
+                copy.targets = request.targets(screen).await?;
+                needed = vec![0; copy.targets.primaries.len()];
+            }
+            let mut links = Links::open(&scratch, &copy.targets, request).await?;
+            for index in 0..needed.len() {
+                links.transfer(&copy.targets, index, 0).await?.check_format(&scratch.node).await?;
+            }
+            let databases = copy.survey(&scratch, &mut links, &slots, &mut needed, screen).await?;
+            if request.pattern.is_none() {
+                copy.expired += scratch.expired();
+                copy.read_the_rest(&mut links, screen).await?;
+            }
+            if !databases.is_empty() {
+                copy.parts.push(Part { snapshot, slots, databases });
+                copy.loaded = Some(scratch);
+            }
         }
+        copy.check_memory(&needed)?;
+        copy.plan.primary.clone_from(&copy.targets.address);
+        copy.plan.is_cluster = copy.targets.is_cluster;
+        copy.plan.present = copy.targets.primaries.iter().map(|one| one.before.server().keys()).sum();
+        copy.plan.libraries = copy.libraries.len();
         Ok(copy)
     }
 
-    /// Fails if the primary takes no values of the scratch server.
-    async fn check_format(&mut self) -> Result<(), Error> {
-        let key = random_key();
-        self.from.ask(&[b"SET", &key, b""]).await?;
-        let reply = self.offer(&key).await?;
-        self.from.ask(&[b"DEL", &key]).await?;
-        let (own, theirs) = (self.scratch.node.server().program(), self.before.server().program());
-        match reply.as_str() {
-            text if text.contains("payload version") => Err(Error::Failed(format!(
-                "{} runs {theirs}, and can't read the values of the scratch server, {own}; name a program of its \
-                 version in --server. If the snapshot is from a newer server, the primary must be upgraded first",
-                self.to.name
-            ))),
-            // A user may have rights only for the keys that are to be copied.
-            text if text == "OK" || (text.starts_with("NOPERM") && text.contains("key")) => Ok(()),
-            text => Err(self.to.refused(b"RESTORE", text)),
-        }
+    async fn load(&self, part: &Snapshot, screen: &Screen) -> Result<Scratch, Error> {
+        let product = self.targets.primaries.first().map(|first| first.before.server().product);
+        self.loader.load(self.store, part, product.as_deref(), screen).await
     }
 
-    /// Counts the keys, and checks databases, types and memory.
-    async fn survey(&mut self, screen: &Screen) -> Result<(), Error> {
-        let (own, theirs) = (self.scratch.node.server(), self.before.server());
-        let lacks_module = own.modules.iter().any(|name| !theirs.modules.contains(name));
-        let mut types = BTreeSet::from(CORE_TYPES.map(str::to_owned));
-        let (limit, mut needed, mut selected_there) = (self.before.number("maxmemory"), 0, 0);
+    /// Counts the keys, checks databases and types, and adds to the memory that each primary `needed`. Returns the
+    /// databases with selected keys.
+    async fn survey(
+        &mut self,
+        scratch: &Scratch,
+        links: &mut Links,
+        slots: &Slots,
+        needed: &mut [u64],
+        screen: &Screen,
+    ) -> Result<Vec<u32>, Error> {
+        let (own, mut databases) = (scratch.node.server(), Vec::new());
+        // For each primary: its limit, and if it lacks a module, the types that it is known to take.
+        let mut checks = Vec::new();
+        for target in &self.targets.primaries {
+            let modules = target.before.server().modules;
+            let lacks_module = own.modules.iter().any(|name| !modules.contains(name));
+            let types = lacks_module.then(|| BTreeSet::from(CORE_TYPES.map(str::to_owned)));
+            checks.push((target.before.number("maxmemory"), types));
+        }
         screen.begin("Comparing", Work::Keys(own.keys()));
         for &database in own.databases.keys() {
-            self.from.select(database).await?;
+            links.from.select(database).await?;
             let mut cursor = Some(Bytes::from_static(b"0"));
             while cursor.is_some() {
-                let keys = self.from.scan(&mut cursor, self.request.pattern.as_deref()).await?;
-                if keys.is_empty() {
-                    continue;
+                let keys = links.from.scan(&mut cursor, self.request.pattern.as_deref()).await?;
+                let routed = self.targets.route(keys, slots);
+                for (index, keys) in routed.iter().enumerate().filter(|(_, keys)| !keys.is_empty()) {
+                    if databases.last() != Some(&database) {
+                        databases.push(database);
+                    }
+                    let mut transfer = links.transfer(&self.targets, index, database).await?;
+                    let exist = transfer.to.ask_each([&[b"EXISTS"], &[]], keys).await?;
+                    self.plan.selected += keys.len() as u64;
+                    self.plan.existing += exist.iter().map(number).sum::<u64>();
+                    let (limit, types) = &mut checks[index];
+                    if let Some(types) = types {
+                        transfer.check_types(keys, types).await?;
+                    }
+                    if *limit > 0 {
+                        needed[index] += transfer.growth(keys, &exist).await?;
+                    }
+                    screen.advance(keys.len() as u64);
                 }
-                if self.databases.last() != Some(&database) {
-                    self.databases.push(database);
-                }
-                if std::mem::replace(&mut selected_there, database) != database {
-                    self.to.select(database).await?;
-                }
-                let exist = self.to.ask_each([&[b"EXISTS"], &[]], &keys).await?;
-                self.plan.selected += keys.len() as u64;
-                self.plan.existing += exist.iter().map(number).sum::<u64>();
-                if lacks_module {
-                    self.check_types(&keys, &mut types).await?;
-                }
-                if limit > 0 {
-                    needed += self.growth(&keys, &exist).await?;
-                }
-                screen.advance(keys.len() as u64);
             }
         }
-        let free = limit.saturating_sub(
-            self.before.number("used_memory").saturating_sub(self.before.number("mem_not_counted_for_evict")),
-        );
-        if needed > free {
-            return Err(Error::Failed(format!(
-                "the keys need about {} of memory, but {} has only {} below its maxmemory, and would evict keys or \
-                 refuse writes; raise maxmemory, or select fewer keys with --keys",
-                size(needed),
-                self.to.name,
-                size(free)
-            )));
-        }
-        Ok(())
+        Ok(databases)
     }
 
-    /// The memory that these keys add to the primary.
-    async fn growth(&mut self, keys: &[Bytes], exist: &[Reply]) -> Result<u64, Error> {
-        // By default five elements stand for all.
-        let usage: [&[&[u8]]; 2] = [&[b"MEMORY", b"USAGE"], &[b"SAMPLES", b"0"]];
-        let sizes = self.from.ask_each(usage, keys).await?;
-        let mut present = vec![Reply::Nil; keys.len()];
-        if self.request.replace {
-            present = self.to.ask_each(usage, keys).await?;
-        }
-        let written = sizes
-            .iter()
-            .zip(&present)
-            .zip(exist)
-            .filter(|(_, exists)| self.request.replace || number(exists) == 0);
-        Ok(written.map(|((new, old), _)| number(new).saturating_sub(number(old))).sum())
-    }
-
-    /// Fails if a key has a type that the primary doesn't know. `known` are the types that it has taken.
-    async fn check_types(&mut self, keys: &[Bytes], known: &mut BTreeSet<String>) -> Result<(), Error> {
-        let types = self.from.ask_each([&[b"TYPE"], &[]], keys).await?;
-        for (key, kind) in keys.iter().zip(&types).filter_map(|(key, kind)| Some((key, kind.text()?))) {
-            if known.insert(kind.to_owned()) && self.offer(key).await?.contains("Bad data format") {
-                let (primary, key) = (&self.to.name, key[..key.len().min(100)].escape_ascii());
+    fn check_memory(&self, needed: &[u64]) -> Result<(), Error> {
+        for (node, &needed) in self.targets.primaries.iter().map(|target| &target.before).zip(needed) {
+            let used = node.number("used_memory").saturating_sub(node.number("mem_not_counted_for_evict"));
+            let free = node.number("maxmemory").saturating_sub(used);
+            if needed > free {
                 return Err(Error::Failed(format!(
-                    "{primary} lacks the module for the type {kind} of the key '{key}'"
+                    "the keys need about {} of memory, but {} has only {} below its maxmemory, and would evict keys or \
+                     refuse writes; raise maxmemory, or select fewer keys with --keys",
+                    size(needed),
+                    node.address,
+                    size(free)
                 )));
             }
         }
         Ok(())
     }
 
-    /// Sends the value of a key under a random name, and as one that has expired. The primary reads it and stores
-    /// nothing. Returns its reply.
-    async fn offer(&mut self, key: &[u8]) -> Result<String, Error> {
-        self.from.wire.queue(&[b"DUMP", key]);
-        self.from.flush().await?;
-        if self.relay([&[b"RESTORE", &random_key(), b"1"], &[b"ABSTTL"]]).await?.is_none() {
-            return Ok("OK".to_owned());
-        }
-        self.to.flush().await?;
-        Ok(self.to.reply().await?.text().unwrap_or_default().to_owned())
-    }
-
-    /// Passes the next reply to DUMP on, between these words. Returns its size; `None` if the key has expired.
-    async fn relay(&mut self, words: [&[&[u8]]; 2]) -> Result<Option<usize>, Error> {
-        let Some(length) = self.from.wire.length().await.map_err(|error| self.from.broken(&error))? else {
-            return Ok(None);
-        };
-        self.largest = self.largest.max(length);
-        match self.to.wire.relay(words, &mut self.from.wire, length).await {
-            Ok(()) => Ok(Some(length)),
-            Err(Side::Reading(error)) => Err(self.from.broken(&error)),
-            Err(Side::Writing(error)) => Err(self.to.broken(&error)),
-        }
-    }
-
     /// Reads what a snapshot has besides keys.
-    async fn read_the_rest(&mut self, screen: &Screen) -> Result<(), Error> {
-        if self.is_before_7 {
+    async fn read_the_rest(&mut self, links: &mut Links, screen: &Screen) -> Result<(), Error> {
+        if links.is_before_7 {
             return Ok(());
         }
-        let listed = self.from.ask(&[b"FUNCTION", b"LIST", b"WITHCODE"]).await?;
-        let code = |library: &Reply| {
+        let listed = links.from.ask(&[b"FUNCTION", b"LIST", b"WITHCODE"]).await?;
+        let named = |library: &Reply| {
             let mut fields = library.elements()?.chunks_exact(2);
-            bytes(&fields.find(|pair| pair[0].text() == Some("library_code"))?[1])
+            let code = bytes(&fields.find(|pair| pair[0].text() == Some("library_code"))?[1])?;
+            Some((library.field("library_name")?.to_owned(), code))
         };
-        self.libraries = listed.elements().unwrap_or_default().iter().filter_map(code).collect();
-        self.plan.libraries = self.libraries.len();
-        let indexes = self.from.try_ask(&[b"FT._LIST"]).await?;
+        for (name, code) in listed.elements().unwrap_or_default().iter().filter_map(named) {
+            if *self.libraries.entry(name.clone()).or_insert_with(|| code.clone()) != code {
+                screen
+                    .note(&format!("The shards have different libraries '{name}': the first one is copied."));
+            }
+        }
+        let indexes = links.from.try_ask(&[b"FT._LIST"]).await?;
         for index in indexes.elements().unwrap_or_default().iter().filter_map(Reply::text) {
             screen.note(&format!("The search index '{index}' isn't copied: create it with FT.CREATE."));
         }
@@ -274,16 +282,26 @@ impl<'a> Copier<'a> {
 
     /// Copies. `copied` is also right after an error.
     pub(crate) async fn run(mut self, copied: &mut Copied, screen: &Screen) -> Result<(), Error> {
-        screen.begin(&format!("Copying to {}", self.to.name), Work::Keys(self.plan.selected));
-        copied.expired = if self.request.pattern.is_none() { self.scratch.expired() } else { 0 };
-        // The server may have closed the connection while the user was asked.
-        let (client, present) = self.request.primary().await?;
-        self.check_unchanged(&present)?;
-        self.to = Peer::connect(&client, &present.address).await?;
-        self.before = present;
+        copied.expired = self.expired;
+        // The user may have taken long to answer.
+        let present = self.request.targets(screen).await?;
+        self.targets.check_unchanged(&present)?;
+        self.targets = present;
         let copy = async {
-            self.copy_all(copied, screen).await?;
-            self.check_unchanged(&self.request.primary().await?.1)
+            let mut seen = 0;
+            // The last part is still loaded.
+            while let Some(part) = self.parts.pop() {
+                let scratch = match self.loaded.take() {
+                    Some(scratch) => scratch,
+                    None => self.load(&part.snapshot, screen).await?,
+                };
+                let left = self.plan.selected.saturating_sub(seen);
+                screen.begin(&format!("Copying to {}", self.targets.address), Work::Keys(left));
+                seen += self.copy_part(&part, &scratch, copied, screen).await?;
+            }
+            copied.expired += self.plan.selected.saturating_sub(seen);
+            self.copy_libraries(copied).await?;
+            self.targets.check_unchanged(&self.request.targets(screen).await?)
         };
         let result = copy.await;
         // A later snapshot may be one of the half restored group.
@@ -292,111 +310,58 @@ impl<'a> Copier<'a> {
         result.map_err(|error| error.map(|text| format!("{text}; {advice}")))
     }
 
-    /// Fails as soon as the copy costs the primary a key.
-    async fn check_evictions(&mut self) -> Result<(), Error> {
-        if self.before.number("maxmemory") == 0 {
-            return Ok(());
-        }
-        let present = Node::new(&self.to.name.clone(), &self.to.ask(&[b"INFO", b"stats"]).await?);
-        match present.number("evicted_keys").saturating_sub(self.before.number("evicted_keys")) {
-            0 => Ok(()),
-            _ => Err(Error::Failed(format!(
-                "{} has reached its maxmemory and evicts keys: raise it",
-                present.address
-            ))),
-        }
-    }
-
-    fn check_unchanged(&self, present: &Node) -> Result<(), Error> {
-        if present.text("run_id") == self.before.text("run_id") {
-            return Ok(());
-        }
-        Err(Error::Failed(format!("{} has restarted, or is no longer the primary", self.before.address)))
-    }
-
-    async fn copy_all(&mut self, copied: &mut Copied, screen: &Screen) -> Result<(), Error> {
+    /// Returns the number of selected keys that the scratch server still had.
+    async fn copy_part(
+        &self,
+        part: &Part,
+        scratch: &Scratch,
+        copied: &mut Copied,
+        screen: &Screen,
+    ) -> Result<u64, Error> {
+        let mut links = Links::open(scratch, &self.targets, self.request).await?;
         let (mut batch, mut seen) = (8, 0);
-        for database in self.databases.clone() {
-            self.from.select(database).await?;
-            if database != 0 {
-                self.to.select(database).await?;
-            }
+        for &database in &part.databases {
+            links.from.select(database).await?;
             let mut cursor = Some(Bytes::from_static(b"0"));
             while cursor.is_some() {
-                let keys = self.from.scan(&mut cursor, self.request.pattern.as_deref()).await?;
-                let mut rest = &keys[..];
-                while !rest.is_empty() {
-                    let now;
-                    (now, rest) = rest.split_at(rest.len().min(batch));
-                    let bytes = self.copy_keys(now, copied).await?;
-                    self.check_evictions().await?;
-                    batch = (now.len() * BATCH_BYTES / bytes.max(1)).clamp(1, (batch * 2).min(1024));
-                    screen.advance(now.len() as u64);
+                let keys = links.from.scan(&mut cursor, self.request.pattern.as_deref()).await?;
+                for (index, keys) in self.targets.route(keys, &part.slots).iter().enumerate() {
+                    let mut transfer = links.transfer(&self.targets, index, database).await?;
+                    let mut rest = &keys[..];
+                    while !rest.is_empty() {
+                        let now;
+                        (now, rest) = rest.split_at(rest.len().min(batch));
+                        let bytes = transfer.copy_keys(now, copied).await?;
+                        transfer.check_evictions().await?;
+                        batch = (now.len() * BATCH_BYTES / bytes.max(1)).clamp(1, (batch * 2).min(1024));
+                        screen.advance(now.len() as u64);
+                    }
+                    seen += keys.len() as u64;
                 }
-                seen += keys.len() as u64;
             }
         }
-        copied.expired += self.plan.selected.saturating_sub(seen);
-        for code in self.libraries.clone() {
-            let mode: &[&[u8]] = if self.request.replace { &[b"REPLACE"] } else { &[] };
-            let reply = self.to.try_ask(&[&[&b"FUNCTION"[..], b"LOAD"], mode, &[&code]].concat()).await?;
-            let Reply::Error(text) = &reply else {
-                copied.functions += 1;
-                continue;
-            };
-            if !(text.contains("Library") && text.contains("already exists")) {
-                return Err(self.to.refused(b"FUNCTION LOAD", text));
+        Ok(seen)
+    }
+
+    /// Each primary of a cluster needs all libraries.
+    async fn copy_libraries(&self, copied: &mut Copied) -> Result<(), Error> {
+        let mut primaries =
+            if self.libraries.is_empty() { Vec::new() } else { self.targets.connect().await? };
+        let mode: &[&[u8]] = if self.request.replace { &[b"REPLACE"] } else { &[] };
+        for code in self.libraries.values() {
+            let mut is_new = false;
+            for to in &mut primaries {
+                let reply = to.try_ask(&[&[&b"FUNCTION"[..], b"LOAD"], mode, &[code]].concat()).await?;
+                let Reply::Error(text) = &reply else {
+                    is_new = true;
+                    continue;
+                };
+                if !(text.contains("Library") && text.contains("already exists")) {
+                    return Err(to.refused(b"FUNCTION LOAD", text));
+                }
             }
+            copied.functions += u64::from(is_new);
         }
         Ok(())
-    }
-
-    /// As [`Self::pipeline`]. A server closes the connection if a value is too large, and doesn't say why.
-    async fn copy_keys(&mut self, keys: &[Bytes], copied: &mut Copied) -> Result<usize, Error> {
-        self.largest = 0;
-        self.pipeline(keys, copied).await.map_err(|error| {
-            let limits = "raise the primary's proto-max-bulk-len and client-query-buffer-limit above that";
-            let hint = format!("; a value has {}: if this repeats, {limits}", size(self.largest as u64));
-            error.map(|text| if self.largest >= SMALLEST_LIMIT { text + &hint } else { text })
-        })
-    }
-
-    /// One pipeline. No value is held as a whole. Returns the size of the values.
-    async fn pipeline(&mut self, keys: &[Bytes], copied: &mut Copied) -> Result<usize, Error> {
-        // An older server tells only the time that is left. It runs on this machine's clock.
-        let (command, since): (&[u8], u64) =
-            if self.is_before_7 { (b"PTTL", super::millis(super::now())) } else { (b"PEXPIRETIME", 0) };
-        for key in keys {
-            self.from.wire.queue(&[command, key]);
-            self.from.wire.queue(&[b"DUMP", key]);
-        }
-        self.from.flush().await?;
-        let options: &[&[u8]] = if self.request.replace { &[b"ABSTTL", b"REPLACE"] } else { &[b"ABSTTL"] };
-        let (mut sent, mut bytes) = (Vec::new(), 0);
-        for key in keys {
-            let reply = self.from.reply().await?;
-            let Reply::Int(time) = reply else {
-                return Err(self.from.refused(command, reply.text().unwrap_or_default()));
-            };
-            let expiry = u64::try_from(time).map_or(0, |time| since + time).to_string();
-            let Some(length) = self.relay([&[b"RESTORE", key, expiry.as_bytes()], options]).await? else {
-                copied.expired += 1;
-                continue;
-            };
-            sent.push(key);
-            bytes += length;
-        }
-        self.to.flush().await?;
-        let mut refusal = None;
-        for key in sent {
-            match self.to.reply().await?.text().unwrap_or_default() {
-                "OK" => copied.keys += 1,
-                text if text.starts_with("BUSYKEY") => copied.existed += 1,
-                text => drop(refusal.get_or_insert_with(|| {
-                    self.to.refused(&[b"the key '", &key[..key.len().min(100)], b"'"].concat(), text)
-                })),
-            }
-        }
-        refusal.map_or(Ok(bytes), Err)
     }
 }

@@ -17,7 +17,9 @@ use crate::types::text::with_port;
 /// Timeout for connecting and logging in, and for a short reply.
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// Most replicas or daemons of a group that are contacted.
-const MOST_MEMBERS: usize = 32;
+pub(super) const MOST_MEMBERS: usize = 32;
+/// The end of the error if a data node was taken for a daemon.
+pub(super) const NO_DAEMON: &str = "; a single server, or a node of a cluster, belongs in --node";
 
 pub(crate) type Address = (String, u16);
 
@@ -96,6 +98,12 @@ pub(crate) struct Fleet {
 pub(crate) enum Nodes {
     OfGroup(Fleet, String),
     One(Address),
+    /// A shard of a Redis Cluster. A replica that hasn't reached `offset` may have the keys of other slots.
+    Shard {
+        primary: Address,
+        replicas: Vec<Address>,
+        offset: u64,
+    },
 }
 
 impl Nodes {
@@ -103,7 +111,7 @@ impl Nodes {
     pub(super) async fn primary(&self) -> Result<Address, Error> {
         let (fleet, group) = match self {
             Self::OfGroup(fleet, group) => (fleet, group),
-            Self::One(address) => return Ok(address.clone()),
+            Self::One(address) | Self::Shard { primary: address, .. } => return Ok(address.clone()),
         };
         let reply = fleet.ask("GET-MASTER-ADDR-BY-NAME", group).await?;
         let named = reply.elements().and_then(|words| {
@@ -118,6 +126,7 @@ impl Nodes {
         match self {
             Self::OfGroup(fleet, group) => Ok(members(&fleet.ask("REPLICAS", group).await?)),
             Self::One(_) => Ok(Vec::new()),
+            Self::Shard { replicas, .. } => Ok(replicas.clone()),
         }
     }
 }
@@ -130,7 +139,7 @@ impl Fleet {
     async fn ask(&self, subcommand: &str, group: &str) -> Result<Reply, Error> {
         self.login.client(&self.at).ask(&["SENTINEL", subcommand, group]).await.map_err(|error| {
             let is_unknown = error.to_string().to_ascii_lowercase().starts_with("err unknown command");
-            let hint = if is_unknown { "; a single server belongs in --node" } else { "" };
+            let hint = if is_unknown { NO_DAEMON } else { "" };
             explain(&self.name(), &format!("SENTINEL {subcommand}"), &error).map(|text| text + hint)
         })
     }

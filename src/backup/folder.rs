@@ -20,6 +20,8 @@ const DUMP: &str = "dump.rdb";
 const AOF_FOLDER: &str = "appendonlydir";
 const AOF_BASE: &str = "appendonly.aof.1.base.rdb";
 const AOF_MANIFEST: &str = "appendonly.aof.manifest";
+/// The default of `cluster-config-file`.
+const NODES: &str = "nodes.conf";
 /// Where the files are until they are complete.
 const STAGE: &str = ".vedette-restore";
 /// A file in the stage: they are complete, and are being moved.
@@ -36,6 +38,8 @@ pub(crate) struct Folder {
     path: PathBuf,
     /// The folder itself, locked.
     handle: File,
+    /// The text of [`NODES`], if the server is to be a node of a cluster.
+    pub(super) nodes: Option<String>,
 }
 
 /// What a folder is like.
@@ -55,7 +59,7 @@ impl Folder {
             if matches!(handle.try_lock(), Err(fs::TryLockError::WouldBlock)) {
                 return Err(io::Error::other("another restore is writing into it"));
             }
-            let folder = Self { path: path.to_owned(), handle };
+            let folder = Self { path: path.to_owned(), handle, nodes: None };
             folder.undo()?;
             match (folder.data_file()?, folder.server()) {
                 (Some(file), _) => Ok(Opened::HasData(file)),
@@ -67,6 +71,14 @@ impl Folder {
         };
         open().map_err(|error: io::Error| {
             Error::Failed(format!("failed to use the folder {}: {error}", path.display()))
+        })
+    }
+
+    /// For a node of a cluster, the file with its id and slots counts as data.
+    pub(crate) fn open_for_shard(path: &Path) -> Result<Opened, Error> {
+        Ok(match Self::open(path)? {
+            Opened::Empty(_) if path.join(NODES).exists() => Opened::HasData(NODES.to_owned()),
+            opened @ (Opened::Empty(_) | Opened::HasData(_)) => opened,
         })
     }
 
@@ -103,12 +115,19 @@ impl Folder {
     }
 
     /// Removes the stage. If only the first of the two names was published, and no server has used it, that goes, too.
+    /// If both were published, [`NODES`] follows them.
     fn undo(&self) -> io::Result<()> {
         let (stage, published) = (self.path.join(STAGE), self.path.join(AOF_FOLDER));
         let is_half =
             stage.join(DUMP).exists() && !stage.join(AOF_FOLDER).exists() && stage.join(COMPLETE).exists();
         if is_half && fs::read_dir(&published).is_ok_and(|files| files.count() == 2) {
             fs::rename(&published, stage.join(AOF_FOLDER))?;
+        }
+        let is_published = !stage.join(DUMP).exists() && self.path.join(DUMP).exists();
+        let lacks_nodes = stage.join(NODES).exists() && !self.path.join(NODES).exists();
+        if is_published && lacks_nodes && stage.join(COMPLETE).exists() {
+            fs::rename(stage.join(NODES), self.path.join(NODES))?;
+            self.handle.sync_all()?;
         }
         match fs::remove_dir_all(stage) {
             Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
@@ -138,9 +157,11 @@ impl Folder {
             // Some network file systems have no hard links.
             fs::hard_link(&dump, &base).or_else(|_| fs::copy(&dump, &base).map(drop))?;
             fs::write(&manifest, format!("file {AOF_BASE} seq 1 type b\n"))?;
+            let nodes = self.nodes.as_ref().map(|text| fs::write(stage.join(NODES), text));
+            let nodes = nodes.transpose()?.map(|()| stage.join(NODES));
             // A server that runs as the folder's owner must be able to use what root has restored.
             let owner = self.handle.metadata()?;
-            for path in [&dump, &base, &manifest, &aof] {
+            for path in [&dump, &base, &manifest, &aof].into_iter().chain(&nodes) {
                 if rustix::process::geteuid().is_root() {
                     // A network file system may refuse that, and then has made its own choice.
                     let _ = chown(path, Some(owner.uid()), Some(owner.gid()));
@@ -156,6 +177,10 @@ impl Folder {
             File::open(&stage)?.sync_all()?;
             fs::rename(&aof, self.path.join(AOF_FOLDER))?;
             fs::rename(&dump, self.path.join(DUMP))?;
+            // Last, because a server with this file alone would serve its slots without their keys.
+            if let Some(nodes) = &nodes {
+                fs::rename(nodes, self.path.join(NODES))?;
+            }
             self.handle.sync_all()
         };
         publish().map_err(|error| self.failed(&error))

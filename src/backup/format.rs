@@ -8,6 +8,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
+use super::layout::check_coverage;
+use crate::protocol::cluster::Slots;
 use crate::protocol::hex::hex;
 use crate::types::backup::Verdict;
 
@@ -20,6 +22,10 @@ pub(super) const SNAPSHOTS: &str = "snapshots";
 /// Limit for a JSON document, in bytes.
 pub(super) const LARGEST_DOCUMENT: u64 = 1 << 20;
 const CHECKSUM: &str = "checksum";
+/// In the names of a cluster's documents and data. A version without clusters ignores such objects, so it neither restores
+/// one shard as the whole nor prunes it as a leftover.
+const CLUSTER: &str = "cluster.";
+const SHARD: &str = "shard-";
 
 /// Describes a snapshot. It is written last: without it there is no snapshot.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,6 +46,23 @@ pub(crate) struct Manifest {
     /// The command and its version.
     pub(crate) taken_by: String,
     pub(crate) owner: Option<String>,
+    /// Only for a Redis Cluster, by their lowest slot. The sizes and the keys above are then their sums.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) shards: Vec<Shard>,
+}
+
+/// The part of a snapshot that has one shard of a Redis Cluster. The other fields are those of [`Manifest`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Shard {
+    /// Such as `0-5460,6000`.
+    pub(crate) slots: String,
+    pub(crate) time: Timestamp,
+    pub(crate) replication_id: String,
+    pub(crate) offset: u64,
+    pub(crate) rdb_magic: String,
+    pub(crate) rdb_bytes: u64,
+    pub(crate) stored: Stored,
+    pub(crate) server: Server,
 }
 
 /// The bytes of a data object.
@@ -53,7 +76,7 @@ pub(crate) struct Stored {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Server {
     pub(crate) address: String,
-    /// `primary` or `replica`.
+    /// `primary` or `replica`; `cluster` for the sum of all shards.
     pub(crate) role: String,
     /// `redis` or `valkey`.
     pub(crate) product: String,
@@ -104,11 +127,50 @@ impl Manifest {
     pub(super) fn data_object(&self) -> String {
         data_object(&self.name, !self.recipients.is_empty())
     }
+
+    /// The name of the manifest itself.
+    pub(super) fn object(&self) -> String {
+        format!("{}.{}json", self.name, infix(!self.shards.is_empty()))
+    }
+
+    /// A manifest for each RDB file, as if that were a snapshot of its own.
+    pub(crate) fn parts(&self) -> Vec<Self> {
+        if self.shards.is_empty() {
+            return vec![self.clone()];
+        }
+        let part = |(number, shard): (usize, Shard)| Self {
+            name: part_name(&self.name, number),
+            group: self.group.clone(),
+            time: shard.time,
+            replication_id: shard.replication_id,
+            offset: shard.offset,
+            rdb_magic: shard.rdb_magic,
+            rdb_bytes: shard.rdb_bytes,
+            stored: shard.stored,
+            recipients: self.recipients.clone(),
+            server: shard.server,
+            taken_by: self.taken_by.clone(),
+            owner: self.owner.clone(),
+            shards: Vec::new(),
+        };
+        self.shards.iter().cloned().enumerate().map(part).collect()
+    }
+
+    /// The slots of each of [`Self::parts`]. Fails unless each slot is in exactly one.
+    pub(super) fn slots(&self) -> Result<Vec<Slots>, String> {
+        if self.shards.is_empty() {
+            return Ok(vec![Slots::all()]);
+        }
+        let parsed: Result<Vec<Slots>, _> = self.shards.iter().map(|shard| shard.slots.parse()).collect();
+        let slots = parsed.map_err(|error| error.to_string())?;
+        check_coverage(slots.iter()).map(|()| slots)
+    }
 }
 
 impl Verification {
-    pub(super) fn object(&self) -> String {
-        format!("{}.verified-{}.json", self.snapshot, self.time.strftime("%Y%m%dT%H%M%S%.3fZ"))
+    pub(super) fn object(&self, is_of_cluster: bool) -> String {
+        let time = self.time.strftime("%Y%m%dT%H%M%S%.3fZ");
+        format!("{}.{}verified-{time}.json", self.snapshot, infix(is_of_cluster))
     }
 }
 
@@ -121,8 +183,18 @@ pub(super) fn data_object(snapshot: &str, is_encrypted: bool) -> String {
     format!("{snapshot}.rdb.zst{}", if is_encrypted { ".age" } else { "" })
 }
 
-pub(super) fn manifest_object(snapshot: &str) -> String {
-    format!("{snapshot}.json")
+/// What stands for the snapshot's name in the data object of a shard.
+pub(super) fn part_name(snapshot: &str, shard: usize) -> String {
+    format!("{snapshot}.{SHARD}{shard}")
+}
+
+/// The name of the manifest that belongs to a verification's object.
+pub(super) fn manifest_of(verification: &str) -> String {
+    format!("{}json", verification.split("verified-").next().unwrap_or_default())
+}
+
+const fn infix(is_of_cluster: bool) -> &'static str {
+    if is_of_cluster { CLUSTER } else { "" }
 }
 
 /// The kinds of objects that belong to a snapshot, in the order in which they are deleted.
@@ -138,10 +210,12 @@ pub(super) fn classify(object: &str) -> Option<(&str, Kind)> {
     let (snapshot, rest) = object.split_once('.')?;
     let (time, random) = snapshot.split_once('-')?;
     jiff::civil::DateTime::strptime("%Y%m%dT%H%M%SZ", time).ok()?;
-    let kind = match rest {
-        "json" => Kind::Manifest,
-        "rdb.zst" | "rdb.zst.age" => Kind::Data,
-        _ if rest.starts_with("verified-") && rest.ends_with("Z.json") => Kind::Verification,
+    let shard = rest.strip_prefix(SHARD).and_then(|rest| rest.split_once('.'));
+    let data = shard.filter(|(number, _)| number.parse::<u16>().is_ok()).map_or(rest, |(_, data)| data);
+    let kind = match (rest.strip_prefix(CLUSTER).unwrap_or(rest), data) {
+        ("json", _) => Kind::Manifest,
+        (_, "rdb.zst" | "rdb.zst.age") => Kind::Data,
+        (rest, _) if rest.starts_with("verified-") && rest.ends_with("Z.json") => Kind::Verification,
         _ => return None,
     };
     random.bytes().all(|byte| byte.is_ascii_hexdigit()).then_some((snapshot, kind))
@@ -217,14 +291,39 @@ mod tests {
         let Manifest { name, time, .. } = manifest();
         let check =
             Verification { snapshot: name.clone(), time, result: Verdict::Loaded, detail: String::new() };
-        assert_eq!(check.object(), format!("{name}.verified-20270104T030000.250Z.json"));
-        assert_eq!(classify(&check.object()), Some((&*name, Kind::Verification)));
+        assert_eq!(check.object(false), format!("{name}.verified-20270104T030000.250Z.json"));
+        assert_eq!(classify(&check.object(false)), Some((&*name, Kind::Verification)));
         assert_eq!(classify(&data_object(&name, true)), Some((&*name, Kind::Data)));
-        assert_eq!(classify(&manifest_object(&name)), Some((&*name, Kind::Manifest)));
+        assert_eq!(classify(&format!("{name}.json")), Some((&*name, Kind::Manifest)));
         for other in ["notes.json", "my-1.json", &format!("{name}.json.bak"), &format!("{name} copy.rdb.zst")]
         {
             assert_eq!(classify(other), None, "{other}");
         }
+    }
+
+    #[test]
+    fn the_objects_of_a_cluster_have_other_names() {
+        let shard = |slots: &str| Shard { slots: slots.to_owned(), ..Shard::default() };
+        let mut whole = manifest();
+        assert!(!String::from_utf8(seal(&whole)).unwrap().contains("shards"));
+        whole.shards = vec![shard("0-99"), shard("100-16383")];
+        let (snapshot, time) = (whole.name.clone(), whole.time);
+        let check = Verification { snapshot, time, result: Verdict::Loaded, detail: String::new() };
+        for (object, rest, kind) in [
+            (whole.object(), "cluster.json", Kind::Manifest),
+            (whole.parts()[1].data_object(), "shard-1.rdb.zst", Kind::Data),
+            (check.object(true), "cluster.verified-20270104T030000.250Z.json", Kind::Verification),
+        ] {
+            assert_eq!(object, format!("{}.{rest}", whole.name));
+            assert_eq!(classify(&object), Some((&*whole.name, kind)));
+        }
+        assert_eq!(manifest_of(&check.object(true)), whole.object());
+        for other in ["shard-x.rdb.zst", "shard-1.json", "cluster.rdb.zst"] {
+            assert_eq!(classify(&format!("{}.{other}", whole.name)), None, "{other}");
+        }
+        assert_eq!(whole.slots().unwrap()[0].len(), 100);
+        whole.shards.pop();
+        assert!(whole.slots().is_err());
     }
 
     #[test]

@@ -70,12 +70,14 @@ impl Node {
         }
     }
 
-    /// Why it is no single server with all data of a group.
+    pub(super) fn is_in_cluster(&self) -> bool {
+        self.number("cluster_enabled") > 0
+    }
+
+    /// Why it is no data node.
     pub(super) fn wrong_kind(&self) -> Option<&'static str> {
         if [self.text("redis_mode"), self.text("server_mode")].contains(&Some("sentinel")) {
             Some("is a Sentinel, and has no data: name it in --at")
-        } else if self.number("cluster_enabled") > 0 {
-            Some("belongs to a Redis Cluster, and has only a part of the keys")
         } else {
             self.text("role").is_none().then_some("has no role in its INFO")
         }

@@ -41,12 +41,31 @@ fn surplus(snapshots: &[Snapshot], retention: Retention<'_>) -> BTreeSet<String>
     let verified = whole.clone().filter(|one| one.is_verified());
     let most_keys =
         whole.clone().take(retention.keep).map(|one| one.manifest.server.keys()).max().unwrap_or(0);
-    let spared =
-        verified.take(retention.keep).chain(much_larger(whole, most_keys)).map(|one| &*one.manifest.name);
+    let emptied = with_emptied_shards(&whole.clone().collect::<Vec<_>>(), retention.keep);
+    let spared = verified.take(retention.keep).chain(much_larger(whole, most_keys)).chain(emptied);
+    let spared = spared.map(|one| &*one.manifest.name);
     let spared: BTreeSet<&str> = spared.chain(retention.taken).collect();
     let older =
         own.map(|one| &*one.manifest.name).skip_while(|name| *name != oldest_counted.manifest.name).skip(1);
     older.filter(|name| !spared.contains(name)).map(str::to_owned).collect()
+}
+
+/// For each shard that has lost most of its keys in the first `keep` snapshots, the snapshot in which it has the most.
+/// The sum of a cluster's keys doesn't show such a loss. `snapshots` begins with the newest.
+fn with_emptied_shards<'a>(snapshots: &[&'a Snapshot], keep: usize) -> Vec<&'a Snapshot> {
+    let largest = |slots: &str, count: usize| {
+        let sizes = snapshots.iter().take(count).filter_map(|one| {
+            let shard = one.manifest.shards.iter().find(|shard| shard.slots == slots)?;
+            Some((shard.server.keys(), *one))
+        });
+        sizes.max_by_key(|(keys, one)| (*keys, one.is_verified(), one.manifest.time))
+    };
+    let shards = snapshots.first().into_iter().flat_map(|newest| &newest.manifest.shards);
+    let emptied = shards.filter_map(|shard| {
+        let ((now, _), (most, one)) = largest(&shard.slots, keep).zip(largest(&shard.slots, usize::MAX))?;
+        (most > now.saturating_mul(2)).then_some(one)
+    });
+    emptied.collect()
 }
 
 /// Deletes the oldest snapshots first. After each deleted object, a snapshot is whole or gone.
@@ -136,6 +155,20 @@ mod tests {
             assert_eq!(pruned(letters, 2, None), expected);
         }
         assert_eq!(pruned("vvvv", 2, Some("0")), "v.vv");
+    }
+
+    #[test]
+    fn the_last_snapshot_with_the_keys_of_an_emptied_shard_stays() {
+        let mut all = snapshots("vvvvv");
+        for (one, keys) in all.iter_mut().zip([90, 90, 1, 2, 3]) {
+            let shard = |slots: &str, keys: u64| {
+                let server = format::Server { databases: [(0, keys)].into(), ..format::Server::default() };
+                format::Shard { slots: slots.to_owned(), server, ..format::Shard::default() }
+            };
+            one.manifest.shards = vec![shard("0-9", 100), shard("10-16383", keys)];
+        }
+        let gone = surplus(&all, Retention { keep: 2, owner: None, taken: None });
+        assert_eq!(Vec::from_iter(gone), ["0", "2"]);
     }
 
     proptest! {

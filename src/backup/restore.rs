@@ -10,6 +10,7 @@ use super::folder::{self, Output};
 pub(crate) use super::folder::{Folder, Opened};
 use super::format::{Manifest, Server};
 use super::keys::Identities;
+use super::layout::Owner;
 use super::rdb::{self, Rdb};
 use super::scratch::{self, Program, Scratch};
 use super::source::{Origin, Source};
@@ -28,7 +29,7 @@ pub(super) async fn open(
     store: &Store,
     snapshot: &Snapshot,
 ) -> Result<(Expected, Box<dyn Read + Send>), Error> {
-    if let Some(why) = &snapshot.bad_data {
+    if let Some(why) = snapshot.bad_data.values().next() {
         return Err(Error::Damaged(why.clone()));
     }
     let (manifest, object) = (&snapshot.manifest, snapshot.manifest.data_object());
@@ -42,15 +43,15 @@ pub(super) async fn open(
 }
 
 impl Loader {
-    /// Writes the files for a new server.
+    /// Writes the files for a new server. `part` is the number of a shard, and 0 outside a cluster.
     pub(crate) async fn write_files(
         &self,
         catalog: &Catalog,
-        index: usize,
+        (index, part): (usize, usize),
         folder: Folder,
         screen: &Screen,
     ) -> Result<(), Error> {
-        let snapshot = &catalog.snapshots[index];
+        let snapshot = &catalog.snapshots[index].parts()[part];
         let manifest = &snapshot.manifest;
         self.check_key(manifest)?;
         let doubtful = self.check_server(&manifest.rdb_magic, &manifest.server).await?;
@@ -60,9 +61,11 @@ impl Loader {
     }
 
     /// Writes the files for a new server from a running group. The manifest describes what was received.
-    pub(crate) async fn clone_files(
+    /// `owner` is the primary if the source is a shard.
+    pub(super) async fn clone_files(
         &self,
         source: &Source,
+        owner: Option<&Owner>,
         folder: Folder,
         screen: &Screen,
     ) -> Result<Manifest, Error> {
@@ -90,6 +93,10 @@ impl Loader {
             ))
         };
         let (received, output): (Manifest, Output) = source.receive(&**screen, consume).await?;
+        if let Some(owner) = owner {
+            let changed = |why| format!("nothing was restored, because the cluster has changed: {why}");
+            owner.confirm(&source.login).await.map_err(|error| error.map(changed))?;
+        }
         let doubtful = self.check_server(&received.rdb_magic, &received.server).await?;
         self.publish(folder, output, doubtful, &received.server, screen).await.map(|()| received)
     }

@@ -59,10 +59,12 @@ impl Source {
         progress: &dyn Progress,
         consume: impl AsyncFn(Origin, Reader) -> Result<T, Error>,
     ) -> Result<T, Error> {
+        timeout(self.timeout, self.attempts(progress, &consume)).await.map_err(|_| self.late())?
+    }
+
+    pub(super) fn late(&self) -> Error {
         let limit = span(u64::try_from(self.timeout.as_millis()).unwrap_or(u64::MAX));
-        let late =
-            || Error::Timeout(format!("the snapshot wasn't complete after {limit}; --timeout allows more"));
-        timeout(self.timeout, self.attempts(progress, &consume)).await.map_err(|_| late())?
+        Error::Timeout(format!("the snapshot wasn't complete after {limit}; --timeout allows more"))
     }
 
     async fn attempts<T>(
@@ -135,12 +137,17 @@ impl Source {
         let follows_address =
             || node.text("master_host") == Some(host) && node.number("master_port") == u64::from(*port);
         let id = |node: &Node| node.text("master_replid").map(str::to_owned);
-        if let Some(unfit) = node.unfit() {
+        let least = if let Nodes::Shard { offset, .. } = self.nodes { Some(offset) } else { None };
+        if node.is_in_cluster() && least.is_none() {
+            Some(Unfit::ForGood("belongs to a Redis Cluster, and has only a part of the keys"))
+        } else if let Some(unfit) = node.unfit() {
             Some(unfit)
         } else if node.is_primary() && named.is_none_or(|named| named.address != node.address) {
             Some(Unfit::ForNow("is a primary, but not the group's"))
         } else if !named.map_or_else(follows_address, |named| id(named) == id(node)) {
             Some(Unfit::ForNow("doesn't follow the group's primary"))
+        } else if !node.is_primary() && node.number("master_repl_offset") < least.unwrap_or(0) {
+            Some(Unfit::ForNow("is behind its primary"))
         } else {
             (node.is_primary() && self.only_replicas)
                 .then_some(Unfit::ForGood("is the primary, and --only-replicas is given"))
@@ -289,6 +296,15 @@ mod tests {
             assert!(source.judge(&replica(other), &at, Some(&primary)).is_some(), "{other}");
         }
         assert!(source.judge(&replica("role:master"), &at, None).is_some());
+        assert!(source.judge(&replica("cluster_enabled:1"), &at, Some(&primary)).is_some());
+        source.nodes = Nodes::Shard { primary: at.clone(), replicas: Vec::new(), offset: 7 };
+        assert_eq!(
+            source.judge(&replica("cluster_enabled:1 master_repl_offset:7"), &at, Some(&primary)),
+            None
+        );
+        assert!(
+            source.judge(&replica("cluster_enabled:1 master_repl_offset:6"), &at, Some(&primary)).is_some()
+        );
         source.only_replicas = true;
         assert!(source.judge(&primary, &at, Some(&primary)).is_some());
     }

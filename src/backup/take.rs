@@ -4,18 +4,22 @@ use std::io::{self, Write};
 use std::mem;
 
 use tokio::sync::mpsc;
+use tokio::time::{Instant, timeout_at};
 
 use super::catalog::{Catalog, Snapshot};
+use super::fleet::Address;
 use super::format::{self, Manifest};
 use super::keys::Recipients;
 use super::source::{Origin, Source};
 use super::store::Part;
-use super::{Error, Screen, Work, blocking, codec};
+use super::{Error, Screen, Work, blocking, codec, shards};
 
 /// The smallest part that S3 accepts, in bytes.
 const SMALLEST_PART: u64 = 5 << 20;
 /// S3 accepts 10,000 parts. The size of the snapshot is only estimated.
 const MOST_PARTS: u64 = 9000;
+/// How often the snapshot of a cluster is begun.
+const CLUSTER_ATTEMPTS: u32 = 3;
 
 /// What is written beside the data.
 pub(crate) struct Labels<'a> {
@@ -32,11 +36,85 @@ pub(crate) async fn take(
     screen: &Screen,
 ) -> Result<(), Error> {
     catalog.mark().await?;
+    let manifest = match source.cluster_entry().await? {
+        Some(entry) => take_cluster(source, &entry, catalog, labels, screen).await?,
+        None => receive(source, catalog, None, labels, screen).await?,
+    };
+    let (object, document) = (manifest.object(), format::seal(&manifest));
+    if document.len() as u64 > format::LARGEST_DOCUMENT {
+        let shards = manifest.shards.len();
+        return Err(Error::Failed(format!("the manifest for {shards} shards would be larger than 1 MiB")));
+    }
+    catalog.store.write(&object, document).await?;
+    let objects = [object].into_iter().chain(manifest.parts().iter().map(Manifest::data_object)).collect();
+    catalog.snapshots.push(Snapshot { manifest, objects, ..Snapshot::default() });
+    Ok(())
+}
+
+/// Stores all shards of a cluster. If slots move meanwhile, a key may be in two shards or in none, so it begins again.
+async fn take_cluster(
+    source: &Source,
+    entry: &Address,
+    catalog: &Catalog,
+    labels: &Labels<'_>,
+    screen: &Screen,
+) -> Result<Manifest, Error> {
+    let (deadline, mut attempt) = (Instant::now() + source.timeout, 1);
+    loop {
+        let layout = source.layout(entry, deadline, &**screen).await?;
+        let (time, mut parts) = (super::now(), Vec::new());
+        let name = format::new_name(time);
+        // The inner error is a change of the cluster.
+        let store_all = async {
+            for (number, owner) in layout.0.iter().enumerate() {
+                let (shard, part) = (source.of_shard(owner).await, format::part_name(&name, number));
+                let received = receive(&shard, catalog, Some(&part), labels, screen).await;
+                let in_shard = |text| format!("shard {number}: {text}");
+                let received = received.map(|part| parts.push(part)).map_err(|error| error.map(in_shard));
+                if let Err(change) = owner.confirm(&source.login).await {
+                    return Ok(Err(change));
+                }
+                received?;
+            }
+            Ok(layout.confirm(&source.login).await)
+        };
+        let outcome = timeout_at(deadline, store_all).await.unwrap_or_else(|_| Err(source.late()));
+        if outcome == Ok(Ok(())) {
+            return Ok(Manifest { name, time, ..shards::join(entry, &layout, parts) });
+        }
+        for part in &parts {
+            // `prune` deletes what stays.
+            if catalog.store.delete(&part.data_object()).await.is_err() {
+                break;
+            }
+        }
+        if let Err(change) = outcome? {
+            if attempt == CLUSTER_ATTEMPTS {
+                return Err(
+                    change.map(|why| format!("no snapshot was taken: the cluster keeps changing: {why}"))
+                );
+            }
+            screen.note(&format!("Beginning again, because the cluster has changed: {change}"));
+        }
+        attempt += 1;
+    }
+}
+
+/// Stores one RDB file, without a manifest. `part` is its name if it is a shard's.
+async fn receive(
+    source: &Source,
+    catalog: &Catalog,
+    part: Option<&str>,
+    labels: &Labels<'_>,
+    screen: &Screen,
+) -> Result<Manifest, Error> {
     let store = &catalog.store;
-    let estimate = catalog.snapshots.last().map(|last| last.manifest.rdb_bytes);
+    let estimate = catalog.snapshots.last().map(|last| &last.manifest);
+    let estimate = estimate.map(|last| last.rdb_bytes / last.shards.len().max(1) as u64);
     let consume = async |Origin { server, time, replication_id, offset }, reader| {
         screen.begin(&format!("Receiving from {}", server.address), Work::Bytes(estimate));
-        let (name, recipients) = (format::new_name(time), labels.recipients.names().to_vec());
+        let name = part.map_or_else(|| format::new_name(time), str::to_owned);
+        let recipients = labels.recipients.names().to_vec();
         let (sender, receiver) = mpsc::channel(1);
         let size = usize::try_from(SMALLEST_PART.max(server.memory / MOST_PARTS)).unwrap_or(usize::MAX);
         let (keys, screen, first_parts) = (labels.recipients.clone(), screen.clone(), sender.clone());
@@ -66,14 +144,10 @@ pub(crate) async fn take(
             server,
             taken_by: concat!("vedette backup take ", env!("CARGO_PKG_VERSION")).to_owned(),
             owner: labels.owner.map(str::to_owned),
+            shards: Vec::new(),
         })
     };
-    let manifest: Manifest = source.receive(&**screen, consume).await?;
-    let object = format::manifest_object(&manifest.name);
-    store.write(&object, format::seal(&manifest)).await?;
-    let objects = vec![object, manifest.data_object()];
-    catalog.snapshots.push(Snapshot { manifest, objects, ..Snapshot::default() });
-    Ok(())
+    source.receive(&**screen, consume).await
 }
 
 /// Cuts the stored bytes into parts, and keeps the last one.

@@ -35,7 +35,9 @@ pub(crate) async fn verify(
 
 /// Writes the result into the store.
 pub(crate) async fn record(catalog: &Catalog, verification: &Verification) -> Result<(), Error> {
-    catalog.store.write(&verification.object(), format::seal(verification)).await
+    let snapshot = catalog.snapshots.iter().find(|one| one.manifest.name == verification.snapshot);
+    let is_of_cluster = snapshot.is_some_and(|one| !one.manifest.shards.is_empty());
+    catalog.store.write(&verification.object(is_of_cluster), format::seal(verification)).await
 }
 
 async fn examine(
@@ -45,23 +47,25 @@ async fn examine(
     screen: &Screen,
 ) -> Result<(Verdict, String), Error> {
     if let Some(loader) = loader {
-        let scratch = loader.load(store, snapshot, None, screen).await?;
-        let server = scratch.node.server();
-        let keys = server.keys();
-        let detail = format!(
-            "{} has loaded {} key{}",
-            server.program(),
-            grouped(keys),
-            if keys == 1 { "" } else { "s" }
-        );
-        return Ok(match scratch.expired() {
+        let (mut program, mut keys, mut expired) = (String::new(), 0, 0);
+        // One shard at a time, so the memory of one is enough.
+        for part in snapshot.parts() {
+            let scratch = loader.load(store, &part, None, screen).await?;
+            let server = scratch.node.server();
+            (program, keys, expired) = (server.program(), keys + server.keys(), expired + scratch.expired());
+        }
+        let detail =
+            format!("{program} has loaded {} key{}", grouped(keys), if keys == 1 { "" } else { "s" });
+        return Ok(match expired {
             0 => (Verdict::Loaded, detail),
             expired => (Verdict::Loaded, format!("{detail}; {} more have expired", grouped(expired))),
         });
     }
-    let (expected, input) = restore::open(store, snapshot).await?;
-    screen.begin("Reading back", Work::Bytes(Some(expected.stored.bytes)));
-    let screen = screen.clone();
-    blocking(move || expected.check(input, &*screen)).await?;
+    for part in snapshot.parts() {
+        let (expected, input) = restore::open(store, &part).await?;
+        screen.begin("Reading back", Work::Bytes(Some(expected.stored.bytes)));
+        let screen = screen.clone();
+        blocking(move || expected.check(input, &*screen)).await?;
+    }
     Ok((Verdict::Checksum, String::new()))
 }

@@ -33,7 +33,7 @@ pub(super) enum BackupCommand {
     /// Store a snapshot of a group, and verify it
     ///
     /// The snapshot comes from a replica if one has the primary's data. The user on the data nodes needs the rights
-    /// +psync +replconf +info +ping. The daemons are told the result.
+    /// +psync +replconf +info +ping, and in a Redis Cluster +cluster|nodes +cluster|info. The daemons are told the result.
     Take(Box<TakeArgs>),
     /// List the snapshots in a store
     ///
@@ -150,10 +150,16 @@ pub struct RestoreArgs {
     /// If the folder has data, change nothing and exit with 0.
     #[arg(long, conflicts_with_all = ["into_group", "into_node"])]
     pub(super) skip_if_data: bool,
-    /// Copy the keys to the primary of this running group.
+    /// Write this shard of a Redis Cluster, counted from 0, and a nodes.conf with its slots.
+    #[arg(long, value_name = "NUMBER", conflicts_with_all = ["into_group", "into_node"])]
+    pub(super) shard: Option<usize>,
+    /// The number of shards of the new cluster. Fail if the snapshot has more.
+    #[arg(long, value_name = "COUNT", value_parser = count, requires = "shard", conflicts_with_all = ["into_group", "into_node"])]
+    pub(super) shards: Option<usize>,
+    /// Copy the keys to the primary of this running group, or to the Redis Cluster of the node in --at.
     #[arg(long, value_name = "GROUP")]
     pub(super) into_group: Option<String>,
-    /// Copy the keys to this running server.
+    /// Copy the keys to this running server, or to the Redis Cluster that it belongs to.
     #[arg(long, value_name = "HOST:PORT", value_parser = address)]
     pub(super) into_node: Option<Address>,
     /// Copy only the keys that match this pattern, such as 'user:42:*', and no functions.
@@ -177,8 +183,8 @@ pub struct RestoreArgs {
 /// Where a new snapshot comes from.
 #[derive(Args, Clone, Debug)]
 pub(super) struct SourceArgs {
-    /// Take the snapshot from this server, and ask no daemon for one. The daemon in --at gets the result only
-    /// if it lists this address in the group.
+    /// Take the snapshot from this server, or from all shards of its Redis Cluster, and ask no daemon for one.
+    /// The daemon in --at gets the result only if it lists this address in the group.
     #[arg(long, value_name = "HOST:PORT", value_parser = address)]
     pub(super) node: Option<Address>,
     /// Fail rather than take the snapshot from the primary.

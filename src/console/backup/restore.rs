@@ -13,6 +13,7 @@ use crate::backup::copy::{Copied, Copier, Plan, Request};
 use crate::backup::fleet::Nodes;
 use crate::backup::format::Manifest;
 use crate::backup::restore::{Folder, Opened};
+use crate::backup::shards::{self, Choice};
 use crate::console::confirm::confirmed;
 use crate::console::table::Terminal;
 use crate::console::{Exit, Failure, Output};
@@ -59,7 +60,9 @@ async fn chosen(args: &RestoreArgs, session: &mut Session<'_>) -> Result<(Catalo
 
 async fn into_folder(args: &RestoreArgs, path: &Path, session: &mut Session<'_>) -> Result<(), Failure> {
     let place = path.display();
-    let folder = match Folder::open(path)? {
+    let choice = Choice::new(args.shard, args.shards)?;
+    let opened = if args.shard.is_some() { Folder::open_for_shard(path) } else { Folder::open(path) };
+    let mut folder = match opened? {
         Opened::Empty(folder) => folder,
         Opened::HasData(file) if args.skip_if_data => {
             session.sentences.push(format!("Nothing was restored: {place} has data already ({file})."));
@@ -72,25 +75,42 @@ async fn into_folder(args: &RestoreArgs, path: &Path, session: &mut Session<'_>)
         }
     };
     let loader = args.common.loader()?;
-    let (what, manifest) = if args.live {
+    let restored = if args.live {
         session.report.store.clear();
         let source = args.source.source(&args.name, args.common.fleet()?, args.common.node_login()?);
-        let manifest = loader.clone_files(&source, folder, &session.screen).await?;
-        session.report.snapshot = Some(Snapshot::from(manifest.clone()).summary());
-        (format!("the data of {} {}", manifest.server.role, manifest.server.address), manifest)
+        let cloned = shards::clone_files(&loader, &source, choice, folder, &session.screen).await?;
+        session.report.snapshot = cloned.clone().map(|manifest| Snapshot::from(manifest).summary());
+        cloned.map(|one| (format!("the data of {} {}", one.server.role, one.server.address), one))
     } else {
         let (catalog, index) = chosen(args, session).await?;
-        let manifest = catalog.snapshots[index].manifest.clone();
-        let written = loader.write_files(&catalog, index, folder, &session.screen).await;
-        written.map_err(|error| catalog.with_alternative(&manifest.name, error))?;
-        (described(&manifest), manifest)
+        let whole = &catalog.snapshots[index].manifest;
+        match choice.part_of(whole, &mut folder)? {
+            Some(part) => {
+                let written = loader.write_files(&catalog, (index, part), folder, &session.screen).await;
+                written.map_err(|error| catalog.with_alternative(&whole.name, error))?;
+                let shard = args.shard.map(|shard| format!("shard {shard} of ")).unwrap_or_default();
+                Some((shard + &described(whole), whole.parts().swap_remove(part)))
+            }
+            None => None,
+        }
+    };
+    let Some((what, manifest)) = restored else {
+        let shard = args.shard.unwrap_or_default();
+        session.sentences.push(format!(
+            "Nothing was restored: the source has no shard {shard}, so a server in {place} starts without slots."
+        ));
+        return Ok(());
     };
     let (server, needed) = (&manifest.server, manifest.server.databases_needed());
+    let (directive, default, cluster) = match args.shard {
+        Some(_) => ("cluster-databases", 1, " With 'cluster-enabled yes' it has the shard's slots."),
+        None => ("databases", 16, ""),
+    };
     let databases =
-        if needed > 16 { format!(" It needs 'databases {needed}' or more.") } else { String::new() };
+        if needed > default { format!(" It needs '{directive} {needed}' or more.") } else { String::new() };
     let old = if server.is_before_7() { " Before Redis 7.0, start it with 'appendonly no'." } else { "" };
     session.sentences.push(format!(
-        "Restored {what} into {place}. It had about {} when it was taken, in {}. Start {} or later with this folder as its 'dir', and with the default file names.{databases}{old}",
+        "Restored {what} into {place}. It had about {} when it was taken, in {}. Start {} or later with this folder as its 'dir', and with the default file names.{databases}{old}{cluster}",
         counted(server.keys(), "key"),
         size(manifest.rdb_bytes),
         server.program(),
@@ -170,10 +190,14 @@ fn consequences(plan: &Plan, args: &RestoreArgs) -> String {
         0 => "none of them is changed".to_owned(),
         existing => format!("{} of them are in the snapshot, too, and {fate}", grouped(existing)),
     };
+    let target = if plan.is_cluster {
+        format!("cluster of {}", plan.primary)
+    } else {
+        format!("primary {}{group}", plan.primary)
+    };
     format!(
-        "It has {} to copy{functions}. The primary {}{group} has {}; {shared}.",
+        "It has {} to copy{functions}. The {target} has {}; {shared}.",
         counted(plan.selected, "key"),
-        plan.primary,
         counted(plan.present, "key"),
     )
 }

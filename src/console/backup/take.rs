@@ -47,12 +47,14 @@ async fn take_and_prune(args: &TakeArgs, session: &mut Session<'_>) -> Result<()
     session.describe(&catalog, index);
     let manifest = catalog.snapshots[index].manifest.clone();
     let (server, keys) = (&manifest.server, manifest.server.keys());
+    let origin = match manifest.shards.len() {
+        0 => format!("{} {}", server.role, server.address),
+        shards => format!("{} of the cluster of {}", counted(shards as u64, "shard"), server.address),
+    };
     session.sentences.push(format!(
-        "Snapshot {} of '{}' from {} {}: about {}, {}, stored {}as {}.",
+        "Snapshot {} of '{}' from {origin}: about {}, {}, stored {}as {}.",
         manifest.name,
         args.group,
-        server.role,
-        server.address,
         counted(keys, "key"),
         size(manifest.rdb_bytes),
         if manifest.recipients.is_empty() { "" } else { "encrypted " },

@@ -1,5 +1,6 @@
 //! Every version must restore the store in `tests/released/backups`. Never change its files.
 
+use super::cluster::{own_slots, restored};
 use super::site::{Site, server};
 use crate::support::node::{REDIS, newest_redis, newest_valkey};
 
@@ -30,4 +31,18 @@ fn a_store_of_format_1_is_listed_verified_and_restored() {
     // A new snapshot joins the old ones.
     site.take(&server(REDIS, &[]), "--keep 2");
     assert_eq!(site.names()[0], names[1]);
+}
+
+#[test]
+fn a_snapshot_of_a_cluster_is_listed_verified_and_restored() {
+    let mut site = Site::new();
+    site.shell(&format!("cp -r {FIXTURE}/. .")).ok();
+    site.store = "--store format-1-cluster".to_owned();
+    assert_eq!(site.listed()[0]["keys"], 30);
+    site.run("backup verify mymaster --load --identity test-key.txt").ok().says("30 keys");
+    let cluster = restored(&site, newest_valkey(), 2, "--identity test-key.txt");
+    assert_eq!([0, 1].map(|shard| own_slots(&cluster, shard)), ["0-8000,16383", "8001-16382"]);
+    for number in 1..=30 {
+        assert_eq!(cluster.call(&["GET", &format!("key:{number}")]).text(), number.to_string());
+    }
 }

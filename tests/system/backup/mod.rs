@@ -1,6 +1,7 @@
 //! `vedette backup` and `vedette restore`, with real servers and stores.
 
 mod bad_input;
+mod cluster;
 mod copy;
 mod damage;
 mod data;

@@ -230,7 +230,11 @@ impl Ended {
 
     #[track_caller]
     pub(super) fn says(self, text: &str) -> Self {
-        assert!(self.out.contains(text) || self.err.contains(text), "'{text}' is missing: {self:#?}");
+        // Where a line is wrapped depends on the length of paths and ports.
+        let has = |all: &String| {
+            all.contains(text) || Vec::from_iter(all.split_whitespace()).join(" ").contains(text)
+        };
+        assert!(has(&self.out) || has(&self.err), "'{text}' is missing: {self:#?}");
         self
     }
 

@@ -1,0 +1,264 @@
+//! Which primary of a Redis Cluster has which slots, at a time when no slot moves.
+//!
+//! What a node says about others comes from gossip, and may be old. So each primary is asked about itself.
+
+use std::time::Duration;
+
+use futures_util::{StreamExt as _, stream};
+use tokio::time::{Instant, sleep};
+
+use super::fleet::{Address, Login, MOST_MEMBERS, explain};
+use super::node::Node;
+use super::{Error, Progress, Work};
+use crate::link::client::{self, Client};
+use crate::protocol::cluster::{self, Nodes, Slots};
+use crate::protocol::resp::Reply;
+use crate::types::text::with_port;
+
+/// The longest wait for a failover or a move of slots to end.
+pub(super) const PATIENCE: Duration = Duration::from_secs(60);
+const POLL_PERIOD: Duration = Duration::from_millis(500);
+const PARALLEL_REQUESTS: usize = 16;
+/// The states in which an atomic migration has ended, in Redis or in Valkey.
+const ENDED: [&str; 5] = ["completed", "success", "failed", "canceled", "cancelled"];
+/// Fields that are above 0 during an atomic migration: of CLUSTER INFO in Redis, and of INFO in Valkey.
+const BUSY: [&str; 4] = [
+    "cluster_slot_migration_active_tasks",
+    "cluster_slot_migration_active_trim_running",
+    "mem_cluster_slot_import",
+    "mem_cluster_slot_export",
+];
+
+/// The primaries that have slots, by their lowest slot. Together they have each slot once.
+pub(super) struct Layout(pub(super) Vec<Owner>);
+
+/// A primary, by its own replies.
+pub(super) struct Owner {
+    id: String,
+    pub(super) address: Address,
+    pub(super) slots: Slots,
+    /// It rises when the node gains a slot, so it also reveals a slot that has moved away and back.
+    epoch: u64,
+    /// What its past atomic migrations have left. One that was cancelled changes nothing else.
+    history: Vec<String>,
+    pub(super) replicas: Vec<Address>,
+    /// Its INFO, which is newer than `slots`.
+    pub(super) node: Node,
+}
+
+/// Why there is no layout.
+enum Unsettled {
+    /// The node doesn't reply, or is another one.
+    Absent(Error),
+    ForNow(Error),
+    ForGood(Error),
+}
+
+impl From<Unsettled> for Error {
+    fn from(unsettled: Unsettled) -> Self {
+        let (Unsettled::Absent(error) | Unsettled::ForNow(error) | Unsettled::ForGood(error)) = unsettled;
+        error
+    }
+}
+
+impl Layout {
+    /// Reads the layout, and waits up to `patience` for it. `entry` is any node.
+    pub(super) async fn wait(
+        login: &Login,
+        entry: &Address,
+        patience: Duration,
+        progress: &dyn Progress,
+    ) -> Result<Self, Error> {
+        let (start, mut is_noted) = (Instant::now(), false);
+        loop {
+            let error: Error = match Self::read(login, entry).await {
+                Ok(layout) => return Ok(layout),
+                Err(Unsettled::ForGood(error)) => return Err(error),
+                Err(passing) => passing.into(),
+            };
+            if start.elapsed() >= patience {
+                return Err(error.map(|why| format!("the cluster is not at rest: {why}")));
+            }
+            if !std::mem::replace(&mut is_noted, true) {
+                progress.note(&format!("Waiting for the cluster: {error}"));
+                progress.begin("Waiting for the cluster", Work::Wait);
+            }
+            sleep(POLL_PERIOD).await;
+        }
+    }
+
+    async fn read(login: &Login, entry: &Address) -> Result<Self, Unsettled> {
+        let nodes = view(&mut login.client(entry), &with_port(&entry.0, entry.1)).await?;
+        // A primary without slots may be importing its first.
+        let primaries = nodes
+            .0
+            .iter()
+            .filter(|one| one.is_primary && !(one.slots.is_empty() && (one.has_failed || one.is_handshake)));
+        let ask = async |listed: &cluster::Node| {
+            let owner = match address(listed).or_else(|| listed.is_myself.then(|| entry.clone())) {
+                Some(address) => Owner::read(login, address, &listed.id).await,
+                None => Err(Unsettled::Absent(Error::Failed(format!("node {} has no address", listed.id)))),
+            };
+            match owner {
+                Err(Unsettled::Absent(_)) if listed.slots.is_empty() => Ok(None),
+                owner => owner.map(Some),
+            }
+        };
+        let answers: Vec<_> = stream::iter(primaries).map(ask).buffered(PARALLEL_REQUESTS).collect().await;
+        let mut owners = Vec::new();
+        for answer in answers {
+            owners.extend(answer?.filter(|owner| !owner.slots.is_empty()));
+        }
+        owners.sort_by_key(|owner| owner.slots.iter().next());
+        check_coverage(owners.iter().map(|owner| &owner.slots))
+            .map_err(|why| Unsettled::ForNow(Error::Failed(why)))?;
+        Ok(Self(owners))
+    }
+
+    /// Fails if a slot has moved since the layout was read, or may have.
+    pub(super) async fn confirm(&self, login: &Login) -> Result<(), Error> {
+        let checks = stream::iter(&self.0).map(|owner| owner.confirm(login));
+        let results: Vec<_> = checks.buffered(PARALLEL_REQUESTS).collect().await;
+        results.into_iter().collect()
+    }
+}
+
+impl Owner {
+    async fn read(login: &Login, at: Address, id: &str) -> Result<Self, Unsettled> {
+        let (mut client, name) = (login.client(&at), with_port(&at.0, at.1));
+        let nodes = view(&mut client, &name).await?;
+        let Some(own) = nodes.myself().filter(|own| own.id == id) else {
+            return Err(Unsettled::Absent(Error::Failed(format!("{name} is no longer the node {id}"))));
+        };
+        let unsettled = |why: String| Unsettled::ForNow(Error::Failed(why));
+        if let Some(slot) = own.migrating.keys().chain(own.importing.keys()).next() {
+            return Err(unsettled(format!("slot {slot} is open on {name}, so its keys may be on two nodes")));
+        }
+        let node = Node::new(&name, &ask(&mut client, &name, &["INFO"]).await?);
+        let counters = Node::new(&name, &ask(&mut client, &name, &["CLUSTER", "INFO"]).await?);
+        let busy = BUSY.map(|field| node.text(field).or_else(|| counters.text(field)));
+        let migrations = migrations(&mut client, &node, busy.iter().any(Option::is_some)).await?;
+        let migrations = migrations.elements().unwrap_or_default();
+        let has_ended = |one: &Reply| one.field("state").is_some_and(|state| ENDED.contains(&state));
+        if busy.iter().flatten().any(|count| *count != "0") || !migrations.iter().all(has_ended) {
+            return Err(unsettled(format!("a migration of slots runs on {name}")));
+        }
+        let names = migrations.iter().filter_map(|one| one.field("id").or_else(|| one.field("name")));
+        let mut history: Vec<String> =
+            names.chain(node.text("total_net_cluster_slot_import_bytes")).map(str::to_owned).collect();
+        history.sort();
+        let replicas = nodes.0.iter().filter(|one| one.primary.as_deref() == Some(id) && !one.has_failed);
+        Ok(Self {
+            id: own.id.clone(),
+            address: at,
+            slots: if own.is_primary { own.slots.clone() } else { Slots::default() },
+            epoch: own.epoch,
+            history,
+            replicas: replicas.filter_map(address).take(MOST_MEMBERS).collect(),
+            node,
+        })
+    }
+
+    /// As [`Layout::confirm`], for this node's slots.
+    pub(super) async fn confirm(&self, login: &Login) -> Result<(), Error> {
+        let now = Self::read(login, self.address.clone(), &self.id).await?;
+        let change = if now.slots != self.slots {
+            "has other slots now"
+        } else if (now.epoch, &now.history) != (self.epoch, &self.history) {
+            "has taken part in a failover or a migration"
+        } else {
+            return Ok(());
+        };
+        Err(Error::Failed(format!("{} {change}", self.node.address)))
+    }
+}
+
+/// Says what is wrong unless these sets have each slot exactly once.
+pub(super) fn check_coverage<'a>(shards: impl Iterator<Item = &'a Slots>) -> Result<(), String> {
+    let mut covered = Slots::default();
+    for slots in shards {
+        let twice = covered.intersection(slots);
+        if !twice.is_empty() {
+            return Err(format!("two shards have the slots {}", abridged(&twice.to_string())));
+        }
+        covered = covered.union(slots);
+    }
+    let missing = Slots::all().difference(&covered);
+    if missing.is_empty() {
+        Ok(())
+    } else {
+        Err(format!("no shard has the slots {}", abridged(&missing.to_string())))
+    }
+}
+
+/// The first ranges of a list of slots.
+pub(super) fn abridged(slots: &str) -> String {
+    slots
+        .match_indices(',')
+        .nth(4)
+        .map_or_else(|| slots.to_owned(), |(at, _)| format!("{},...", &slots[..at]))
+}
+
+/// The announced host name may be one for clients outside, so it isn't used.
+fn address(node: &cluster::Node) -> Option<Address> {
+    (!node.ip.is_empty() && !node.has_no_address).then(|| (node.ip.clone(), node.port))
+}
+
+async fn view(client: &mut Client, name: &str) -> Result<Nodes, Unsettled> {
+    let reply = ask(client, name, &["CLUSTER", "NODES"]).await?;
+    Nodes::parse(reply.text().unwrap_or_default()).map_err(|error| {
+        Unsettled::ForGood(Error::Failed(format!("{name} gave no valid reply to CLUSTER NODES: {error}")))
+    })
+}
+
+async fn ask(client: &mut Client, name: &str, words: &[&str]) -> Result<Reply, Unsettled> {
+    client.ask(words).await.map_err(|error| {
+        let explained = explain(name, &words.join(" "), &error);
+        if error.to_string().starts_with("NOPERM") {
+            let rights = " (in a cluster the user also needs +cluster|nodes +cluster|info)";
+            Unsettled::ForGood(explained.map(|text| text + rights))
+        } else {
+            Unsettled::Absent(explained)
+        }
+    })
+}
+
+/// The node's atomic migrations, also those that have ended. No ACL rule for these commands loads on all servers, so the
+/// user needs none if the node `has_counters`.
+async fn migrations(client: &mut Client, node: &Node, has_counters: bool) -> Result<Reply, Unsettled> {
+    let words: &[&str] = match node.text("valkey_version") {
+        Some(_) => &["CLUSTER", "GETSLOTMIGRATIONS"],
+        None => &["CLUSTER", "MIGRATION", "STATUS", "ALL"],
+    };
+    let error = match client.ask(words).await {
+        Ok(reply) => return Ok(reply),
+        Err(error) => error,
+    };
+    let explained = explain(&node.address, &words.join(" "), &error);
+    match error {
+        client::Error::Refused(text) if text.starts_with("NOPERM") && !has_counters => {
+            Err(Unsettled::ForGood(explained))
+        }
+        // An older server has no such migrations.
+        client::Error::Refused(text) if text.starts_with("NOPERM") || text.starts_with("ERR") => {
+            Ok(Reply::Nil)
+        }
+        client::Error::Refused(_) | client::Error::Silent(_) => Err(Unsettled::Absent(explained)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_slot_must_have_one_owner() {
+        let checked = |shards: &[&str]| {
+            check_coverage(Vec::from_iter(shards.iter().map(|text| text.parse().unwrap())).iter())
+        };
+        assert_eq!(checked(&["0-5,7-16383", "6"]), Ok(()));
+        assert_eq!(checked(&["0-9", "9-16383"]).unwrap_err(), "two shards have the slots 9");
+        assert_eq!(checked(&["1,3,5,7,9"]).unwrap_err(), "no shard has the slots 0,2,4,6,8,...");
+        assert!(checked(&[]).is_err());
+    }
+}
