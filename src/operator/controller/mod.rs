@@ -8,6 +8,7 @@ mod backups;
 mod cluster;
 mod copies;
 mod events;
+mod exported;
 mod leader;
 mod read;
 mod reconcile;
