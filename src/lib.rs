@@ -62,6 +62,8 @@ pub mod operator;
 #[cfg(feature = "daemon")]
 pub mod process;
 #[cfg(feature = "daemon")]
+mod redis_cluster;
+#[cfg(feature = "daemon")]
 pub mod server;
 #[cfg(feature = "daemon")]
 pub mod telemetry;

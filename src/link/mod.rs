@@ -5,6 +5,7 @@
 //! [`Input`] to the function given to [`Links::new`]. An idle connection holds no buffer.
 
 pub(crate) mod client;
+pub(crate) mod cluster;
 mod dial;
 mod io;
 mod pace;

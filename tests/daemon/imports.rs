@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 const FOLDERS: &[&[&str]] = &[
     &["protocol"],
     &["types"],
-    &["engine"],
+    &["engine", "redis_cluster"],
     &["files"],
     &["dns"],
     &["kubernetes"],
