@@ -44,18 +44,30 @@ impl Operator {
         let Some(cluster) = seen.cluster.as_ref().filter(|_| seen.servers.are_asked) else { return };
         // A silent server would cost another timeout.
         let answering = servers.0.iter_mut().filter(|(pod, _)| seen.servers.report(pod).is_some());
-        let texts = join_all(answering.map(|(pod, client)| async move { (pod.as_str(), texts(client).await) })).await;
+        let texts =
+            join_all(answering.map(|(pod, client)| async move { (pod.as_str(), texts(client).await) })).await;
         let instances = seen.pods.iter().filter_map(|pod| {
             let name = pod.metadata.name.clone()?;
-            let (info, cluster_info) = texts.iter().find(|(own, _)| *own == name).and_then(|(_, texts)| texts.clone()).unzip();
+            let (info, cluster_info) =
+                texts.iter().find(|(own, _)| *own == name).and_then(|(_, texts)| texts.clone()).unzip();
             let address = with_port(pod.status.as_ref()?.pod_ip.as_ref()?, group.spec.port());
-            Some(Sample { pod: name, shard: shard_of(&pod.metadata)?, address, info, cluster_info: cluster_info.unwrap_or_default() })
+            Some(Sample {
+                pod: name,
+                shard: shard_of(&pod.metadata)?,
+                address,
+                info,
+                cluster_info: cluster_info.unwrap_or_default(),
+            })
         });
         let sample = ClusterSample {
             instances: instances.collect(),
             served_slots: cluster.served,
             slots_to_move: cluster.to_move,
-            replicas_in_sync: cluster.shards.iter().map(|shard| shard.in_sync.len().saturating_sub(1)).collect(),
+            replicas_in_sync: cluster
+                .shards
+                .iter()
+                .map(|shard| shard.in_sync.len().saturating_sub(1))
+                .collect(),
         };
         self.admin.export(group.namespace(), group.name(), sample);
     }

@@ -44,7 +44,8 @@ impl Operator {
     async fn get_all(&self, ids: Vec<ObjectId>, source: Source) -> Result<BTreeMap<ObjectId, Value>, Error> {
         let mut objects = BTreeMap::new();
         for batch in ids.chunks(MOST_REQUESTS) {
-            for (id, object) in batch.iter().zip(join_all(batch.iter().map(|id| self.get(id, source))).await) {
+            for (id, object) in batch.iter().zip(join_all(batch.iter().map(|id| self.get(id, source))).await)
+            {
                 objects.extend(object?.map(|object| (id.clone(), object)));
             }
         }
@@ -106,7 +107,8 @@ impl Operator {
         seen.pods = self.documents.list_as(&pods, &own, LIMIT).await?;
         seen.pods.sort_by(|one, other| one.metadata.name.cmp(&other.metadata.name));
         if !group.is_cluster() {
-            seen.members = self.documents.list_as(&pods, &ListParams::default().labels(fleet::MEMBERS), LIMIT).await?;
+            seen.members =
+                self.documents.list_as(&pods, &ListParams::default().labels(fleet::MEMBERS), LIMIT).await?;
         }
         if group.spec.storage.is_some() {
             seen.claims =

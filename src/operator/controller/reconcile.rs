@@ -32,7 +32,8 @@ impl Operator {
             servers = Connections::default();
             decided = self.decide(watched, Source::ApiServer, &mut servers).await?;
         }
-        let Some((group, seen, Plan { steps, backup_steps, cluster_commands, mut status, again })) = decided else {
+        let Some((group, seen, Plan { steps, backup_steps, cluster_commands, mut status, again })) = decided
+        else {
             return Ok(None);
         };
         let retry = self.write_backups(&group, &seen, &backup_steps, &mut status).await;
@@ -210,7 +211,10 @@ pub(super) fn is_refusal(error: &Error) -> bool {
 
 /// Adds a text to the conditions that say why a group isn't ready.
 pub(super) fn add_to_reason(status: &mut GroupStatus, text: &str) {
-    let concerned = status.conditions.iter_mut().filter(|one| ["Ready", "Reconciling", "Stalled"].contains(&one.kind.as_str()));
+    let concerned = status
+        .conditions
+        .iter_mut()
+        .filter(|one| ["Ready", "Reconciling", "Stalled"].contains(&one.kind.as_str()));
     concerned.for_each(|condition| condition.message.push_str(text));
 }
 

@@ -15,9 +15,9 @@ use super::{data, objects, passwords, records, rivals, source};
 use crate::kubernetes::ObjectId;
 use crate::operator::render::backups::{JOB_FOR, cron_job, cron_job_name, job_template};
 use crate::operator::render::{self, AUTHORITY, BACKUP, PRIVATE_KEY, TEMPLATE};
-use crate::protocol::cluster::SLOTS;
 use crate::operator::settings::Settings;
 use crate::operator::types::{Backup, LastBackup, RedisBackup, RedisGroup};
+use crate::protocol::cluster::SLOTS;
 
 /// The name of the condition.
 pub(in crate::operator) const BACKED_UP: &str = "BackedUp";
@@ -96,7 +96,11 @@ pub(super) fn steps(group: &RedisGroup, seen: &Observed, settings: &Settings) ->
             Err(format!("The RedisGroup '{}' doesn't have the data of its source yet", group.name()))
         } else if is_resharding(seen) {
             Err(format!("The RedisGroup '{}' moves slots", group.name()))
-        } else if seen.cluster.as_ref().map_or(data::primary(seen).is_none(), |cluster| cluster.served < usize::from(SLOTS)) {
+        } else if seen
+            .cluster
+            .as_ref()
+            .map_or(data::primary(seen).is_none(), |cluster| cluster.served < usize::from(SLOTS))
+        {
             Err(format!("The RedisGroup '{}' has no primary", group.name()))
         } else {
             Ok(template)
@@ -106,7 +110,10 @@ pub(super) fn steps(group: &RedisGroup, seen: &Observed, settings: &Settings) ->
     // A CronJob knows only its own Jobs. It makes up for the run that it misses while it is suspended.
     let is_foreign =
         |job: &Job| !job.metadata.owner_references.iter().flatten().any(|owner| owner.kind == "CronJob");
-    let must_wait = lacks_data || is_resharding(seen) || group.spec.replicas == 0 || seen.backups.running().any(is_foreign);
+    let must_wait = lacks_data
+        || is_resharding(seen)
+        || group.spec.replicas == 0
+        || seen.backups.running().any(is_foreign);
     let known = seen.backups.cron_job.as_ref();
     if !is_name_taken(group, seen) {
         let has_schedule = group.spec.backup.as_ref().is_some_and(|backup| backup.schedule.is_some());

@@ -12,13 +12,22 @@ use crate::redis_cluster::Decision;
 const LOSS_SHOWN: u64 = 3600;
 
 /// The status, the reason and the message of the condition `Available`.
-pub(super) fn availability(cluster: &Decision, seen: &Observed, shards: &[Set<'_>]) -> (&'static str, &'static str, String) {
+pub(super) fn availability(
+    cluster: &Decision,
+    seen: &Observed,
+    shards: &[Set<'_>],
+) -> (&'static str, &'static str, String) {
     if seen.servers.reports().next().is_none() && seen.pods.iter().any(pods::is_ready) {
-        let why = if seen.servers.are_asked { "No instance answers the operator" } else { "The operator doesn't ask the instances" };
+        let why = if seen.servers.are_asked {
+            "No instance answers the operator"
+        } else {
+            "The operator doesn't ask the instances"
+        };
         return ("Unknown", "SlotsUnknown", why.to_owned());
     }
     if cluster.served < usize::from(SLOTS) {
-        let message = format!("{} of {SLOTS} slots have a primary that answers and serves them", cluster.served);
+        let message =
+            format!("{} of {SLOTS} slots have a primary that answers and serves them", cluster.served);
         return ("False", "SlotsNotServed", message);
     }
     if !seen.pods.iter().any(pods::is_ready) {
@@ -27,7 +36,13 @@ pub(super) fn availability(cluster: &Decision, seen: &Observed, shards: &[Set<'_
     match shards.iter().find(|shard| has_slots(cluster, shard) && data::refuses_writes(&shard.seen)) {
         Some(shard) => {
             let name = shard.group.set_name();
-            ("False", "WritesRefused", format!("The primary of '{name}' has too few replicas in sync, has a full volume, or is stopping"))
+            (
+                "False",
+                "WritesRefused",
+                format!(
+                    "The primary of '{name}' has too few replicas in sync, has a full volume, or is stopping"
+                ),
+            )
         }
         None => ("True", "SlotsServed", "Each slot has a primary that serves it".to_owned()),
     }

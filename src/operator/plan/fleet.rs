@@ -58,7 +58,9 @@ pub(super) fn plan(
     let password = password.unwrap_or_else(|| seen.new_passwords.fleet.clone());
     let wanted = fleet::objects(group.namespace(), &seen.groups, settings, &password);
     objects::name_taken(&wanted, seen, objects::is_managed)?;
-    let unused = outside_ids(group).into_iter().filter(|id| wanted.iter().all(|wanted| ObjectId::of(&wanted.object) != *id));
+    let unused = outside_ids(group)
+        .into_iter()
+        .filter(|id| wanted.iter().all(|wanted| ObjectId::of(&wanted.object) != *id));
     let mut steps: Vec<Step> = unused.filter_map(|id| objects::deletion(group, seen, id)).collect();
     steps.extend(wanted.into_iter().flat_map(|wanted| objects::writes(wanted, seen)));
     steps.extend(recovery::of_members(group, seen));
@@ -70,7 +72,8 @@ pub(super) fn plan(
 
 /// The objects that open the fleet to clients outside Kubernetes, while a group has `spec.service.perInstance`.
 pub(super) fn outside_ids(group: &RedisGroup) -> [ObjectId; 2] {
-    [("v1", "Service"), ("networking.k8s.io/v1", "NetworkPolicy")].map(|(version, kind)| id(group, version, kind, FLEET_OUTSIDE))
+    [("v1", "Service"), ("networking.k8s.io/v1", "NetworkPolicy")]
+        .map(|(version, kind)| id(group, version, kind, FLEET_OUTSIDE))
 }
 
 fn without_password() -> Problem {

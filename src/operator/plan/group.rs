@@ -7,7 +7,9 @@ use super::adoption::{self, Takeover};
 use super::certificates::{self, Certificates};
 use super::model::{Observed, Problem, Step};
 use super::set::{self, POLL_INTERVAL, Set};
-use super::{causes, data, formats, live, moving, objects, outside, passwords, recovery, shards, source, volumes};
+use super::{
+    causes, data, formats, live, moving, objects, outside, passwords, recovery, shards, source, volumes,
+};
 use crate::kubernetes::ObjectId;
 use crate::operator::render::cluster::SHARDS;
 use crate::operator::render::outside::WITH_SERVICE;
@@ -40,7 +42,9 @@ pub(super) fn plan(
     fleet_password: &str,
     sets: &[(&Set<'_>, i32)],
 ) -> Result<Outcome, Problem> {
-    let of_sets = |find: fn(&RedisGroup, &Observed) -> Option<Problem>| sets.iter().find_map(|(set, _)| find(&set.group, &set.seen));
+    let of_sets = |find: fn(&RedisGroup, &Observed) -> Option<Problem>| {
+        sets.iter().find_map(|(set, _)| find(&set.group, &set.seen))
+    };
     adoption::check_source(group, seen)?;
     source::check(group, seen)?;
     moving::check(group, seen)?;
@@ -88,8 +92,11 @@ pub(super) fn plan(
         return Ok(Outcome { steps, again, ..problem.into() });
     }
 
-    let is_new =
-        !group.is_cluster() && seen.service.is_none() && group.source_set().is_none() && !inputs.is_moving && seen.lease.is_none();
+    let is_new = !group.is_cluster()
+        && seen.service.is_none()
+        && group.source_set().is_none()
+        && !inputs.is_moving
+        && seen.lease.is_none();
     let mut steps = Vec::from_iter(is_new.then(|| Step::Create(render::first_lease(group))));
     steps.extend(writes(group, seen, wanted)?);
     steps.extend(outside::removals(group, seen).into_iter().chain(shards::removals(group, seen)));
@@ -121,14 +128,20 @@ pub(super) fn plan(
 }
 
 /// All objects of a group, in the order in which they are written.
-fn all_objects(group: &RedisGroup, seen: &Observed, inputs: &Inputs<'_>, sets: &[(&Set<'_>, i32)]) -> Vec<Wanted> {
+fn all_objects(
+    group: &RedisGroup,
+    seen: &Observed,
+    inputs: &Inputs<'_>,
+    sets: &[(&Set<'_>, i32)],
+) -> Vec<Wanted> {
     let replicas = sets.iter().map(|(_, replicas)| *replicas).max().unwrap_or_default();
     let mut all = render::objects(group, &Inputs { replicas, ..inputs.clone() });
     all.extend(outside::services(group, seen));
     for (set, replicas) in sets {
         let adopted_size = || Some(group.adopted.as_ref()?.claim.as_ref()?.1.clone());
         let size = set::own(&set.group, &set.seen).and_then(volumes::size).map(|size| size.0.into());
-        let inputs = Inputs { replicas: *replicas, volume_size: size.or_else(adopted_size), ..inputs.clone() };
+        let inputs =
+            Inputs { replicas: *replicas, volume_size: size.or_else(adopted_size), ..inputs.clone() };
         all.extend(render::set_objects(&set.group, &inputs));
     }
     all
@@ -159,7 +172,10 @@ fn inputs<'s>(
     }
     let shards = group.is_cluster().then(|| (SHARDS, shards::to_record(group, seen).to_string()));
     Inputs {
-        records: shards.into_iter().chain(outside::to_record(group, seen).map(|pods| (WITH_SERVICE, pods))).collect(),
+        records: shards
+            .into_iter()
+            .chain(outside::to_record(group, seen).map(|pods| (WITH_SERVICE, pods)))
+            .collect(),
         progress: source::progress(group, seen).map(|progress| serde_json::json!(progress).to_string()),
         is_moving,
         awaits_cutover: is_moving && !moving::cuts_over(group, seen),

@@ -153,7 +153,9 @@ impl Instances {
     /// Whether a step takes away an instance that works, or its role.
     pub(crate) fn is_disruptive(&self, next: Next) -> bool {
         match next {
-            Next::Evict(ordinal) => self.pods.iter().any(|pod| pod.ordinal == ordinal && !self.is_away_already(pod)),
+            Next::Evict(ordinal) => {
+                self.pods.iter().any(|pod| pod.ordinal == ordinal && !self.is_away_already(pod))
+            }
             Next::Scale(count) => count < self.replicas,
             Next::HandOver(_) => true,
             Next::Rest | Next::Wait(_) => false,

@@ -82,8 +82,12 @@ pub(in crate::operator) fn inquiries(group: &RedisGroup, seen: &Observed) -> Opt
         pods::is_ready(pod).then_some(foreign)
     };
     // A node of a Redis Cluster has its slots until it has handed them over.
-    let mut all: Vec<Inquiry> =
-        seen.pods.iter().filter(|pod| group.is_cluster() || !pods::is_leaving(pod)).filter_map(inquiry).collect();
+    let mut all: Vec<Inquiry> = seen
+        .pods
+        .iter()
+        .filter(|pod| group.is_cluster() || !pods::is_leaving(pod))
+        .filter_map(inquiry)
+        .collect();
     all.sort_by_key(|inquiry| Some(inquiry.pod.as_str()) != seen.primary());
     Some(all)
 }

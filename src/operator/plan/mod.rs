@@ -45,7 +45,6 @@ pub(super) use self::certificates::Certificates;
 pub(super) use self::fleet::{changes_fleet, keeper};
 use self::group::Outcome;
 use self::instances::{Instances, Next, Waiting};
-use self::set::Set;
 pub(super) use self::jobs::{ended, pods_of};
 pub(super) use self::live::{Inquiry, inquiries};
 use self::model::Problem;
@@ -53,6 +52,7 @@ pub(super) use self::model::{NewPasswords, Observed, Plan, Step, id};
 pub(super) use self::objects::is_managed;
 pub(super) use self::rivals::other_operator;
 pub(super) use self::servers::{Answer, Command, Failure, Report};
+use self::set::Set;
 pub(super) use self::shards::number as shard_of;
 pub(super) use self::spread::{TRIED, is_ready as is_ready_node};
 use super::render::{self, Inputs, Password};
@@ -114,25 +114,36 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
     let instances: Vec<Instances> = sets.iter().map(Set::instances).collect();
     let mut next: Vec<Next> = match &seen.cluster {
         Some(cluster) => shards::next(cluster, sets, &instances),
-        None => instances.iter().map(|own| source::next(group, seen, own).unwrap_or_else(|| own.next())).collect(),
+        None => {
+            instances.iter().map(|own| source::next(group, seen, own).unwrap_or_else(|| own.next())).collect()
+        }
     };
-    let count = |(next, instances): (&Next, &Instances)| if let Next::Scale(count) = next { *count } else { instances.replicas };
+    let count = |(next, instances): (&Next, &Instances)| {
+        if let Next::Scale(count) = next { *count } else { instances.replicas }
+    };
     let counted: Vec<(&Set<'_>, i32)> = sets.iter().zip(next.iter().zip(&instances).map(count)).collect();
     let rival = rivals::problem(seen);
     let cluster_commands = if rival.is_some() { Vec::new() } else { shards::commands(group, seen) };
-    let Outcome { mut steps, problem, frees_instances, again } =
-        rival.map_or_else(|| plan_objects(group, seen, settings, &counted), Err).unwrap_or_else(Outcome::from);
+    let Outcome { mut steps, problem, frees_instances, again } = rival
+        .map_or_else(|| plan_objects(group, seen, settings, &counted), Err)
+        .unwrap_or_else(Outcome::from);
     if frees_instances && steps.is_empty() {
         steps = set::steps_of_all(seen, sets, &next);
     }
     if !steps.is_empty() && next.iter().all(|next| *next == Next::Rest) {
         next.fill(Next::Wait(Waiting::Controller));
     }
-    let of_sets = sets.iter().zip(&next).filter_map(|(set, next)| set::due_in(&set.seen, *next)).filter(|_| frees_instances);
-    let of_cluster = seen.cluster.as_ref().map(|cluster| shards::due_in(cluster, !cluster_commands.is_empty()));
+    let of_sets = sets
+        .iter()
+        .zip(&next)
+        .filter_map(|(set, next)| set::due_in(&set.seen, *next))
+        .filter(|_| frees_instances);
+    let of_cluster =
+        seen.cluster.as_ref().map(|cluster| shards::due_in(cluster, !cluster_commands.is_empty()));
     let of_backups = seen.backups.need_polling().then_some(JOB_INTERVAL);
     let again = of_sets.chain(again).chain(of_cluster).chain(of_backups).min();
-    let of_instances = sets.iter().zip(&instances).zip(&next).map(|((set, instances), next)| (set, instances, *next));
+    let of_instances =
+        sets.iter().zip(&instances).zip(&next).map(|((set, instances), next)| (set, instances, *next));
     let problem = status::first_problem(group, seen, problem, &of_instances.collect::<Vec<_>>());
     let status = status::status(group, seen, &all, problem);
     Plan { steps, backup_steps: backups::steps(group, seen, settings), cluster_commands, status, again }
@@ -153,7 +164,9 @@ fn plan_objects(
     }
     let predecessor = match objects::predecessor(group, seen) {
         // The fleet is being deleted with it.
-        Some(problem) if seen.groups.iter().filter(|other| !other.is_cluster()).count() == 1 => return Err(problem),
+        Some(problem) if seen.groups.iter().filter(|other| !other.is_cluster()).count() == 1 => {
+            return Err(problem);
+        }
         other => other,
     };
     let (mut steps, password) = fleet::plan(group, seen, settings)?;

@@ -86,9 +86,15 @@ impl Observed {
     }
 
     /// Adds the objects that [`super::further_ids`] names.
-    pub(in crate::operator) fn extend(&mut self, group: &RedisGroup, more: BTreeMap<ObjectId, Value>) -> Result<(), Error> {
+    pub(in crate::operator) fn extend(
+        &mut self,
+        group: &RedisGroup,
+        more: BTreeMap<ObjectId, Value>,
+    ) -> Result<(), Error> {
         // A StatefulSet with such a name may be that of another group.
-        for (id, set) in more.iter().filter(|(id, set)| id.kind == "StatefulSet" && objects::belongs_to(group, set)) {
+        for (id, set) in
+            more.iter().filter(|(id, set)| id.kind == "StatefulSet" && objects::belongs_to(group, set))
+        {
             if let Some(number) = id.name.rsplit('-').next().and_then(|number| number.parse().ok()) {
                 self.shard_sets.insert(number, id.typed(set)?);
             }
@@ -107,9 +113,12 @@ impl Observed {
         let of_shard = |(number, set): (&usize, _)| {
             (set, self.pods.iter().filter(|pod| shards::number(&pod.metadata) == Some(*number)).count())
         };
-        let own = self.set.iter().map(|set| (set, self.pods.len())).chain(self.shard_sets.iter().map(of_shard));
+        let own =
+            self.set.iter().map(|set| (set, self.pods.len())).chain(self.shard_sets.iter().map(of_shard));
         let all = own.chain(self.fleet_set.iter().map(|set| (set, self.members.len())));
-        all.filter(|(set, pods)| causes::lacks_pods(set, *pods)).filter_map(|(set, _)| set.metadata.uid.clone()).collect()
+        all.filter(|(set, pods)| causes::lacks_pods(set, *pods))
+            .filter_map(|(set, _)| set.metadata.uid.clone())
+            .collect()
     }
 
     /// The name of the Pod to which the Service leads, or that of a shard's primary.

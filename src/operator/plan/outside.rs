@@ -39,8 +39,10 @@ fn wanted(group: &RedisGroup, seen: &Observed) -> BTreeSet<String> {
         return BTreeSet::new();
     }
     let shards = (0..super::shards::kept(group, seen)).map(|number| format!("{}-{number}", group.name()));
-    let sets: Vec<String> = if group.is_cluster() { shards.collect() } else { vec![group.set_name().to_owned()] };
-    let planned = sets.iter().flat_map(|set| (0..group.spec.replicas).map(move |ordinal| format!("{set}-{ordinal}")));
+    let sets: Vec<String> =
+        if group.is_cluster() { shards.collect() } else { vec![group.set_name().to_owned()] };
+    let planned =
+        sets.iter().flat_map(|set| (0..group.spec.replicas).map(move |ordinal| format!("{set}-{ordinal}")));
     planned.chain(seen.pods.iter().map(|pod| pods::name(pod).to_owned())).collect()
 }
 
@@ -54,14 +56,19 @@ pub(super) fn ids(group: &RedisGroup, seen: &Observed) -> Vec<ObjectId> {
 /// What the ConfigMap records. It is written before the Services, so a later plan finds each one that it must delete.
 pub(super) fn to_record(group: &RedisGroup, seen: &Observed) -> Option<String> {
     let mut all = wanted(group, seen);
-    all.extend(recorded(group, seen).filter(|pod| seen.objects.contains_key(&service_id(group, pod))).map(str::to_owned));
+    all.extend(
+        recorded(group, seen)
+            .filter(|pod| seen.objects.contains_key(&service_id(group, pod)))
+            .map(str::to_owned),
+    );
     (!all.is_empty()).then(|| Vec::from_iter(all).join(" "))
 }
 
 pub(super) fn services(group: &RedisGroup, seen: &Observed) -> Vec<Wanted> {
     let of_pod = |name: &String| {
         let pod = seen.pods.iter().find(|pod| pods::name(pod) == name);
-        let known = || seen.objects.get(&service_id(group, name))?["metadata"]["annotations"][OUTSIDE].as_str();
+        let known =
+            || seen.objects.get(&service_id(group, name))?["metadata"]["annotations"][OUTSIDE].as_str();
         let address = pod.and_then(|pod| address(group, seen, pod));
         service(group, name, address.as_deref().or_else(known))
     };
@@ -87,7 +94,10 @@ fn reach<'s>(group: &RedisGroup, seen: &'s Observed, pod: &'s Pod) -> Option<(&'
         OutsideType::NodePort => {
             let addresses = seen.node_of(pod).and_then(|node| node.status.as_ref()?.addresses.as_ref());
             let external = addresses.into_iter().flatten().find(|address| address.type_ == "ExternalIP");
-            external.map(|one| &one.address).or_else(|| pod.status.as_ref()?.host_ip.as_ref()).map(String::as_str)
+            external
+                .map(|one| &one.address)
+                .or_else(|| pod.status.as_ref()?.host_ip.as_ref())
+                .map(String::as_str)
         }
     };
     Some((service, host?))
@@ -108,25 +118,39 @@ pub(super) fn address(group: &RedisGroup, seen: &Observed, pod: &Pod) -> Option<
 /// Why a node of a Redis Cluster can't tell clients this host, while the other nodes use its Pod's address.
 fn obstacle(group: &RedisGroup, report: &Report, host: &str) -> Option<&'static str> {
     if host.contains(':') {
-        Some("can't announce an IPv6 address to clients. Use load balancers that have names or IPv4 addresses")
+        Some(
+            "can't announce an IPv6 address to clients. Use load balancers that have names or IPv4 addresses",
+        )
     } else if report.setting(NODENAME).is_none() {
-        Some("would not be found after a restart with a host name of the outside. Use Redis 7.2 or later, or Valkey")
-    } else if group.spec.service.per_instance == Some(OutsideType::NodePort) && report.setting(CLIENT_PORTS[0].0).is_none() {
-        Some("can't announce a port to clients only. Use Valkey 9 or later, or set spec.service.perInstance to LoadBalancer")
+        Some(
+            "would not be found after a restart with a host name of the outside. Use Redis 7.2 or later, or Valkey",
+        )
+    } else if group.spec.service.per_instance == Some(OutsideType::NodePort)
+        && report.setting(CLIENT_PORTS[0].0).is_none()
+    {
+        Some(
+            "can't announce a port to clients only. Use Valkey 9 or later, or set spec.service.perInstance to LoadBalancer",
+        )
     } else {
         None
     }
 }
 
 /// The directives by which a node of a Redis Cluster announces itself to clients.
-pub(super) fn settings(group: &RedisGroup, seen: &Observed, pod: &Pod, report: &Report) -> BTreeMap<String, String> {
+pub(super) fn settings(
+    group: &RedisGroup,
+    seen: &Observed,
+    pod: &Pod,
+    report: &Report,
+) -> BTreeMap<String, String> {
     let outer = reach(group, seen, pod).filter(|(_, host)| obstacle(group, report, host).is_none());
     let host = outer.map_or_else(|| group.host_of(pods::name(pod)), |(_, host)| host.to_owned());
     let ports = CLIENT_PORTS.map(|(name, port)| {
         let outer = outer.and_then(|(service, _)| outer_port(service, port)).filter(|outer| *outer != port);
         (name, outer.unwrap_or_default().to_string())
     });
-    let known = ports.into_iter().chain([(HOSTNAME, host)]).filter(|(name, _)| report.setting(name).is_some());
+    let known =
+        ports.into_iter().chain([(HOSTNAME, host)]).filter(|(name, _)| report.setting(name).is_some());
     known.map(|(name, value)| (name.to_owned(), value)).collect()
 }
 

@@ -252,7 +252,11 @@ mod tests {
         };
         let previous = |labels: Value| {
             let pods = vec![typed(&json!({"metadata": {"labels": labels}}))];
-            let seen = Observed { objects: ["old", "new"].map(secret).into(), pods, ..Observed::default() };
+            let seen = Observed {
+                objects: BTreeMap::from(["old", "new"].map(secret)).into(),
+                pods,
+                ..Observed::default()
+            };
             let password = passwords(&group, &seen, "fleet").default_user;
             assert_eq!(password.current, "new");
             password.previous.map(|(hash, _)| hash)

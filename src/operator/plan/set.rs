@@ -51,7 +51,11 @@ fn instances(group: &RedisGroup, seen: &Observed) -> Instances {
     let status = set.and_then(|set| set.status.as_ref());
     let revision = status.and_then(|status| status.update_revision.as_ref());
     // An instance that hasn't joined its shard is a primary, too.
-    let shard = group.shard.as_ref().zip(seen.cluster.as_ref()).and_then(|((number, _), all)| all.shards.get(*number));
+    let shard = group
+        .shard
+        .as_ref()
+        .zip(seen.cluster.as_ref())
+        .and_then(|((number, _), all)| all.shards.get(*number));
     let describe = |pod: &Pod| {
         let own_revision =
             pod.metadata.labels.as_ref().and_then(|labels| labels.get("controller-revision-hash"));
@@ -60,7 +64,7 @@ fn instances(group: &RedisGroup, seen: &Observed) -> Instances {
             is_updated: !pods::is_asked_to_leave(pod) && revision.is_some() && own_revision == revision,
             is_ready: pods::is_ready(pod),
             is_in_sync: seen.servers.is_in_sync(pods::name(pod))
- && shard.is_none_or(|shard| shard.in_sync.contains(pods::name(pod))),
+                && shard.is_none_or(|shard| shard.in_sync.contains(pods::name(pod))),
             may_run: pods::may_run(pod),
             is_leaving: pods::is_leaving(pod),
         })
@@ -68,8 +72,11 @@ fn instances(group: &RedisGroup, seen: &Observed) -> Instances {
     let found: Vec<instances::Pod> = seen.pods.iter().filter_map(describe).collect();
     // A StatefulSet that is created again gets all existing Pods.
     let existing = found.iter().map(|pod| pod.ordinal + 1).max().unwrap_or(0);
-    let count_to_start =
- if group.is_cluster() { shards::count_to_start(group, seen) } else { data::count_to_start(group, seen) };
+    let count_to_start = if group.is_cluster() {
+        shards::count_to_start(group, seen)
+    } else {
+        data::count_to_start(group, seen)
+    };
     let at_creation = if count_to_start.is_some() { existing } else { existing.max(group.spec.replicas) };
     Instances {
         wanted: group.spec.replicas,

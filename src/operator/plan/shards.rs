@@ -60,7 +60,10 @@ pub(super) fn to_record(group: &RedisGroup, seen: &Observed) -> usize {
 }
 
 fn is_removable(seen: &Observed, number: usize) -> bool {
-    seen.cluster.as_ref().and_then(|cluster| cluster.shards.get(number)).is_some_and(|shard| shard.is_removable)
+    seen.cluster
+        .as_ref()
+        .and_then(|cluster| cluster.shards.get(number))
+        .is_some_and(|shard| shard.is_removable)
 }
 
 /// The PodDisruptionBudget and the StatefulSet of a shard.
@@ -107,7 +110,10 @@ pub(super) fn survey(group: &RedisGroup, seen: &Observed) -> Option<Decision> {
         let instances = shard.instances();
         instances.is_observed
             && instances.replicas == instances.wanted
-            && instances.pods.iter().all(|pod| pod.is_updated && !pod.is_leaving && pod.ordinal < instances.wanted)
+            && instances
+                .pods
+                .iter()
+                .all(|pod| pod.is_updated && !pod.is_leaving && pod.ordinal < instances.wanted)
     };
     let is_loading = source::is_loading(group, seen);
     let of_shard = |(number, shard)| instances_of(shard, number, number >= kept);
@@ -148,14 +154,18 @@ fn instances_of(shard: &Set<'_>, number: usize, is_dropped: bool) -> Vec<redis_c
 
 fn presence(group: &RedisGroup, seen: &Observed, pod: Option<&Pod>) -> Presence {
     let down = |since: Option<Timestamp>| {
-        Presence::Down(since.and_then(|since| seen.now.duration_since(since).try_into().ok()).unwrap_or_default())
+        Presence::Down(
+            since.and_then(|since| seen.now.duration_since(since).try_into().ok()).unwrap_or_default(),
+        )
     };
     let Some(pod) = pod else {
         // A missing Pod has no time. It matters only while slots are without a primary, and the status says since when.
         let outage = group.status.condition("Available").filter(|available| available.status != "True");
         return down(outage.and_then(|outage| outage.last_transition_time.parse().ok()));
     };
-    if let Some(report) = seen.servers.report(pods::name(pod)).and_then(|report| report.cluster.as_deref().cloned()) {
+    if let Some(report) =
+        seen.servers.report(pods::name(pod)).and_then(|report| report.cluster.as_deref().cloned())
+    {
         Presence::Answers(Box::new(report))
     } else if pods::may_run(pod) && recovery::lost_since(pod, seen).is_none() {
         Presence::Silent
@@ -183,7 +193,9 @@ pub(super) fn next(cluster: &Decision, shards: &[Set<'_>], instances: &[Instance
     let states = (0..).map(|number| cluster.shards.get(number));
     let mut all: Vec<Next> = shards.iter().zip(instances).zip(states).map(own).collect();
     if instances.iter().all(|instances| instances.wanted == 0) {
-        let waits = |next: &&Next| matches!(next, Next::Wait(Waiting::Writes | Waiting::Files | Waiting::Persistence));
+        let waits = |next: &&Next| {
+            matches!(next, Next::Wait(Waiting::Writes | Waiting::Files | Waiting::Persistence))
+        };
         let wait = all.iter().find(waits).copied();
         all.iter_mut().filter(|next| **next == Next::Scale(0)).for_each(|next| *next = wait.unwrap_or(*next));
         return all;
@@ -219,7 +231,10 @@ pub(super) fn removals(group: &RedisGroup, seen: &Observed) -> Vec<Step> {
         shard.is_some_and(|shard| !shard.slots.is_empty() || shard.keys > 0)
     };
     let dropped = (kept(group, seen)..span(group, seen)).filter(|number| !has_slots(number));
-    dropped.flat_map(|number| ids_of(group, number)).filter_map(|id| objects::deletion(group, seen, id)).collect()
+    dropped
+        .flat_map(|number| ids_of(group, number))
+        .filter_map(|id| objects::deletion(group, seen, id))
+        .collect()
 }
 
 /// The time until the instances are asked again.
@@ -233,6 +248,7 @@ pub(super) fn due_in(cluster: &Decision, has_commands: bool) -> Duration {
 
 /// With how many instances a shard that doesn't run must start: any of its volumes may be that of its primary.
 pub(super) fn count_to_start(group: &RedisGroup, seen: &Observed) -> Option<i32> {
-    let is_stopped = set::own(group, seen).is_none_or(|set| set.spec.as_ref().is_some_and(|spec| spec.replicas == Some(0)));
+    let is_stopped = set::own(group, seen)
+        .is_none_or(|set| set.spec.as_ref().is_some_and(|spec| spec.replicas == Some(0)));
     super::volumes::ordinals(group, &seen.claims).last().filter(|_| is_stopped).map(|highest| highest + 1)
 }

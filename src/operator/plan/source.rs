@@ -74,7 +74,8 @@ pub(super) fn progress(group: &RedisGroup, seen: &Observed) -> Option<Progress> 
         None if !has_arrived(group, source, seen) => (Stage::Loading, String::new()),
         None => {
             let has_keys = data::primary(seen).is_some_and(|primary| primary.used_databases > 0);
-            let is_at_risk = has_keys && !group.is_cluster() && group.spec.storage.is_none() && source.address.is_none();
+            let is_at_risk =
+                has_keys && !group.is_cluster() && group.spec.storage.is_none() && source.address.is_none();
             (if is_at_risk { Stage::Copying } else { Stage::Done }, note(source, seen))
         }
     };

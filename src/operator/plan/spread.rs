@@ -110,7 +110,10 @@ pub(super) fn warning(group: &RedisGroup, seen: &Observed) -> Option<(&'static s
     let of_members =
         Crowd::of_members(seen).map(|crowd| (crowd, &seen.fleet_set, "A majority of the vedettes"));
     let all = seen.set.as_ref().map_or(0, size).max(seen.pods.len());
-    let each = group.shard.as_ref().map_or_else(|| "Each instance".to_owned(), |(_, name)| format!("Each instance of '{name}'"));
+    let each = group
+        .shard
+        .as_ref()
+        .map_or_else(|| "Each instance".to_owned(), |(_, name)| format!("Each instance of '{name}'"));
     let (crowd, set, who) =
         of_members.or_else(|| Some((Crowd::of_instances(group, all, seen)?, &seen.set, &*each)))?;
     let (reason, advice) = match crowd.free.first() {

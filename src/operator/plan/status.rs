@@ -6,8 +6,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
 use super::instances::{Instances, Next, Waiting};
 use super::model::{Observed, Problem, id};
-use super::source::{self, RESTORED, Stage};
 use super::set::Set;
+use super::source::{self, RESTORED, Stage};
 use super::{backups, causes, cluster_status, data, outside, passwords, pods, shards, spread, volumes};
 use crate::operator::render::GROUP_LABEL;
 use crate::operator::types::{Binding, Condition, GroupStatus, Instance, RedisGroup};
@@ -30,20 +30,38 @@ pub(super) fn first_problem(
     let outside = || sets.iter().find_map(|(set, ..)| outside::problem(set));
     let Some(cluster) = &seen.cluster else { return of_group.or_else(|| of_sets(|_| true)).or_else(outside) };
     // A cluster that isn't asked, or that is stopped, seems to have lost all its instances.
-    let of_cluster = cluster_status::problem(group, cluster).filter(|_| seen.servers.are_asked && group.spec.replicas > 0);
-    let of_pods = || sets.iter().filter(|(.., next)| *next != Next::Rest).find_map(|(set, ..)| cause(&set.group, &set.seen));
+    let of_cluster =
+        cluster_status::problem(group, cluster).filter(|_| seen.servers.are_asked && group.spec.replicas > 0);
+    let of_pods = || {
+        sets.iter()
+            .filter(|(.., next)| *next != Next::Rest)
+            .find_map(|(set, ..)| cause(&set.group, &set.seen))
+    };
     let is_stalled = |problem: &Option<Problem>| problem.as_ref().is_some_and(|problem| problem.is_stalled);
     if is_stalled(&of_cluster) && !is_stalled(&of_group) {
         return of_cluster;
     }
     // The cluster knows best why an instance isn't ready or in sync.
-    let is_own = |next| !matches!(next, Next::Wait(Waiting::Instance(_) | Waiting::Link(_) | Waiting::Primary | Waiting::Turn));
+    let is_own = |next| {
+        !matches!(
+            next,
+            Next::Wait(Waiting::Instance(_) | Waiting::Link(_) | Waiting::Primary | Waiting::Turn)
+        )
+    };
     let first = of_group.or_else(of_pods).or_else(|| of_sets(is_own)).or(of_cluster);
-    first.or_else(|| of_sets(|next| next != Next::Wait(Waiting::Turn))).or_else(|| of_sets(|_| true)).or_else(outside)
+    first
+        .or_else(|| of_sets(|next| next != Next::Wait(Waiting::Turn)))
+        .or_else(|| of_sets(|_| true))
+        .or_else(outside)
 }
 
 /// The status that follows from what exists.
-pub(super) fn status(group: &RedisGroup, seen: &Observed, sets: &[Set<'_>], problem: Option<Problem>) -> GroupStatus {
+pub(super) fn status(
+    group: &RedisGroup,
+    seen: &Observed,
+    sets: &[Set<'_>],
+    problem: Option<Problem>,
+) -> GroupStatus {
     let ready = seen.pods.iter().filter(|pod| works(pod, seen)).count();
     let binding = id(group, "v1", "Secret", &format!("{}-auth", group.name()));
     let has_binding = !passwords::replaced(group, seen).contains(&binding);
@@ -51,12 +69,24 @@ pub(super) fn status(group: &RedisGroup, seen: &Observed, sets: &[Set<'_>], prob
         observed_generation: group.metadata.generation.unwrap_or_default(),
         primary: seen.primary().map(str::to_owned),
         ready: format!("{ready}/{}", group.spec.replicas * group.spec.shards.unwrap_or(1)),
-        replicas: i32::try_from(sets.iter().map(|set| set.seen.pods.len()).max().unwrap_or_default()).unwrap_or(i32::MAX),
+        replicas: i32::try_from(sets.iter().map(|set| set.seen.pods.len()).max().unwrap_or_default())
+            .unwrap_or(i32::MAX),
         selector: format!("{GROUP_LABEL}={}", group.name()),
         binding: has_binding.then_some(Binding { name: binding.name }),
-        instances: sets.iter().flat_map(|set| set.seen.pods.iter().map(|pod| instance(group, pod, &set.seen))).collect(),
-        shards: seen.cluster.as_ref().map(|cluster| cluster_status::entries(cluster, sets, shards::kept(group, seen))).unwrap_or_default(),
-        slots_to_move: seen.cluster.as_ref().and_then(|cluster| cluster.to_move.try_into().ok()).filter(|count| *count > 0),
+        instances: sets
+            .iter()
+            .flat_map(|set| set.seen.pods.iter().map(|pod| instance(group, pod, &set.seen)))
+            .collect(),
+        shards: seen
+            .cluster
+            .as_ref()
+            .map(|cluster| cluster_status::entries(cluster, sets, shards::kept(group, seen)))
+            .unwrap_or_default(),
+        slots_to_move: seen
+            .cluster
+            .as_ref()
+            .and_then(|cluster| cluster.to_move.try_into().ok())
+            .filter(|count| *count > 0),
         last_backup: backups::last(group, seen),
         conditions: conditions(group, seen, sets, problem),
     }
@@ -175,7 +205,9 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
             );
             (waiting, message)
         }
-        Next::Wait(Waiting::Turn) => (waiting, format!("The shard '{}' waits until no slot moves", group.set_name())),
+        Next::Wait(Waiting::Turn) => {
+            (waiting, format!("The shard '{}' waits until no slot moves", group.set_name()))
+        }
         Next::Wait(Waiting::Primary) if group.is_cluster() => {
             ("WaitingForPrimary", format!("The shard '{}' has no primary that is ready", group.set_name()))
         }
@@ -237,20 +269,29 @@ fn availability(seen: &Observed) -> (&'static str, &'static str, String) {
         Some(pod) if seen.servers.report(pods::name(pod)).is_some_and(|report| !report.is_primary) => {
             ("False", "NoPrimary", "The Service leads to an instance that is not a primary")
         }
-        Some(_) if data::refuses_writes(seen) => {
-            ("False", "WritesRefused", "The primary has too few replicas in sync, has a full volume, or is stopping")
-        }
+        Some(_) if data::refuses_writes(seen) => (
+            "False",
+            "WritesRefused",
+            "The primary has too few replicas in sync, has a full volume, or is stopping",
+        ),
         Some(_) => ("True", "PrimaryReady", "The Service leads to a primary that is ready"),
     };
     (status, reason, message.to_owned())
 }
 
-pub(super) fn conditions(group: &RedisGroup, seen: &Observed, sets: &[Set<'_>], problem: Option<Problem>) -> Vec<Condition> {
+pub(super) fn conditions(
+    group: &RedisGroup,
+    seen: &Observed,
+    sets: &[Set<'_>],
+    problem: Option<Problem>,
+) -> Vec<Condition> {
     let condition = |kind: &str, status: &str, reason: &str, message: &str| {
         condition(&group.metadata, &group.status.conditions, seen.now, [kind, status, reason, message])
     };
-    let (status, reason, message) =
-        seen.cluster.as_ref().map_or_else(|| availability(seen), |cluster| cluster_status::availability(cluster, seen, sets));
+    let (status, reason, message) = seen
+        .cluster
+        .as_ref()
+        .map_or_else(|| availability(seen), |cluster| cluster_status::availability(cluster, seen, sets));
     let mut all = vec![condition("Available", status, reason, &message)];
     match problem {
         None => all.push(condition("Ready", "True", "Ready", "The instances are as the spec describes them")),

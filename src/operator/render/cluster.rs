@@ -59,7 +59,9 @@ pub(super) fn mistake(name: &str, value: &str) -> Option<String> {
         old.any(|old| old.trim_matches(['"', '\'']).eq_ignore_ascii_case(command))
     };
     let needed = NEEDED_COMMANDS.into_iter().find(is_renamed)?;
-    Some(format!("a Redis Cluster needs the command '{needed}'. Forbid it in the rules of spec.users instead"))
+    Some(format!(
+        "a Redis Cluster needs the command '{needed}'. Forbid it in the rules of spec.users instead"
+    ))
 }
 
 /// The labels that select the Pods of one shard, in the template that all shards share.
@@ -88,11 +90,14 @@ pub(super) fn pod(group: &RedisGroup) -> Value {
     } else {
         &[]
     };
-    let agent = |words: &[&str], last: &[&str]| json!([&["/vedette/vedette"], words, &OWN_SERVER, tls, last].concat());
+    let agent = |words: &[&str], last: &[&str]| {
+        json!([&["/vedette/vedette"], words, &OWN_SERVER, tls, last].concat())
+    };
     let (host, within) = (group.host_of("$(POD_NAME)"), LEAVE_SECONDS.to_string());
     let server = ["--", "redis-server", "/config/redis.conf", "--unixsocket", SOCKET];
     let probe = json!({"exec": {"command": agent(&["ready", group.name(), "--cluster"], &[])}});
-    let leave = agent(&["leave", group.name(), "--cluster", "--within", &within, "--log", "/proc/1/fd/1"], &[]);
+    let leave =
+        agent(&["leave", group.name(), "--cluster", "--within", &within, "--log", "/proc/1/fd/1"], &[]);
     let variable = |name, path| json!({"name": name, "valueFrom": {"fieldRef": {"fieldPath": path}}});
     json!({
         "metadata": {"labels": of_any_shard(group)},

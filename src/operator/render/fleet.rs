@@ -34,7 +34,8 @@ pub(in crate::operator) fn objects(
     settings: &Settings,
     password: &str,
 ) -> Vec<Wanted> {
-    let groups: &[Arc<RedisGroup>] = &groups.iter().filter(|group| !group.is_cluster()).cloned().collect::<Vec<_>>();
+    let groups: &[Arc<RedisGroup>] =
+        &groups.iter().filter(|group| !group.is_cluster()).cloned().collect::<Vec<_>>();
     let outside = groups.iter().filter_map(|group| group.spec.service.per_instance).max();
     let owners: Vec<Value> = groups.iter().map(|group| owner(group, false)).collect();
     let metadata = json!({

@@ -198,7 +198,9 @@ fn labels(group: &RedisGroup) -> Value {
 pub(super) fn selector(group: &RedisGroup) -> Value {
     match (&group.adopted, &group.shard) {
         (Some(adopted), _) => json!(adopted.selector),
-        (None, Some((number, _))) => json!({(GROUP_LABEL): group.name(), (cluster::SHARD_LABEL): number.to_string()}),
+        (None, Some((number, _))) => {
+            json!({(GROUP_LABEL): group.name(), (cluster::SHARD_LABEL): number.to_string()})
+        }
         (None, None) => json!({(GROUP_LABEL): group.name()}),
     }
 }

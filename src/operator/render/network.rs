@@ -54,7 +54,8 @@ pub(super) fn primary_service(group: &RedisGroup, inputs: &Inputs<'_>) -> Wanted
 
 /// The Service of a Redis Cluster. It leads to all ready instances, each of which tells a client the others.
 pub(super) fn cluster_service(group: &RedisGroup) -> Wanted {
-    let mut service = service(group, "", json!({"type": group.spec.service.kind, "selector": selector(group)}));
+    let mut service =
+        service(group, "", json!({"type": group.spec.service.kind, "selector": selector(group)}));
     merge::merge(&mut service, &json!({"metadata": {"annotations": group.spec.service.annotations}}));
     Wanted::applied(service)
 }
@@ -123,7 +124,9 @@ pub(super) fn policy(group: &RedisGroup, operator_namespace: &str) -> Wanted {
     let ports: Vec<Value> = ports.map(|(_, port)| json!({"port": port, "protocol": "TCP"})).collect();
     let replicas = group.spec.service.replicas.as_ref().map(|own| own.kind).unwrap_or_default();
     let mut rule = json!({"ports": ports});
-    if [group.spec.service.kind, replicas] == [ServiceType::ClusterIp; 2] && group.spec.service.per_instance.is_none() {
+    if [group.spec.service.kind, replicas] == [ServiceType::ClusterIp; 2]
+        && group.spec.service.per_instance.is_none()
+    {
         let operator = json!({
             "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": operator_namespace}},
             "podSelector": {"matchLabels": {"app.kubernetes.io/name": "vedette-operator"}},
@@ -132,7 +135,8 @@ pub(super) fn policy(group: &RedisGroup, operator_namespace: &str) -> Wanted {
     }
     // The bus has no password.
     let own = json!({"podSelector": {"matchLabels": {(GROUP_LABEL): group.name()}}});
-    let bus = group.is_cluster().then(|| json!({"ports": [{"port": BUS_PORT, "protocol": "TCP"}], "from": [own]}));
+    let bus =
+        group.is_cluster().then(|| json!({"ports": [{"port": BUS_PORT, "protocol": "TCP"}], "from": [own]}));
     let rules: Vec<Value> = [rule].into_iter().chain(bus).collect();
     let spec = json!({
         "podSelector": {"matchLabels": selector(group)},

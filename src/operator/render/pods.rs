@@ -2,7 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::{GROUP_LABEL, Inputs, Wanted, cluster, digest, directives, leave_ids_open, merge, object, selector, server};
+use super::{
+    GROUP_LABEL, Inputs, Wanted, cluster, digest, directives, leave_ids_open, merge, object, selector, server,
+};
 use crate::operator::settings::Settings;
 use crate::operator::types::{Delete, GroupSpec, RedisGroup, Spread};
 
@@ -169,7 +171,8 @@ fn concerning_pods(spec: &GroupSpec) -> Value {
 }
 
 /// The options by which a command of vedette reaches the server of its Pod.
-pub(super) const OWN_SERVER: [&str; 6] = ["--node-socket", SOCKET, "--user", "vedette", "--pass-file", "/auth/vedette"];
+pub(super) const OWN_SERVER: [&str; 6] =
+    ["--node-socket", SOCKET, "--user", "vedette", "--pass-file", "/auth/vedette"];
 
 /// A command of vedette that asks the instance and the fleet.
 fn agent<'a>(words: &[&'a str]) -> Vec<&'a str> {

@@ -90,7 +90,8 @@ impl Passwords {
 
     /// The ACL rules of that user.
     pub(in crate::operator) fn backup_rules(&self) -> String {
-        let rules = format!("on #{} resetchannels -@all +psync +replconf +info +ping", password_hash(&self.backup()));
+        let rules =
+            format!("on #{} resetchannels -@all +psync +replconf +info +ping", password_hash(&self.backup()));
         self.with_cluster_rights(rules, CLUSTER_BACKUP_RIGHTS)
     }
 

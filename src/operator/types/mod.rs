@@ -27,12 +27,13 @@ pub use self::adopted::Adopted;
 pub(super) use self::backup::{BACKUP_KIND, BackupStatus, Phase, RedisBackup, Stored};
 pub use self::backup::{Backup, Destination, LastBackup, Verify};
 pub use self::quantity::Quantity;
-pub use self::source::{Source, SourceAddress, SourceObject};
 pub use self::service::{OutsideType, ReplicaService, Service, ServiceType};
+pub use self::source::{Source, SourceAddress, SourceObject};
 pub(super) use self::spec::BUS_PORT;
 pub use self::spec::{
     Auth, CertificateIssuer, ClientCertificates, Delete, Failover, GroupSpec, PLAIN_PORT, Placement,
-    PrimaryUpdate, Resources, SecretKey, SecretReference, SourceSet, Spread, Storage, TLS_PORT, Tls, Update, User,
+    PrimaryUpdate, Resources, SecretKey, SecretReference, SourceSet, Spread, Storage, TLS_PORT, Tls, Update,
+    User,
 };
 pub use self::status::{Binding, Condition, GroupStatus, Instance, ShardStatus};
 

@@ -439,7 +439,8 @@ fn cluster_names(pod: &core::Pod) -> Option<String> {
     let labels = pod.metadata.labels.as_ref().filter(|labels| labels.contains_key("vedette.dev/shard"))?;
     let (group, namespace) = (labels.get("vedette.dev/redisgroup")?, pod.metadata.namespace.as_ref()?);
     let mut conditions = pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
-    let is_ready = conditions.any(|one| one.type_ == "Ready" && one.status == "True") && pod.metadata.deletion_timestamp.is_none();
+    let is_ready = conditions.any(|one| one.type_ == "Ready" && one.status == "True")
+        && pod.metadata.deletion_timestamp.is_none();
     let service = if is_ready { format!(" {group} {group}.{namespace}.svc") } else { String::new() };
     Some(format!("{}.{group}-pods.{namespace}.svc{service}", pod.metadata.name.as_ref()?))
 }

@@ -21,7 +21,12 @@ impl Site {
     /// The Pods that the status of a group names as the primaries of its shards.
     pub(crate) fn primaries(&self, group: &str) -> Vec<String> {
         let shards = self.status(group)["shards"].take();
-        shards.as_array().into_iter().flatten().filter_map(|shard| Some(shard["primary"].as_str()?.to_owned())).collect()
+        shards
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter_map(|shard| Some(shard["primary"].as_str()?.to_owned()))
+            .collect()
     }
 
     /// The keys of all instances that are primaries.
@@ -29,7 +34,9 @@ impl Site {
         let of_pod = |(pod, _): (String, String)| {
             let mut client = self.try_connect(group, &pod).ok()?;
             let is_primary = client.command(&["INFO", "replication"]).ok()?.text().contains("role:master");
-            is_primary.then(|| client.command(&["KEYS", "*"]).ok().filter(|reply| !reply.is_error()))?.map(|reply| reply.texts())
+            is_primary
+                .then(|| client.command(&["KEYS", "*"]).ok().filter(|reply| !reply.is_error()))?
+                .map(|reply| reply.texts())
         };
         self.pods(group).into_iter().filter_map(of_pod).flatten().collect()
     }
@@ -50,11 +57,14 @@ impl Site {
         if port == "6380" {
             command.arg("--tls").arg("--cacert").arg(self.certs.ca());
         }
-        command.args(["--cluster", "check", &format!("{address}:{port}")]).env("REDISCLI_AUTH", self.password(group));
+        command
+            .args(["--cluster", "check", &format!("{address}:{port}")])
+            .env("REDISCLI_AUTH", self.password(group));
         let output = self.client().run(|| command.output().unwrap());
         let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         let nodes = text.lines().filter(|line| line.starts_with("M: ") || line.starts_with("S: ")).count();
-        let is_clean = output.status.success() && !["[WARNING]", "[ERR]", "Could not"].iter().any(|word| text.contains(word));
+        let is_clean = output.status.success()
+            && !["[WARNING]", "[ERR]", "Could not"].iter().any(|word| text.contains(word));
         if is_clean && nodes == pods.len() { Ok(()) } else { Err(text) }
     }
 
@@ -102,7 +112,8 @@ impl ClusterWriters {
             let before = acknowledged(file).len();
             poll("a client writes to all shards", || {
                 let keys = acknowledged(file);
-                let has_row = keys[before..].windows(ROW).any(|row| number(&row[ROW - 1]) - number(&row[0]) == ROW - 1);
+                let has_row =
+                    keys[before..].windows(ROW).any(|row| number(&row[ROW - 1]) - number(&row[0]) == ROW - 1);
                 has_row.then_some(()).ok_or_else(|| (file, keys.len() - before))
             });
         }
@@ -113,7 +124,8 @@ impl ClusterWriters {
     pub(crate) fn check(&self, site: &Site, group: &str) -> BTreeSet<String> {
         site.wait_until_sound(group);
         self.wait_for_writes();
-        let written: BTreeSet<String> = self.clients.iter().flat_map(|(_, file)| acknowledged(file)).collect();
+        let written: BTreeSet<String> =
+            self.clients.iter().flat_map(|(_, file)| acknowledged(file)).collect();
         expect_keys(site, group, &written);
         written
     }

@@ -16,8 +16,8 @@ fn scheduled() -> (RedisGroup, Observed, Value) {
     group.spec.backup =
         typed(&json!({"schedule": "0 3 * * *", "keep": 2, "destination": {"claimName": "store"}}));
     let [Step::Apply(users)] = &outcome(&group, &seen).steps[..] else { panic!("only the users change") };
-    seen.objects.get_mut(&ObjectId::of(users)).unwrap()["data"] = users["data"].clone();
-    seen.objects.get_mut(&ObjectId::of(users)).unwrap()["metadata"]["annotations"] =
+    Arc::make_mut(&mut seen.objects).get_mut(&ObjectId::of(users)).unwrap()["data"] = users["data"].clone();
+    Arc::make_mut(&mut seen.objects).get_mut(&ObjectId::of(users)).unwrap()["metadata"]["annotations"] =
         users["metadata"]["annotations"].clone();
     let [Step::Apply(cron_job)] = &outcome(&group, &seen).backup_steps[..] else { panic!("no CronJob") };
     (group, seen, cron_job.clone())

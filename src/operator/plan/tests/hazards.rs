@@ -1,5 +1,7 @@
 //! Edits and situations that public reports about other operators describe.
 
+use std::sync::Arc;
+
 use serde_json::json;
 
 use super::problems::{at_rest, commands, condition, outcome, report, sets, with_status};
@@ -9,7 +11,7 @@ use crate::operator::plan::{Answer, Failure, Step, id};
 #[test]
 fn a_group_with_volumes_keeps_its_number_of_databases() {
     let (mut group, mut seen, [primary, _]) = at_rest();
-    let record = seen.objects.get_mut(&id(&group, "v1", "ConfigMap", "cache")).unwrap();
+    let record = Arc::make_mut(&mut seen.objects).get_mut(&id(&group, "v1", "ConfigMap", "cache")).unwrap();
     record["data"]["redis.conf"] = "appendonly yes\ndatabases 32\n".into();
     let stalled = condition(&group, &seen, "Stalled");
     assert!(
@@ -76,10 +78,10 @@ fn the_status_follows_what_the_primary_reports() {
 #[test]
 fn a_group_that_was_taken_over_is_not_created_again_without_its_source() {
     let (group, mut seen, _) = at_rest();
-    let record = seen.objects.get_mut(&id(&group, "v1", "ConfigMap", "cache")).unwrap();
+    let record = Arc::make_mut(&mut seen.objects).get_mut(&id(&group, "v1", "ConfigMap", "cache")).unwrap();
     record["metadata"]["annotations"]["vedette.dev/adopted"] = "{}".into();
     (seen.set, seen.pods) = (None, Vec::new());
-    seen.objects.remove(&id(&group, "apps/v1", "StatefulSet", "cache"));
+    Arc::make_mut(&mut seen.objects).remove(&id(&group, "apps/v1", "StatefulSet", "cache"));
     assert!(condition(&group, &seen, "Stalled").message.contains("spec.source"));
     assert_eq!(outcome(&group, &seen).steps, []);
 }

@@ -1,5 +1,7 @@
 //! What the plan does and says when a group at rest meets one problem.
 
+use std::sync::Arc;
+
 use proptest::prelude::*;
 use proptest::sample::Index;
 use proptest::strategy::ValueTree as _;
@@ -161,7 +163,7 @@ fn a_secret_of_the_user_may_have_the_name_of_the_one_for_applications() {
     let (mut group, mut seen, _) = at_rest();
     group.spec.auth = typed(&json!({"secretName": "cache-auth", "secretKey": "redis-password"}));
     let secret = json!({"data": {"redis-password": k8s_openapi::ByteString(b"theirs\n".into())}});
-    seen.objects.insert(id(&group, "v1", "Secret", "cache-auth"), secret);
+    Arc::make_mut(&mut seen.objects).insert(id(&group, "v1", "Secret", "cache-auth"), secret);
     let Plan { steps, status, .. } = outcome(&group, &seen);
     let [Step::Apply(users)] = &steps[..] else { panic!("{steps:?}") };
     assert_eq!((&users["metadata"]["name"], status.binding), (&json!("cache-users"), None));
@@ -236,8 +238,8 @@ fn a_load_balancer_for_the_replicas_stays_until_the_user_decides() {
         json!(group.spec.service.replicas)["type"].clone()
     };
     assert_eq!(kind(&seen, json!({"type": "LoadBalancer"})), Value::Null);
-    seen.objects.get_mut(&id(&group, "v1", "Service", "cache-replicas")).unwrap()["spec"]["type"] =
-        "LoadBalancer".into();
+    Arc::make_mut(&mut seen.objects).get_mut(&id(&group, "v1", "Service", "cache-replicas")).unwrap()["spec"]
+        ["type"] = "LoadBalancer".into();
     assert_eq!(kind(&seen, json!({"type": "LoadBalancer"})), "LoadBalancer");
     assert_eq!(kind(&seen, json!({"type": "LoadBalancer", "replicas": {}})), "ClusterIP");
 }
@@ -245,7 +247,7 @@ fn a_load_balancer_for_the_replicas_stays_until_the_user_decides() {
 #[test]
 fn no_pod_is_replaced_and_none_loads_an_append_only_file_until_all_have_written_theirs() {
     let (mut group, mut seen, [_, replica]) = at_rest();
-    let record = seen.objects.get_mut(&id(&group, "v1", "ConfigMap", "cache")).unwrap();
+    let record = Arc::make_mut(&mut seen.objects).get_mut(&id(&group, "v1", "ConfigMap", "cache")).unwrap();
     record["data"]["redis.conf"] = "appendonly no\n".into();
     group.spec.image = Some("valkey:9".to_owned());
     for is_complete in [false, true] {

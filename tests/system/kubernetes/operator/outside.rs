@@ -12,7 +12,8 @@ const API: &str = "vedette.dev/v1alpha1";
 fn clients_are_told_the_addresses_of_the_services() {
     let site = Site::new(11);
     site.apply("single", json!({"replicas": 1, "service": {"perInstance": "NodePort"}})).unwrap();
-    let balanced = json!({"shards": 3, "replicas": 1, "image": "valkey", "service": {"perInstance": "LoadBalancer"}});
+    let balanced =
+        json!({"shards": 3, "replicas": 1, "image": "valkey", "service": {"perInstance": "LoadBalancer"}});
     site.apply("cache", balanced).unwrap();
     a_cluster_announces_its_load_balancers(&site);
     the_fleet_tells_the_node_port_of_the_primary(&site);
@@ -20,7 +21,9 @@ fn clients_are_told_the_addresses_of_the_services() {
     for group in ["single", "cache"] {
         site.patch(API, "RedisGroup", group, json!({"spec": {"service": null}}));
     }
-    eventually("the Services are deleted", || site.names("v1", "Service").iter().all(|name| !name.ends_with("-outside")));
+    eventually("the Services are deleted", || {
+        site.names("v1", "Service").iter().all(|name| !name.ends_with("-outside"))
+    });
     expect_announced(&site, "ip", |shard| site.kubelet.address(&format!("cache-{shard}-0")).unwrap());
 }
 
@@ -29,7 +32,10 @@ fn clients_are_told_the_addresses_of_the_services() {
 fn expect_announced(site: &Site, kind: &str, host: impl Fn(usize) -> String) {
     poll(&format!("clients are sent to the {kind} of each shard"), || {
         let mut client = site.connect("cache", "cache-0-0");
-        let replies: Vec<String> = (0..30).map(|key| client.call(&["GET", &key.to_string()])).map(|reply| format!("{reply:?}")).collect();
+        let replies: Vec<String> = (0..30)
+            .map(|key| client.call(&["GET", &key.to_string()]))
+            .map(|reply| format!("{reply:?}"))
+            .collect();
         let is_named = |shard| replies.iter().any(|reply| reply.contains(&format!(" {}:6379", host(shard))));
         if is_named(1) && is_named(2) { Ok(()) } else { Err(replies) }
     });
@@ -54,11 +60,20 @@ fn the_fleet_tells_the_node_port_of_the_primary(site: &Site) {
     let port = site.get("v1", "Service", "single-0-outside")["spec"]["ports"][0]["nodePort"].to_string();
     let ask = |words: &[&str]| {
         let member = site.endpoints("vedette-outside").into_iter().next().ok_or("no member is ready")?;
-        site.client().run(|| Client::connect(&member, 26380)?.command(words)).map_err(|error| error.to_string())
+        site.client()
+            .run(|| Client::connect(&member, 26380)?.command(words))
+            .map_err(|error| error.to_string())
     };
-    poll("the second port tells the address", || match ask(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", "single"]) {
-        Ok(reply) if reply != crate::support::Value::NullArray && reply.texts() == [host.as_str().unwrap(), &port] => Ok(()),
-        other => Err(other),
+    poll("the second port tells the address", || {
+        match ask(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", "single"]) {
+            Ok(reply)
+                if reply != crate::support::Value::NullArray
+                    && reply.texts() == [host.as_str().unwrap(), &port] =>
+            {
+                Ok(())
+            }
+            other => Err(other),
+        }
     });
     let refusal = poll("a member answers", || ask(&["SENTINEL", "FAILOVER", "single"]));
     assert!(refusal.text().starts_with("NOPERM"), "{refusal:?}");

@@ -87,7 +87,9 @@ fn a_primary_that_restarts_empty_hands_over(site: &Site, written: &BTreeSet<Stri
     });
     site.operator.stop_during(|| {
         site.kubelet.signal(&primary, Signal::KILL);
-        eventually("it follows its replica", || ask(site, &primary, &["INFO"]).contains("master_link_status:up"));
+        eventually("it follows its replica", || {
+            ask(site, &primary, &["INFO"]).contains("master_link_status:up")
+        });
     });
     site.wait_until_sound("cache");
     expect_keys(site, "cache", written);
@@ -96,7 +98,8 @@ fn a_primary_that_restarts_empty_hands_over(site: &Site, written: &BTreeSet<Stri
 fn the_operator_exports_the_metrics(site: &Site) {
     poll("the metrics show each instance", || {
         let text = site.ask_operator("/metrics").map_err(|error| error.to_string())?;
-        let count = |name: &str| text.lines().filter(|line| line.starts_with(name) && line.ends_with(" 1")).count();
+        let count =
+            |name: &str| text.lines().filter(|line| line.starts_with(name) && line.ends_with(" 1")).count();
         if [count("redis_up{"), count("redis_cluster_state{")] == [6, 6] { Ok(()) } else { Err(text) }
     });
 }
@@ -112,7 +115,12 @@ fn a_lost_shard_waits_for_the_user(site: &Site) {
         loss.map(|(_, value)| value.trim_end_matches('\'').to_owned()).ok_or_else(|| status.to_string())
     });
     wait_for(site, "cache", "Available", "SlotsNotServed");
-    site.patch(API, "RedisGroup", "cache", json!({"metadata": {"annotations": {"vedette.dev/accept-loss": command}}}));
+    site.patch(
+        API,
+        "RedisGroup",
+        "cache",
+        json!({"metadata": {"annotations": {"vedette.dev/accept-loss": command}}}),
+    );
     site.wait_until_sound("cache");
     site.cluster_writers("cache", "second").check(site, "cache");
 }
@@ -134,7 +142,9 @@ fn a_cluster_with_volumes_and_tls_comes_back_at_new_addresses_and_is_restored() 
     site.wait_until_sound("cache");
     let writers = site.cluster_writers("cache", "first");
 
-    let addresses = || site.pods("cache").iter().filter_map(|(pod, _)| site.kubelet.address(pod)).collect::<BTreeSet<_>>();
+    let addresses = || {
+        site.pods("cache").iter().filter_map(|(pod, _)| site.kubelet.address(pod)).collect::<BTreeSet<_>>()
+    };
     let (old_pods, old_addresses) = (site.pods("cache"), addresses());
     site.operator.stop_during(|| {
         site.lose_pods(&old_pods);
@@ -152,13 +162,18 @@ fn a_cluster_with_volumes_and_tls_comes_back_at_new_addresses_and_is_restored() 
     site.wait_until_sound("copy");
     expect_even_slots(&site, "copy", 4);
     assert_eq!(site.keys("copy"), site.keys("cache"));
-    assert!(wait_for(&site, "copy", "Restored", "Restored").contains(backup["snapshot"]["name"].as_str().unwrap()));
+    assert!(
+        wait_for(&site, "copy", "Restored", "Restored")
+            .contains(backup["snapshot"]["name"].as_str().unwrap())
+    );
 }
 
 fn a_replica_with_a_lost_volume_joins_again(site: &Site) {
     let primary = site.primaries("cache").remove(0);
     let replica = if primary == "cache-0-0" { "cache-0-1" } else { "cache-0-0" };
-    let id = poll("the replica tells its id", || Some(ask(site, replica, &["CLUSTER", "MYID"])).filter(|id| id.len() == 40).ok_or(()));
+    let id = poll("the replica tells its id", || {
+        Some(ask(site, replica, &["CLUSTER", "MYID"])).filter(|id| id.len() == 40).ok_or(())
+    });
     site.kubelet.kill_and_hold(replica);
     site.kubelet.erase_volume(&format!("data-{replica}"));
     site.lose_pods(&[(replica.to_owned(), String::new())]);
@@ -171,8 +186,15 @@ fn a_replica_with_a_lost_volume_joins_again(site: &Site) {
 
 fn a_stopped_cluster_starts_with_fewer_replicas(site: &Site, written: &BTreeSet<String>) {
     // The volume with the higher number has the newest data.
-    site.patch("v1", "Pod", "cache-1-0", json!({"metadata": {"annotations": {"vedette.dev/leaving": "yes"}}}));
-    eventually("the other instance is the primary", || site.primaries("cache").contains(&"cache-1-1".to_owned()));
+    site.patch(
+        "v1",
+        "Pod",
+        "cache-1-0",
+        json!({"metadata": {"annotations": {"vedette.dev/leaving": "yes"}}}),
+    );
+    eventually("the other instance is the primary", || {
+        site.primaries("cache").contains(&"cache-1-1".to_owned())
+    });
     site.wait_until_sound("cache");
     change(site, &json!({"replicas": 0}));
     site.wait_until_ready("cache");
