@@ -34,10 +34,18 @@ spec:
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
+    - jsonPath: .spec.shards
+      name: Shards
+      priority: 1
+      type: integer
+    - jsonPath: .status.slotsToMove
+      name: Slots to move
+      priority: 1
+      type: integer
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: "A highly available Redis or Valkey: one primary with replicas."
+        description: "A highly available Redis or Valkey: one primary with replicas, or a Redis Cluster."
         properties:
           apiVersion:
             type: string
@@ -417,7 +425,7 @@ spec:
                 type: object
               replicas:
                 default: 3
-                description: "Number of instances, including the primary. 0 stops all instances and keeps the volumes; it requires storage. Default: 3."
+                description: "Number of instances, including the primary. With shards, the number in each shard. 0 stops all instances and keeps the volumes; it requires storage. Default: 3."
                 format: int32
                 maximum: 16
                 minimum: 0
@@ -458,6 +466,22 @@ spec:
                       them too.
                     maxProperties: 64
                     type: object
+                  perInstance:
+                    description: >-
+                      Gives each instance a Service POD-outside of this type, so that Sentinel
+                      clients and cluster clients work from outside Kubernetes. With shards, NodePort needs
+                      Valkey 9 or later, and LoadBalancer needs Redis 7.2 or later, or Valkey.
+                    enum:
+                    - NodePort
+                    - LoadBalancer
+                    type: string
+                  perInstanceAnnotations:
+                    additionalProperties:
+                      maxLength: 4096
+                      type: string
+                    description: Annotations of those Services.
+                    maxProperties: 64
+                    type: object
                   replicas:
                     description: The Service NAME-replicas. Without this field, a new one has the type ClusterIP.
                     properties:
@@ -479,13 +503,23 @@ spec:
                     type: object
                   type:
                     default: ClusterIP
-                    description: "Type of the Service that leads to the primary. Default: ClusterIP."
+                    description: "Type of the Service that leads to the primary, or with shards to all ready instances. Default: ClusterIP."
                     enum:
                     - ClusterIP
                     - NodePort
                     - LoadBalancer
                     type: string
                 type: object
+              shards:
+                description: >-
+                  Number of shards of a Redis Cluster. It needs Redis 7.0 or later, or Valkey,
+                  and clients that support Redis Cluster. Without this field, the group has one
+                  primary. The number can change, but the field cannot be added or removed after
+                  creation.
+                format: int32
+                maximum: 256
+                minimum: 3
+                type: integer
               source:
                 description: >-
                   Where the first data or the instances come from. Without this field, the group
@@ -834,6 +868,24 @@ spec:
               rule: self.replicas > 0 || has(self.storage)
             - message: failover.minReplicas must be less than replicas
               rule: "!has(self.failover) || !has(self.failover.minReplicas) || self.failover.minReplicas < self.replicas || self.replicas == 0"
+            - message: >-
+                shards cannot be added or removed after creation; create a new RedisGroup, and
+                restore a backup into it
+              rule: has(self.shards) == has(oldSelf.shards)
+            - message: shards times replicas can be at most 1024; use fewer and larger instances
+              rule: "!has(self.shards) || self.shards * self.replicas <= 1024"
+            - message: >-
+                with shards, tls cannot be added or removed and tls.plain cannot be changed;
+                create a new RedisGroup, and restore a backup into it
+              rule: "!has(self.shards) || has(self.tls) == has(oldSelf.tls) && (!has(self.tls) || (has(self.tls.plain) && self.tls.plain) == (has(oldSelf.tls.plain) && oldSelf.tls.plain))"
+            - message: >-
+                with shards, source must be backup or object; for other data, create the group
+                empty and run 'vedette restore --into-group'
+              rule: "!has(self.shards) || !has(self.source) || has(self.source.backup) || has(self.source.object)"
+            - message: "with shards there is no Service for replicas: remove service.replicas, and let clients send READONLY"
+              rule: "!has(self.shards) || !has(self.service) || !has(self.service.replicas)"
+            - message: "a client of a Redis Cluster must reach each instance: set service.perInstance, or use the type ClusterIP"
+              rule: "!has(self.shards) || !has(self.service) || !has(self.service.type) || self.service.type == 'ClusterIP' || has(self.service.perInstance)"
           status:
             default:
               observedGeneration: -1
@@ -851,7 +903,7 @@ spec:
                 - name
                 type: object
               conditions:
-                description: "Available: the Service leads to a primary that accepts writes. Ready: the observed state matches the spec. Reconciling and Stalled: present only while Ready is not true. Spread: present only while the loss of one node would take all instances, or a majority of the vedettes. PasswordClean: present only while a password ends with a line feed. BackedUp: the last backup is stored and verified; present only with spec.backup. Restored: present once the data of spec.source have arrived."
+                description: "Available: the Service leads to a primary that accepts writes; with spec.shards, each slot has one. Ready: the observed state matches the spec. Reconciling and Stalled: present only while Ready is not true. Spread: present only while the loss of one node would take all instances, or a majority of the vedettes. PasswordClean: present only while a password ends with a line feed. BackedUp: the last backup is stored and verified; present only with spec.backup. Restored: present once the data of spec.source have arrived. DataKept: present for an hour after a shard has restarted without its data."
                 items:
                   description: One condition, in the form of metav1.Condition.
                   properties:
@@ -908,6 +960,11 @@ spec:
                     node:
                       description: Name of the node.
                       type: string
+                    outside:
+                      description: >-
+                        HOST:PORT at which clients outside Kubernetes reach it. Missing without
+                        spec.service.perInstance, and until its Service has an address.
+                      type: string
                     role:
                       description: Primary, Replica, or None while the Pod is not ready or doesn't answer.
                       type: string
@@ -922,7 +979,7 @@ spec:
                   required:
                   - name
                   type: object
-                maxItems: 64
+                maxItems: 8192
                 type: array
                 x-kubernetes-list-map-keys:
                 - name
@@ -951,7 +1008,7 @@ spec:
                 format: int64
                 type: integer
               primary:
-                description: Name of the Pod that is the primary.
+                description: Name of the Pod that is the primary. Missing with spec.shards.
                 type: string
               ready:
                 description: >-
@@ -959,12 +1016,43 @@ spec:
                   3/3.
                 type: string
               replicas:
-                description: Number of existing instances.
+                description: >-
+                  Number of existing instances. With spec.shards, the number in the shard that
+                  has the most.
                 format: int32
                 type: integer
               selector:
                 description: Label selector of the Pods, for autoscalers.
                 type: string
+              shards:
+                description: >-
+                  One entry for each shard, including those that are being removed. Missing
+                  without spec.shards.
+                items:
+                  description: One shard of a Redis Cluster.
+                  properties:
+                    name:
+                      description: Name of its StatefulSet.
+                      type: string
+                    primary:
+                      description: Name of the Pod that is its primary. Missing if that is unknown.
+                      type: string
+                    slots:
+                      description: Number of its slots, as far as the instances report them.
+                      format: int32
+                      type: integer
+                  required:
+                  - name
+                  type: object
+                maxItems: 256
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
+              slotsToMove:
+                description: Number of slots that must still move to another shard. Missing if there is none.
+                format: int32
+                type: integer
             type: object
         required:
         - spec
