@@ -7,28 +7,24 @@ use super::error::Error;
 
 /// Number of hash slots.
 pub(crate) const SLOTS: u16 = 16384;
-const WORDS: usize = SLOTS as usize / 64;
 
 /// A set of slots. Its text is a list of ranges, such as `0-5460,6000`. Numbers from [`SLOTS`] on are never members.
-#[derive(Clone, PartialEq, Eq)]
-pub(crate) struct Slots(Box<[u64; WORDS]>);
-
-impl Default for Slots {
-    fn default() -> Self {
-        Self(Box::new([0; WORDS]))
-    }
-}
+///
+/// It holds ranges that ascend and don't touch. The reports of a large cluster have half a million sets, most of them
+/// empty, which as bitmaps would take a gigabyte.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub(crate) struct Slots(Vec<(u16, u16)>);
 
 impl Slots {
     pub(crate) fn all() -> Self {
-        Self(Box::new([u64::MAX; WORDS]))
+        Self(vec![(0, SLOTS - 1)])
     }
 
     /// Returns whether the slot is new.
     pub(crate) fn insert(&mut self, slot: u16) -> bool {
         let is_new = slot < SLOTS && !self.contains(slot);
         if is_new {
-            self.0[usize::from(slot / 64)] |= 1 << (slot % 64);
+            self.add(slot, slot);
         }
         is_new
     }
@@ -37,56 +33,65 @@ impl Slots {
     pub(crate) fn remove(&mut self, slot: u16) -> bool {
         let was_member = self.contains(slot);
         if was_member {
-            self.0[usize::from(slot / 64)] &= !(1 << (slot % 64));
+            *self = self.difference(&Self(vec![(slot, slot)]));
         }
         was_member
     }
 
     pub(crate) fn contains(&self, slot: u16) -> bool {
-        self.0.get(usize::from(slot / 64)).is_some_and(|word| word >> (slot % 64) & 1 == 1)
+        let index = self.0.partition_point(|(_, last)| *last < slot);
+        self.0.get(index).is_some_and(|(first, _)| *first <= slot)
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.0.iter().map(|word| word.count_ones() as usize).sum()
+        self.0.iter().map(|(first, last)| usize::from(last - first) + 1).sum()
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
-        self.0.iter().all(|word| *word == 0)
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.0.is_empty()
     }
 
     /// In ascending order.
     pub(crate) fn iter(&self) -> impl DoubleEndedIterator<Item = u16> + '_ {
-        let words = (0..SLOTS / 64).filter(|word| self.0[usize::from(*word)] != 0);
-        words.flat_map(|word| word * 64..(word + 1) * 64).filter(|slot| self.contains(*slot))
+        self.0.iter().flat_map(|(first, last)| *first..=*last)
     }
 
     /// The first and last slot of each range, in ascending order.
     pub(crate) fn ranges(&self) -> impl Iterator<Item = (u16, u16)> + '_ {
-        let mut slots = self.iter().peekable();
-        std::iter::from_fn(move || {
-            let first = slots.next()?;
-            let mut last = first;
-            while let Some(next) = slots.next_if_eq(&(last + 1)) {
-                last = next;
-            }
-            Some((first, last))
-        })
+        self.0.iter().copied()
     }
 
     pub(crate) fn union(&self, other: &Self) -> Self {
-        self.combine(other, |ours, theirs| ours | theirs)
+        let mut union = self.clone();
+        other.ranges().for_each(|(first, last)| union.add(first, last));
+        union
     }
 
     pub(crate) fn difference(&self, other: &Self) -> Self {
-        self.combine(other, |ours, theirs| ours & !theirs)
+        let starts = [0].into_iter().chain(other.ranges().map(|(_, last)| last + 1));
+        let ends = other.ranges().map(|(first, _)| first).chain([SLOTS]);
+        let gaps = starts.zip(ends).filter(|(start, end)| start < end).map(|(start, end)| (start, end - 1));
+        self.intersection(&Self(gaps.collect()))
     }
 
     pub(crate) fn intersection(&self, other: &Self) -> Self {
-        self.combine(other, |ours, theirs| ours & theirs)
+        let parts = self.ranges().flat_map(|(first, last)| {
+            let later = &other.0[other.0.partition_point(|(_, end)| *end < first)..];
+            let overlapping = later.iter().take_while(move |(start, _)| *start <= last);
+            overlapping.map(move |(start, end)| (first.max(*start), last.min(*end)))
+        });
+        Self(parts.collect())
     }
 
-    fn combine(&self, other: &Self, operation: impl Fn(u64, u64) -> u64) -> Self {
-        Self(Box::new(std::array::from_fn(|index| operation(self.0[index], other.0[index]))))
+    /// Adds a range, and joins it with those that it overlaps or touches.
+    fn add(&mut self, first: u16, last: u16) {
+        let from = self.0.partition_point(|(_, end)| end + 1 < first);
+        let to = self.0.partition_point(|(start, _)| *start <= last + 1);
+        let joined = match self.0[from..to] {
+            [] => (first, last),
+            [(start, end)] | [(start, _), .., (_, end)] => (first.min(start), last.max(end)),
+        };
+        self.0.splice(from..to, [joined]);
     }
 
     /// Adds `5` or `5-9`.
@@ -94,10 +99,7 @@ impl Slots {
         let (first, last) = text.split_once('-').unwrap_or((text, text));
         let range = parse_slot(first).zip(parse_slot(last)).filter(|(first, last)| first <= last);
         let (first, last) = range.ok_or_else(|| Error::new(text, "a slot from 0 to 16383, or a range"))?;
-        for word in first / 64..=last / 64 {
-            let (low, high) = (first.max(word * 64) % 64, last.min(word * 64 + 63) % 64);
-            self.0[usize::from(word)] |= u64::MAX << low & u64::MAX >> (63 - high);
-        }
+        self.add(first, last);
         Ok(())
     }
 }
