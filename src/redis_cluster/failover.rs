@@ -45,7 +45,16 @@ fn is_up_to_date(world: &World, owners: &Owners, replica: &Member) -> bool {
     let claims = replica.view.get(primary).map(|node| node.slots.clone()).unwrap_or_default();
     let is_other =
         |id: &str| id != primary && !(world.is_gone(id) && world.shard_of(id) == Some(replica.shard));
+    // The replica's own view may be why `owners` has a slot at the wrong node.
+    let is_rival = |other: &Member| {
+        let shared = other.me.slots.intersection(&claims);
+        let agrees = |one: &&Member| {
+            one.view.get(other.id).is_some_and(|node| !node.slots.intersection(&shared).is_empty())
+        };
+        other.shard != replica.shard && !shared.is_empty() && world.members.iter().filter(agrees).count() > 1
+    };
     owners.is_current(replica)
+        && !world.members.iter().any(is_rival)
         && owners.slots.iter().all(|(id, slots)| !is_other(id) || slots.intersection(&claims).is_empty())
 }
 

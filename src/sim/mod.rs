@@ -7,6 +7,9 @@
 
 #[cfg(test)]
 mod claims;
+#[cfg(all(feature = "daemon", feature = "sim"))]
+#[doc(hidden)]
+pub mod cluster_driver;
 mod disk;
 mod facts;
 #[cfg(test)]

@@ -32,7 +32,7 @@ struct End<'p> {
 
 impl<'p> End<'p> {
     async fn open(clients: &mut Clients, peer: &'p Peer) -> Result<Self, String> {
-        let wire = client(clients, peer)?.wire(LONGEST + LIMIT).await;
+        let wire = Box::pin(client(clients, peer)?.wire(LONGEST + LIMIT)).await;
         let mut end = Self { peer, wire: wire.map_err(|error| format!("{}: {error}", peer.name))? };
         check_id(peer, end.ask(&["CLUSTER", "MYID"]).await?.text())?;
         Ok(end)

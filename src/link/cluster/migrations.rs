@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::report::value;
-use super::{Clients, POLL, client, identify, keys, with_ranges};
+use super::{Clients, POLL, ask, client, identify, keys, with_ranges};
 use crate::link::client::{Client, Error};
 use crate::protocol::cluster::Slots;
 use crate::protocol::resp::Reply;
@@ -19,13 +19,13 @@ const MAX_WORDS: usize = 300;
 pub(super) async fn list(client: &mut Client, kind: Atomic, now: Duration) -> Result<Vec<Migration>, Error> {
     match kind {
         Atomic::Valkey => {
-            let reply = client.ask(&["CLUSTER", "GETSLOTMIGRATIONS"]).await?;
+            let reply = ask(client, &["CLUSTER", "GETSLOTMIGRATIONS"]).await?;
             Ok(reply.elements().unwrap_or_default().iter().map(|job| of_valkey(job, now)).collect())
         }
         Atomic::Redis => {
-            let reply = client.ask(&["CLUSTER", "MIGRATION", "STATUS", "ALL"]).await?;
+            let reply = ask(client, &["CLUSTER", "MIGRATION", "STATUS", "ALL"]).await?;
             // A failed task may be active or archived. The active ones are listed first.
-            let state = client.ask(&["CLUSTER", "INFO"]).await?;
+            let state = ask(client, &["CLUSTER", "INFO"]).await?;
             let active =
                 value(&state, "cluster_slot_migration_active_tasks").and_then(|text| text.parse().ok());
             let tasks = reply.elements().unwrap_or_default().iter().enumerate();

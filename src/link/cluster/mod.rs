@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 pub(crate) use self::report::report;
-use super::client::Client;
+use super::client::{Client, Error};
 use crate::protocol::cluster::{Node, Nodes, Slots};
 use crate::protocol::resp::Reply;
 use crate::redis_cluster::{Action, Command, Manner, Peer};
@@ -119,10 +119,16 @@ fn client<'c>(clients: &'c mut Clients, peer: &Peer) -> Result<&'c mut Client, S
     clients.get_mut(&peer.name).ok_or_else(|| format!("there is no connection to {}", peer.name))
 }
 
+/// The future of a request holds a read buffer. Many of them in one function would overflow the stack of a build
+/// without optimisation.
+async fn ask(client: &mut Client, words: &[&str]) -> Result<Reply, Error> {
+    Box::pin(client.ask(words)).await
+}
+
 /// Sends CLUSTER with these words.
 async fn cluster(clients: &mut Clients, peer: &Peer, words: &[&str]) -> Result<Reply, String> {
     let request = [&["CLUSTER"], words].concat();
-    let reply = client(clients, peer)?.ask(&request).await;
+    let reply = ask(client(clients, peer)?, &request).await;
     reply.map_err(|error| format!("{}: {}: {error}", peer.name, request[..request.len().min(6)].join(" ")))
 }
 

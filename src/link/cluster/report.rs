@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::migrations;
+use super::{ask, migrations};
 use crate::link::client::{Client, Error};
 use crate::protocol::cluster::{Nodes, Slots};
 use crate::protocol::info::{Info, fields};
@@ -17,7 +17,7 @@ const LIMIT: Duration = Duration::from_secs(2);
 
 /// An instance that loads its data has no report: its number of keys means nothing yet.
 pub(crate) async fn report(client: &mut Client) -> Result<Report, Error> {
-    let reply = client.ask(&["INFO"]).await?;
+    let reply = ask(client, &["INFO"]).await?;
     let text = if let Reply::Bulk(text) = &reply { &text[..] } else { &[] };
     let info = Info::parse(text).filter(|info| info.role.is_some());
     let info = info.ok_or_else(|| Error::Refused("its reply to INFO has no role".to_owned()))?;
@@ -50,13 +50,13 @@ pub(crate) async fn report(client: &mut Client) -> Result<Report, Error> {
         let now = Duration::from_micros(number("server_time_usec"));
         report.migrations = migrations::list(client, kind, now).await?;
     }
-    let nodes = client.ask(&["CLUSTER", "NODES"]).await?;
+    let nodes = ask(client, &["CLUSTER", "NODES"]).await?;
     report.nodes = Nodes::parse(nodes.text().unwrap_or_default())
         .map_err(|error| Error::Refused(format!("its reply to CLUSTER NODES can't be read: {error}")))?;
     if report.nodes.myself().is_none() {
         return Err(Error::Refused("its reply to CLUSTER NODES has no line with 'myself'".to_owned()));
     }
-    let state = client.ask(&["CLUSTER", "INFO"]).await?;
+    let state = ask(client, &["CLUSTER", "INFO"]).await?;
     report.is_ok = value(&state, "cluster_state") == Some("ok");
     report.current_epoch =
         value(&state, "cluster_current_epoch").and_then(|text| text.parse().ok()).unwrap_or(0);
@@ -81,10 +81,10 @@ async fn with_keys(client: &mut Client, slots: &Slots) -> Result<Slots, Error> {
     let mut replies = Vec::new();
     if slots.len() <= FEW_SLOTS {
         for slot in slots.iter() {
-            replies.push(client.ask(&["CLUSTER", "COUNTKEYSINSLOT", &slot.to_string()]).await?);
+            replies.push(ask(client, &["CLUSTER", "COUNTKEYSINSLOT", &slot.to_string()]).await?);
         }
     } else {
-        let mut wire = client.wire(LIMIT).await?;
+        let mut wire = Box::pin(client.wire(LIMIT)).await?;
         slots
             .iter()
             .for_each(|slot| wire.queue(&[b"CLUSTER", b"COUNTKEYSINSLOT", slot.to_string().as_bytes()]));
