@@ -19,7 +19,7 @@ mod replicas;
 mod report;
 mod summary;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 mod world;
 
 use std::collections::BTreeSet;

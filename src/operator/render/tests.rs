@@ -12,11 +12,15 @@ fn group(spec: Value) -> RedisGroup {
     group
 }
 
+fn all_objects(group: &RedisGroup, inputs: &Inputs<'_>) -> Vec<Wanted> {
+    objects(group, inputs).into_iter().chain(set_objects(group, inputs)).collect()
+}
+
 fn set(group: &RedisGroup, image: &str, known: Option<&Value>) -> (Value, Value) {
     let settings =
         Settings { vedette_image: image.into(), server_image: image.into(), ..Settings::default() };
     let inputs = Inputs { settings, record: known, replicas: 3, ..Inputs::default() };
-    let all = objects(group, &inputs);
+    let all = all_objects(group, &inputs);
     let find = |kind: &str| all.iter().find(|one| one.object["kind"] == kind).unwrap().object.clone();
     (find("StatefulSet"), find("ConfigMap"))
 }
@@ -44,7 +48,7 @@ fn no_apply_contains_the_selector_of_a_service_that_the_fleet_changes() {
     let cache = group(json!({}));
     let mut inputs = Inputs::default();
     inputs.passwords.default_user.current = "p w".to_owned();
-    let all = objects(&cache, &inputs);
+    let all = all_objects(&cache, &inputs);
     let find = |name: &str, kind: &str| {
         all.iter().find(|one| one.object["metadata"]["name"] == name && one.object["kind"] == kind).unwrap()
     };
@@ -88,7 +92,7 @@ fn a_change_of_the_modules_restarts_the_instances_once() {
 #[test]
 fn only_one_service_is_a_load_balancer() {
     let cache = group(json!({"service": {"type": "LoadBalancer", "annotations": {"hostname": "a.example"}}}));
-    let all = objects(&cache, &Inputs::default());
+    let all = all_objects(&cache, &Inputs::default());
     let outside = |one: &&Wanted| {
         one.object["spec"]["type"] == "LoadBalancer"
             || one.object["metadata"]["annotations"]["hostname"].is_string()
@@ -119,12 +123,36 @@ fn the_fleet_runs_where_its_groups_do() {
         (&tolerations, &json!([{"name": "registry"}]))
     );
     assert_eq!(pod["priorityClassName"], "high");
-    let instances = objects(&groups[0], &Inputs { settings, ..Inputs::default() }).pop().unwrap().object;
+    let instances = all_objects(&groups[0], &Inputs { settings, ..Inputs::default() }).pop().unwrap().object;
     for pod in [pod, &instances["spec"]["template"]["spec"]] {
         let context = pod["securityContext"].as_object().unwrap();
         assert!(!context.contains_key("runAsUser") && !context.contains_key("fsGroup"), "{context:?}");
         let mut containers =
             ["initContainers", "containers"].iter().filter_map(|list| pod[list].as_array()).flatten();
         assert!(containers.all(|container| container["resources"]["limits"]["cpu"].is_string()), "{pod}");
+    }
+}
+
+#[test]
+fn the_instances_of_each_shard_avoid_each_other() {
+    let cache = group(json!({"shards": 3, "placement": {"nodes": "Required", "zones": "Any"}}));
+    let [budget, set] = set_objects(&cache.for_shard(2), &Inputs::default()).map(|wanted| wanted.object);
+    let own = json!({"vedette.dev/redisgroup": "cache", "vedette.dev/shard": "2"});
+    let template = &set["spec"]["template"];
+    let apart =
+        &template["spec"]["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"][0];
+    for selector in [&budget["spec"]["selector"], &set["spec"]["selector"], &apart["labelSelector"]] {
+        assert_eq!(selector["matchLabels"], own);
+    }
+    assert_eq!(template["metadata"]["labels"]["vedette.dev/shard"], "2");
+}
+
+#[test]
+fn only_a_cluster_refuses_what_would_break_it() {
+    for (name, value) in
+        [("cluster-announce-ip", "10.0.0.1"), ("tls-cluster", "no"), ("rename-command", "Migrate \"\"")]
+    {
+        let refuses = |spec| mistake(&group(spec).spec, name, value).is_some();
+        assert!(refuses(json!({"shards": 3})) && !refuses(json!({})), "{name}");
     }
 }

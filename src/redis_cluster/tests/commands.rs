@@ -6,14 +6,14 @@ use crate::protocol::cluster::Slots;
 use crate::redis_cluster::{Action, Command, Manner, Peer};
 
 /// The requests of a move of one slot.
-pub(super) const STAGES: usize = 6;
+pub(crate) const STAGES: usize = 6;
 
 fn find(model: &Model, peer: &Peer) -> Option<usize> {
     model.pods.iter().position(|pod| pod.runs() && pod.name == peer.name && pod.server.id == peer.id)
 }
 
 /// `None` if it is refused. A move ends after `stages` requests for its last slot.
-pub(super) fn carry_out(model: &mut Model, command: &Command, stages: usize) -> Option<()> {
+pub(crate) fn carry_out(model: &mut Model, command: &Command, stages: usize) -> Option<()> {
     let index = find(model, &command.to)?;
     let server = &mut model.pods[index].server;
     let (id, me) = (server.id.clone(), server.me().clone());
@@ -81,7 +81,7 @@ pub(super) fn carry_out(model: &mut Model, command: &Command, stages: usize) -> 
     Some(())
 }
 
-pub(super) fn promote(model: &mut Model, index: usize, manner: Manner) {
+pub(crate) fn promote(model: &mut Model, index: usize, manner: Manner) {
     let replica: &Server = &model.pods[index].server;
     let primary = model.pods.iter().find(|pod| Some(&pod.server.id) == replica.me().primary.as_ref());
     if let Some(primary) =

@@ -1,9 +1,9 @@
 //! From any state that faults and interruptions produce, the decisions bring a model of a cluster to rest.
 
 mod cases;
-mod commands;
-mod model;
-mod server;
+pub(crate) mod commands;
+pub(crate) mod model;
+pub(crate) mod server;
 
 use proptest::prelude::*;
 use proptest::sample::Index;

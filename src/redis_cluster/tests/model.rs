@@ -9,7 +9,7 @@ use crate::protocol::cluster::{Node, Nodes};
 use crate::redis_cluster::{Atomic, Cluster, Instance, Link, Presence, Report};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum State {
+pub(crate) enum State {
     Runs,
     /// It runs, and the operator doesn't reach it.
     Silent,
@@ -18,37 +18,37 @@ pub(super) enum State {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Pod {
-    pub(super) name: String,
-    pub(super) shard: usize,
-    pub(super) state: State,
-    pub(super) hands_over: bool,
-    pub(super) server: Server,
+pub(crate) struct Pod {
+    pub(crate) name: String,
+    pub(crate) shard: usize,
+    pub(crate) state: State,
+    pub(crate) hands_over: bool,
+    pub(crate) server: Server,
 }
 
 impl Pod {
-    pub(super) const fn runs(&self) -> bool {
+    pub(crate) const fn runs(&self) -> bool {
         !matches!(self.state, State::Down(_))
     }
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Model {
+pub(crate) struct Model {
     /// Without instances.
-    pub(super) spec: Cluster,
-    pub(super) copies: usize,
-    pub(super) atomic: Option<Atomic>,
-    pub(super) pods: Vec<Pod>,
+    pub(crate) spec: Cluster,
+    pub(crate) copies: usize,
+    pub(crate) atomic: Option<Atomic>,
+    pub(crate) pods: Vec<Pod>,
     /// The volumes of removed Pods.
-    pub(super) kept: BTreeMap<String, Server>,
+    pub(crate) kept: BTreeMap<String, Server>,
     /// The keys that must survive, each with the shard that it was last put in.
-    pub(super) required: BTreeMap<Key, usize>,
+    pub(crate) required: BTreeMap<Key, usize>,
     serial: u16,
     clock: u64,
 }
 
 impl Model {
-    pub(super) fn new(shards: usize, copies: usize, has_volumes: bool) -> Self {
+    pub(crate) fn new(shards: usize, copies: usize, has_volumes: bool) -> Self {
         let spec = Cluster { has_volumes, may_move: true, may_create: true, ..Cluster::default() };
         let mut model = Self { spec, copies, ..Self::default() };
         model.resize(shards);
@@ -60,12 +60,12 @@ impl Model {
         self.serial
     }
 
-    pub(super) fn new_server(&mut self, name: &str) -> Server {
+    pub(crate) fn new_server(&mut self, name: &str) -> Server {
         let serial = self.next();
         Server::new(name, serial, serial)
     }
 
-    pub(super) fn resize(&mut self, shards: usize) {
+    pub(crate) fn resize(&mut self, shards: usize) {
         self.spec.shards = shards;
         for shard in self.pods.len() / self.copies..shards {
             for copy in 0..self.copies {
@@ -77,13 +77,13 @@ impl Model {
         }
     }
 
-    pub(super) fn remove_last_shard(&mut self) {
+    pub(crate) fn remove_last_shard(&mut self) {
         for pod in self.pods.split_off(self.pods.len() - self.copies) {
             self.kept.extend(self.spec.has_volumes.then_some((pod.name, pod.server)));
         }
     }
 
-    pub(super) fn stop(&mut self, pod: usize, seconds: u64) {
+    pub(crate) fn stop(&mut self, pod: usize, seconds: u64) {
         self.pods[pod].state = State::Down(seconds);
         if !self.spec.has_volumes {
             self.destroy(pod);
@@ -92,7 +92,7 @@ impl Model {
     }
 
     /// Starts a Pod that is down, at a new address.
-    pub(super) fn start(&mut self, pod: usize) {
+    pub(crate) fn start(&mut self, pod: usize) {
         let address = self.next();
         let Pod { state, server, .. } = &mut self.pods[pod];
         if matches!(state, State::Down(_)) {
@@ -102,7 +102,7 @@ impl Model {
     }
 
     /// Gives a Pod a new server.
-    pub(super) fn destroy(&mut self, pod: usize) {
+    pub(crate) fn destroy(&mut self, pod: usize) {
         self.pods[pod].server = self.new_server(&self.pods[pod].name.clone());
         let pods = &self.pods;
         self.required
@@ -111,13 +111,13 @@ impl Model {
     }
 
     /// The running Pod that an entry leads to.
-    pub(super) fn reach(&self, node: &Node) -> Option<usize> {
+    pub(crate) fn reach(&self, node: &Node) -> Option<usize> {
         let is_there = |pod: &Pod| pod.server.id == node.id && pod.server.me().bus_port == node.bus_port;
         self.pods.iter().position(|pod| pod.runs() && is_there(pod))
     }
 
     /// A PING and its PONG, with gossip about the nodes that each side reaches.
-    pub(super) fn ping(&mut self, from: usize, to: usize) {
+    pub(crate) fn ping(&mut self, from: usize, to: usize) {
         let entry = self.pods[from].server.view.get(&self.pods[to].server.id);
         if from == to || !self.pods[from].runs() || entry.and_then(|node| self.reach(node)).is_none() {
             return;
@@ -134,16 +134,16 @@ impl Model {
         }
     }
 
-    pub(super) fn broadcast(&mut self, from: usize) {
+    pub(crate) fn broadcast(&mut self, from: usize) {
         (0..self.pods.len()).for_each(|to| self.ping(from, to));
     }
 
-    pub(super) fn gossip(&mut self) {
+    pub(crate) fn gossip(&mut self) {
         (0..self.pods.len()).for_each(|from| self.broadcast(from));
         self.replicate();
     }
 
-    pub(super) fn replicate(&mut self) {
+    pub(crate) fn replicate(&mut self) {
         self.clock += 1;
         for pod in self.pods.iter_mut().filter(|pod| pod.runs() && pod.server.me().is_primary) {
             pod.server.offset = self.clock;
@@ -166,7 +166,7 @@ impl Model {
     }
 
     /// A client writes a new key, if the slot has one owner that all running servers agree on.
-    pub(super) fn write(&mut self, slot: u16) {
+    pub(crate) fn write(&mut self, slot: u16) {
         let mut opinions = self.pods.iter().filter(|pod| pod.runs()).map(|pod| pod.server.owner(slot));
         let Some(id) = opinions.next().flatten().filter(|id| opinions.all(|other| other == Some(id))) else {
             return;
@@ -179,7 +179,7 @@ impl Model {
         }
     }
 
-    pub(super) fn put(&mut self, pod: usize, key: Key) {
+    pub(crate) fn put(&mut self, pod: usize, key: Key) {
         self.pods[pod].server.keys.insert(key);
         self.required.entry(key).and_modify(|home| *home = self.pods[pod].shard);
     }
@@ -209,7 +209,7 @@ impl Model {
         report
     }
 
-    pub(super) fn observe(&self) -> Cluster {
+    pub(crate) fn observe(&self) -> Cluster {
         let instance = |pod: &Pod| Instance {
             name: pod.name.clone(),
             shard: pod.shard,

@@ -5,26 +5,26 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::protocol::cluster::{Node, Slots};
 
 /// A slot and a number.
-pub(super) type Key = (u16, usize);
+pub(crate) type Key = (u16, usize);
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Server {
-    pub(super) id: String,
+pub(crate) struct Server {
+    pub(crate) id: String,
     /// By id, with itself. The port of the bus stands for the address.
-    pub(super) view: BTreeMap<String, Node>,
-    pub(super) current_epoch: u64,
+    pub(crate) view: BTreeMap<String, Node>,
+    pub(crate) current_epoch: u64,
     /// Slots that their owner in this view no longer claims. Any epoch wins them.
-    pub(super) disclaimed: Slots,
-    pub(super) keys: BTreeSet<Key>,
-    pub(super) offset: u64,
+    pub(crate) disclaimed: Slots,
+    pub(crate) keys: BTreeSet<Key>,
+    pub(crate) offset: u64,
     /// Replicas: the address that replication uses.
-    pub(super) dials: u16,
-    pub(super) is_linked: bool,
-    pub(super) was_linked: bool,
+    pub(crate) dials: u16,
+    pub(crate) is_linked: bool,
+    pub(crate) was_linked: bool,
 }
 
 impl Server {
-    pub(super) fn new(name: &str, serial: u16, address: u16) -> Self {
+    pub(crate) fn new(name: &str, serial: u16, address: u16) -> Self {
         // The order of ids settles collisions of epochs, so it isn't that of their creation.
         let id = format!("{:08x}", u32::from(serial).wrapping_mul(2_654_435_761));
         let hostname = Some(format!("{name}.pods"));
@@ -32,19 +32,19 @@ impl Server {
         Self { view: [(id.clone(), me)].into(), id, ..Self::default() }
     }
 
-    pub(super) fn me(&self) -> &Node {
+    pub(crate) fn me(&self) -> &Node {
         &self.view[&self.id]
     }
 
-    pub(super) fn me_mut(&mut self) -> &mut Node {
+    pub(crate) fn me_mut(&mut self) -> &mut Node {
         self.view.get_mut(&self.id).unwrap()
     }
 
-    pub(super) fn owner(&self, slot: u16) -> Option<&str> {
+    pub(crate) fn owner(&self, slot: u16) -> Option<&str> {
         self.view.values().find(|node| node.slots.contains(slot)).map(|node| node.id.as_str())
     }
 
-    pub(super) fn assign(&mut self, slots: &Slots, owner: &str) {
+    pub(crate) fn assign(&mut self, slots: &Slots, owner: &str) {
         self.disclaimed = self.disclaimed.difference(slots);
         for node in self.view.values_mut() {
             node.slots =
@@ -52,7 +52,7 @@ impl Server {
         }
     }
 
-    pub(super) fn bump(&mut self) {
+    pub(crate) fn bump(&mut self) {
         let highest = self.view.values().map(|node| node.epoch).fold(self.current_epoch, u64::max);
         if self.me().epoch == 0 || self.me().epoch != highest {
             self.current_epoch += 1;
@@ -60,14 +60,14 @@ impl Server {
         }
     }
 
-    pub(super) fn follow(&mut self, id: &str) {
+    pub(crate) fn follow(&mut self, id: &str) {
         (self.dials, self.is_linked) = (self.view[id].bus_port, false);
         let me = self.me_mut();
         (me.is_primary, me.primary) = (false, Some(id.to_owned()));
         (me.importing, me.migrating) = (BTreeMap::new(), BTreeMap::new());
     }
 
-    pub(super) fn promote(&mut self) {
+    pub(crate) fn promote(&mut self) {
         let primary = self.me_mut().primary.take().unwrap();
         self.me_mut().is_primary = true;
         self.assign(&self.view[&primary].slots.clone(), &self.id.clone());
@@ -77,13 +77,13 @@ impl Server {
     }
 
     /// Adds a node, of which it knows only the address.
-    pub(super) fn learn(&mut self, node: &Node) {
+    pub(crate) fn learn(&mut self, node: &Node) {
         let (id, bus_port, is_primary) = (node.id.clone(), node.bus_port, node.is_primary);
         self.view.entry(id.clone()).or_insert(Node { id, bus_port, is_primary, ..Node::default() });
     }
 
     /// A PING or PONG. Only a direct contact corrects an address, and none corrects that of the replication.
-    pub(super) fn hear(&mut self, sender: &Self) {
+    pub(crate) fn hear(&mut self, sender: &Self) {
         let theirs = sender.me();
         let primary = theirs.primary.clone().filter(|id| self.view.contains_key(id));
         let Some(entry) = self.view.get_mut(&sender.id) else { return };

@@ -10,6 +10,7 @@ mod hazards;
 mod node;
 mod problems;
 mod server;
+mod shards;
 mod sources;
 
 use proptest::prelude::*;
