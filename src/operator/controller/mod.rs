@@ -5,8 +5,10 @@
 
 mod admin;
 mod backups;
+mod cluster;
 mod copies;
 mod events;
+mod exported;
 mod leader;
 mod read;
 mod reconcile;
