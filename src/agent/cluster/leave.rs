@@ -155,11 +155,18 @@ async fn prospect<'a>(
             "most primaries are unreachable, so no replica can be elected".to_owned(),
         ));
     }
-    // On a connection without TLS, such as the socket, newer servers list the port 0 for nodes that have only TLS.
+    // CLUSTER NODES may list a port for clients outside, or 0 for a node that has only TLS. INFO has the real ports.
     let own_port = number(&own_info, "tcp_port").unwrap_or_default();
+    let port_of = |node: &Node| {
+        let listed = attached.iter().find(|replica| replica.port == node.port);
+        listed
+            .or_else(|| attached.iter().find(|replica| replica.host == node.ip))
+            .map_or(own_port, |replica| replica.port)
+    };
     let client = &*client;
+    let asked = replicas.map(|node| (node, port_of(node)));
     let answers =
-        join_all(replicas.map(|node| async move { (node, ask_replica(client, node, own_port).await) }));
+        join_all(asked.map(|(node, port)| async move { (node, ask_replica(client, node, port).await) }));
     let mut is_synchronizing = attached.iter().any(|replica| !replica.online);
     let (mut linked, mut why) = (Vec::new(), "no replica is linked".to_owned());
     for (node, answer) in answers.await {
@@ -185,9 +192,9 @@ enum State {
     Unlinked,
 }
 
-async fn ask_replica(own: &Client, node: &Node, own_port: u16) -> Result<State, Error> {
+async fn ask_replica(own: &Client, node: &Node, port: u16) -> Result<State, Error> {
     let ip = node.ip.parse().map_err(|_| Error::Refused("its address is unknown".to_owned()))?;
-    let mut client = client_at(own, SocketAddr::new(ip, if node.port == 0 { own_port } else { node.port }));
+    let mut client = client_at(own, SocketAddr::new(ip, port));
     let info = text(&mut client, &["INFO"]).await?;
     let info = Info::parse(&info).unwrap_or_default();
     if info.loading || info.synchronizes {

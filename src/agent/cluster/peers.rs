@@ -130,8 +130,11 @@ impl Peers {
             }
         }
         let missing = self.others.iter().filter(|node| survey.address_of(&node.id).is_none());
-        let known = missing.flat_map(|node| survey.views.iter().filter_map(|view| view.get(&node.id)));
-        let addresses = known.filter_map(|node| Some(self.at(node.ip.parse().ok()?, node))).collect();
+        // The port in a reply may be one for clients outside.
+        let known = missing.flat_map(|node| {
+            survey.views.iter().filter_map(|view| Some(self.at(view.get(&node.id)?.ip.parse().ok()?, node)))
+        });
+        let addresses = known.collect();
         self.identify(addresses, &mut survey).await;
         survey
     }

@@ -213,6 +213,13 @@ fn a_primary_with_tls_leaves_without_losing_a_write_and_gives_up_without_a_runni
     let output = pods.tool(0, &["leave"]).output().unwrap();
     assert!(String::from_utf8_lossy(&output.stdout).contains("is not a primary"), "{output:?}");
 
+    // Valkey 9 can list another port for clients.
+    if pods.ask(5, &["CONFIG", "SET", "cluster-announce-client-port", "1"]) == "OK" {
+        eventually("the primary lists that port", || pods.ask(2, &["CLUSTER", "NODES"]).contains(":1@"));
+        let output = pods.tool(2, &["leave", "--within", "280"]).output().unwrap();
+        assert!(output.status.success() && pods.is_primary(5), "{output:?}");
+    }
+
     pods.kill(4);
     let mut leave = Process::spawn("leave", pods.tool(1, &["leave", "--within", "86400"]), &pods.data(4));
     assert_eq!(leave.wait().code(), Some(1));
