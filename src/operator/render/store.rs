@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::directives;
 use crate::config::grammar::split_words;
-use crate::operator::types::{Destination, PLAIN_PORT, RedisGroup};
+use crate::operator::types::{Destination, RedisGroup};
 
 /// The key of a Secret with a private age key.
 pub(in crate::operator) const PRIVATE_KEY: &str = "identity";
@@ -82,7 +82,7 @@ impl Task {
     /// Finds the instances of a group through the fleet, or those of a Redis Cluster through its Service, and logs in to them.
     pub(super) fn use_instances(&mut self, group: &RedisGroup, user: &str, password_file: &str) {
         if group.is_cluster() {
-            self.option("node", format!("{}:{PLAIN_PORT}", group.name()));
+            self.option("node", format!("{}:{}", group.name(), group.spec.port()));
         } else {
             self.option("at", "vedette:26379");
         }

@@ -60,6 +60,8 @@ impl Site {
         command
             .args(["--cluster", "check", &format!("{address}:{port}")])
             .env("REDISCLI_AUTH", self.password(group));
+        // On a terminal of some kinds it prints colours.
+        command.env_remove("TERM");
         let output = self.client().run(|| command.output().unwrap());
         let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         let nodes = text.lines().filter(|line| line.starts_with("M: ") || line.starts_with("S: ")).count();

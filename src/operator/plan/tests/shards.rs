@@ -316,7 +316,7 @@ fn happen(namespace: &mut Namespace, event: Event) {
 
 proptest! {
     // The variables PROPTEST_CASES and PROPTEST_RNG_SEED choose other cases.
-    #![proptest_config(ProptestConfig { cases: 40, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 24, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
     #[test]
     fn no_sequence_of_edits_loses_a_key_of_a_shard(

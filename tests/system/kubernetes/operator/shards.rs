@@ -40,7 +40,7 @@ fn ask(site: &Site, pod: &str, words: &[&str]) -> String {
 fn a_cluster_in_memory_loses_no_write_while_it_changes() {
     let site = Site::new(12);
     site.operator.kill_after_each_write();
-    site.apply("cache", json!({"shards": 3, "replicas": 2, "image": "valkey"})).unwrap();
+    site.apply("cache", json!({"shards": 3, "replicas": 2})).unwrap();
     site.wait_until_sound("cache");
     assert_eq!(site.names("apps/v1", "StatefulSet"), ["cache-0", "cache-1", "cache-2"], "it needs no fleet");
     assert_eq!(site.status("cache")["ready"], "6/6");
@@ -136,7 +136,7 @@ fn a_cluster_with_volumes_and_tls_comes_back_at_new_addresses_and_is_restored() 
     certificate(&site, "certificate");
     let spec = json!({
         "shards": 3, "replicas": 2, "storage": {"size": "1Gi"}, "tls": {"secretName": "certificate"},
-        "backup": {"destination": {"claimName": "store"}},
+        "image": "valkey", "backup": {"destination": {"claimName": "store"}},
     });
     site.apply("cache", spec).unwrap();
     site.wait_until_sound("cache");
@@ -158,7 +158,8 @@ fn a_cluster_with_volumes_and_tls_comes_back_at_new_addresses_and_is_restored() 
     let backup = back_up(&site, "whole", "cache");
     assert_eq!(backup["phase"], "Complete", "{backup}");
     a_stopped_cluster_starts_with_fewer_replicas(&site, &written);
-    site.apply("copy", json!({"shards": 4, "replicas": 1, "source": {"backup": "whole"}})).unwrap();
+    site.apply("copy", json!({"shards": 4, "replicas": 1, "image": "valkey", "source": {"backup": "whole"}}))
+        .unwrap();
     site.wait_until_sound("copy");
     expect_even_slots(&site, "copy", 4);
     assert_eq!(site.keys("copy"), site.keys("cache"));
