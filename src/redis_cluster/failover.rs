@@ -167,8 +167,8 @@ pub(super) fn promote_older_copy(world: &World, owners: &Owners, replica: &Membe
     }
 }
 
-/// Replaces one primary that hands over. Returns whether it does.
-pub(super) fn hand_over(world: &World, owners: &Owners, heads: &Heads, plan: &mut Plan) -> bool {
+/// Replaces one primary that hands over.
+pub(super) fn hand_over(world: &World, owners: &Owners, heads: &Heads, plan: &mut Plan) {
     let primaries = || (0..world.shards).filter_map(|shard| heads::member(world, heads, shard));
     for primary in primaries().filter(|primary| primary.instance.hands_over) {
         let fits = |replica: &&Member| {
@@ -196,10 +196,8 @@ pub(super) fn hand_over(world: &World, owners: &Owners, heads: &Heads, plan: &mu
                 plan.wait("HandingOver", subject);
                 // Redis holds no election for a primary without slots, which has no writes to lose.
                 let manner = if has_slots { Manner::Planned } else { Manner::Takeover };
-                plan.commands.push(replica.command(Action::Promote(manner)));
-                return true;
+                return plan.commands.push(replica.command(Action::Promote(manner)));
             };
         plan.wait("HandingOver", format!("{subject} when {obstacle}"));
     }
-    false
 }

@@ -91,7 +91,11 @@ pub(super) fn meet(world: &World, owners: &Owners, heads: &Heads, plan: &mut Pla
 }
 
 /// All members forget a node in one decision: one that still knew it a minute later would tell the others.
-pub(super) fn forget(world: &World, plan: &mut Plan) {
+pub(super) fn forget(world: &World, owners: &Owners, plan: &mut Plan) {
+    // The gone nodes may be all that the members have in common with the owners of these slots.
+    if !owners.unknown.is_empty() {
+        return;
+    }
     let mut by_member = BTreeMap::<&str, Vec<String>>::new();
     for (id, absent) in &world.absent {
         // Forgetting a node also removes the marks of the slots that are open with it.

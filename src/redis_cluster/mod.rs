@@ -166,15 +166,16 @@ pub(crate) fn decide(cluster: &Cluster) -> Decision {
         if !is_promoting {
             replicas::attach(&world, &owners, &heads, &mut plan);
         }
-        membership::forget(&world, &mut plan);
+        membership::forget(&world, &owners, &mut plan);
         agreement::check(&world, &owners, &mut plan);
         let is_settled = plan.trouble.is_none();
-        if !is_promoting {
-            open_slots::finish(&world, &owners, &heads, &mut plan);
-        }
+        let is_busy =
+            is_promoting || open_slots::finish(&world, &owners, &heads, &mut plan) || world.is_moving();
         moves::watch(&world, &transfers, &mut plan);
-        let is_handing_over = !is_promoting && failover::hand_over(&world, &owners, &heads, &mut plan);
-        if is_settled && !is_handing_over && plan.commands.is_empty() && !world.is_moving() {
+        if !is_promoting {
+            failover::hand_over(&world, &owners, &heads, &mut plan);
+        }
+        if is_settled && !is_busy && plan.commands.is_empty() {
             moves::begin(&world, &owners, &transfers, &mut plan);
         }
         replicas::report_missing(&world, &mut plan);

@@ -10,22 +10,25 @@ use super::{Action, Command, Plan};
 /// Most slots that one decision looks at. Only other tools leave more than one open.
 const MAX_SLOTS: usize = 64;
 
-pub(super) fn finish(world: &World, owners: &Owners, heads: &Heads, plan: &mut Plan) {
+/// Returns whether a slot is open.
+pub(super) fn finish(world: &World, owners: &Owners, heads: &Heads, plan: &mut Plan) -> bool {
     let marked = world.members.iter().flat_map(Member::open_slots).map(|(slot, _)| slot);
     let strays = (0..world.shards).filter_map(|shard| heads::member(world, heads, shard));
     let slots: BTreeSet<u16> = marked.chain(strays.flat_map(|head| head.report.strays.iter())).collect();
-    for slot in slots.into_iter().take(MAX_SLOTS) {
+    for slot in slots.iter().copied().take(MAX_SLOTS) {
         match step(world, owners, heads, slot) {
             Ok((command, message)) => {
                 plan.wait("Resharding", message);
                 // One at a time: a move changes slots and epochs.
-                return plan.commands.push(command);
+                plan.commands.push(command);
+                break;
             }
             Err(reason) => {
                 plan.wait("Resharding", format!("The move of slot {slot} is unfinished: {reason}"));
             }
         }
     }
+    !slots.is_empty()
 }
 
 /// The next command for an open slot with its description, or why there is none.

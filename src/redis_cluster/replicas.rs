@@ -112,8 +112,8 @@ pub(super) fn report_missing(world: &World, plan: &mut Plan) {
         ("InstanceDown", "No server runs in", names(|presence| matches!(presence, Presence::Down(_)))),
         ("InstanceSilent", "No report from", names(|presence| matches!(presence, Presence::Silent))),
         (
-            "DuplicateNode",
-            "One node id answers for",
+            "OtherServer",
+            "A server with the name or the node id of another Pod answers at the address of",
             names(|presence| matches!(presence, Presence::Answers(_))),
         ),
     ];

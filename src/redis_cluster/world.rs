@@ -29,6 +29,12 @@ impl<'a> Member<'a> {
         Some(Self { instance, name: &instance.name, id: &me.id, shard: instance.shard, report, me, view })
     }
 
+    /// Whether the server announces the name of another Pod, which has got the instance's address.
+    fn is_other_pod(&self, names: &BTreeSet<&str>) -> bool {
+        host_names(self.me)
+            .any(|(label, domain)| label != self.name && (names.contains(label) || domain.ends_with(".svc")))
+    }
+
     pub(super) fn peer(&self) -> Peer {
         let Instance { name, ip, port, bus_port, .. } = self.instance;
         Peer { name: name.clone(), id: self.id.to_owned(), ip: ip.clone(), port: *port, bus_port: *bus_port }
@@ -144,6 +150,8 @@ pub(super) struct World<'a> {
 impl<'a> World<'a> {
     pub(super) fn new(cluster: &'a Cluster) -> Self {
         let mut answering: Vec<Member> = cluster.instances.iter().filter_map(Member::new).collect();
+        let names: BTreeSet<&str> = cluster.instances.iter().map(|one| one.name.as_str()).collect();
+        answering.retain(|member| !member.is_other_pod(&names));
         // Two instances with one id are one server at a reused address, or copies of a volume. Neither is used.
         let mut counts = BTreeMap::<&str, usize>::new();
         answering.iter().for_each(|member| *counts.entry(member.id).or_default() += 1);

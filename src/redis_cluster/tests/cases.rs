@@ -97,6 +97,12 @@ fn an_instance_of_another_cluster_gets_no_command() {
     ours.pods[1] = theirs.pods[1].clone();
     let decision = decide(&ours.observe());
     assert!(decision.commands.is_empty() && decision.trouble.unwrap().reason == "ForeignInstance");
+
+    // An empty server of another Pod, at a reused address.
+    ours.pods[1].server = ours.new_server("other");
+    ours.pods[1].server.me_mut().hostname = Some("other-0-0.other-pods.shop.svc".to_owned());
+    let decision = decide(&ours.observe());
+    assert!(decision.commands.is_empty() && decision.trouble.unwrap().reason == "OtherServer");
 }
 
 #[test]
