@@ -114,7 +114,9 @@ pub(super) fn give(heir: &Member, slots: &Slots, owners: &Owners, loss: Option<S
         return;
     }
     // The epoch comes first: with a lower one, gossip would take the slots away again.
-    plan.commands.push(heir.command(Action::BumpEpoch));
+    if heir.me.epoch == 0 || heir.me.epoch < owners.epoch {
+        plan.commands.push(heir.command(Action::BumpEpoch));
+    }
     let slots = slots.difference(&heir.me.slots);
     if !slots.is_empty() {
         let known = heir.view.values().fold(Slots::default(), |known, node| known.union(&node.slots));

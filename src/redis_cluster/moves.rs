@@ -23,7 +23,7 @@ pub(super) fn watch(world: &World, transfers: &[Transfer], plan: &mut Plan) {
         for migration in member.report.migrations.iter().filter(|migration| migration.is_active()) {
             let (source, target) = (migration.source.as_str(), migration.target.as_str());
             let Progress::Retries(failures) = migration.progress else {
-                running.get_or_insert((source, target));
+                running.get_or_insert(migration);
                 continue;
             };
             fail(world, migration, &migration.error, failures, plan);
@@ -35,8 +35,13 @@ pub(super) fn watch(world: &World, transfers: &[Transfer], plan: &mut Plan) {
             }
         }
     }
-    if let Some((source, target)) = running {
-        plan.wait("Resharding", progress(&world.describe(source), &world.describe(target), transfers));
+    if let Some(Migration { source, target, error, .. }) = running {
+        let earlier =
+            if error.is_empty() { String::new() } else { format!(". The last attempt failed: {error}") };
+        plan.wait(
+            "Resharding",
+            progress(&world.describe(source), &world.describe(target), transfers) + &earlier,
+        );
     }
 }
 

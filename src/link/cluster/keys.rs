@@ -128,10 +128,16 @@ impl Mover<'_> {
     async fn move_slot(&mut self, slot: &str) -> Result<bool, String> {
         let (source, target) = (self.source.peer, self.target.peer);
         self.target.set_slot(slot, "IMPORTING", source).await?;
-        self.source.set_slot(slot, "MIGRATING", target).await?;
-        // From here on the source creates no key in this slot, in any database.
-        let keyspace = self.source.ask(&["INFO", "keyspace"]).await?;
-        let lines = fields(keyspace.text().unwrap_or_default().as_bytes());
+        // After SETSLOT the source creates no key in this slot, in any database.
+        let open = ["CLUSTER", "SETSLOT", slot, "MIGRATING", &target.id];
+        self.source.wire.queue(&open.map(str::as_bytes));
+        self.source.wire.queue(&[b"INFO", b"keyspace"]);
+        let replies = self.source.exchange(&open.join(" "), 2, LIMIT).await?;
+        if let Some(Reply::Error(text)) = replies.iter().find(|reply| matches!(reply, Reply::Error(_))) {
+            return Err(format!("{}: {}: {text}", source.name, open.join(" ")));
+        }
+        let keyspace = replies[1].text().ok_or_else(|| format!("{}: no reply to INFO", source.name))?;
+        let lines = fields(keyspace.as_bytes());
         let databases: Vec<&str> = lines.filter_map(|(name, _)| name.strip_prefix("db")).collect();
         for database in databases {
             if self.database != database {
@@ -182,6 +188,8 @@ impl Mover<'_> {
         let what = format!("MIGRATE of {count} keys with {bytes} bytes in slot {slot} to {}", target.name);
         self.source.send(&what, &words, limit + LIMIT).await?;
         self.keys += count;
+        // The source would refuse to give up a slot with keys, but only after the target has claimed it. So only an
+        // empty list ends the move.
         Ok(true)
     }
 }
