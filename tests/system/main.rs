@@ -19,3 +19,4 @@ mod guides;
 mod kubernetes;
 mod real;
 mod recovery;
+mod redis_cluster;
