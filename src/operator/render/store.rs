@@ -79,9 +79,13 @@ impl Task {
         }
     }
 
-    /// Finds the instances of a group through the fleet, and logs in to them.
+    /// Finds the instances of a group through the fleet, or those of a Redis Cluster through its Service, and logs in to them.
     pub(super) fn use_instances(&mut self, group: &RedisGroup, user: &str, password_file: &str) {
-        self.option("at", "vedette:26379");
+        if group.is_cluster() {
+            self.option("node", format!("{}:{}", group.name(), group.spec.port()));
+        } else {
+            self.option("at", "vedette:26379");
+        }
         self.option("node-user", user);
         self.option("node-pass-file", password_file);
         let Some(secret) = group.tls_secret().filter(|_| group.spec.is_encrypted()) else { return };
