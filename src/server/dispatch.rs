@@ -48,7 +48,8 @@ pub(super) fn execute(server: &Rc<Inner>, client: &Rc<Client>, args: Vec<Bytes>)
         return done(server, client, &error);
     }
     if server.config.general.outside_read_only && server.is_outside(client) && !is_query(spec) {
-        let text = format!("NOPERM '{}' is not allowed at this port, which only answers queries", spec.full_name);
+        let text =
+            format!("NOPERM '{}' is not allowed at this port, which only answers queries", spec.full_name);
         return done(server, client, &Reply::error(text));
     }
     if client.protocol.get() == Protocol::Resp2
@@ -134,11 +135,21 @@ fn is_query(spec: &CommandSpec) -> bool {
     match spec.names() {
         ("sentinel", name) => matches!(
             name,
-            "get-master-addr-by-name" | "get-primary-addr-by-name" | "master" | "primary" | "masters" | "primaries"
-                | "replicas" | "slaves" | "sentinels" | "myid"
+            "get-master-addr-by-name"
+                | "get-primary-addr-by-name"
+                | "master"
+                | "primary"
+                | "masters"
+                | "primaries"
+                | "replicas"
+                | "slaves"
+                | "sentinels"
+                | "myid"
         ),
         ("client", name) => matches!(name, "id" | "getname" | "setname" | "setinfo"),
-        (name, _) => allowed_subscribed(spec) || matches!(name, "auth" | "hello" | "info" | "role" | "command"),
+        (name, _) => {
+            allowed_subscribed(spec) || matches!(name, "auth" | "hello" | "info" | "role" | "command")
+        }
     }
 }
 

@@ -139,7 +139,8 @@ fn a_read_only_port_for_outside_clients_answers_only_queries() {
     let (mut general, port) = (general(), free_port());
     let inside = free_port();
     (general.port, general.outside_read_only) = (inside, true);
-    let _server = Running::of(ServerConfig { outside_port: Some(port), ..config(general, Identity::Redis70) });
+    let _server =
+        Running::of(ServerConfig { outside_port: Some(port), ..config(general, Identity::Redis70) });
     let mut outside = super::running::Client::connect(port);
     outside.expect_reply("CLIENT SETNAME shop", "+OK\n");
     outside.expect_reply("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", "*-1\n");

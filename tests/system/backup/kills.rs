@@ -8,7 +8,7 @@ use super::cluster::{filled_cluster, own_slots, serve};
 use super::data::{add_noise, assert_equal, content, filled};
 use super::site::{Ended, NAME, Site, VEDETTE, address, take};
 use crate::support::cluster::Cluster;
-use crate::support::node::server_of_this_test;
+use crate::support::node::{NodeSpec, server_of_this_test};
 use crate::support::store_proxy::{Fault, StoreProxy};
 use crate::support::stores::S3;
 use crate::support::{Node, poll};
@@ -181,25 +181,23 @@ fn at_each_change_of_the_folder_of_a_restore() {
 
 /// The data of a shard must never be left without its slots, nor the slots without the data.
 #[test]
-fn at_each_rename_and_deletion_in_the_folder_of_a_shard() {
+fn at_each_change_of_the_folder_of_a_shard() {
     let (site, program) = (Site::new(), server_of_this_test());
     let cluster = filled_cluster(program, 2, 1);
     site.take(&cluster.nodes[0], "");
     let line = format!("restore {NAME} --into data --skip-if-data --shard 1 --shards 2");
-    let kills = [CHANGES[1], CHANGES[3]].map(|calls| {
-        each_point(|count| {
-            let is_killed = kill_at_call(&site, &line, calls, count);
-            site.run(&line).ok();
-            let mut new = Cluster::unformed(&Default::default(), 0);
-            serve(&mut new, &site, "data", program, ["appendonly yes", "appendonly no"][count % 2]);
-            assert_eq!(own_slots(&new, 0), "8192-16383", "{calls} {count}");
-            assert_eq!(new.ok(0, &["DEBUG", "DIGEST"]), cluster.ok(1, &["DEBUG", "DIGEST"]));
-            drop(new);
-            fs::remove_dir_all(site.path("data")).unwrap();
-            is_killed
-        })
+    let kills = each_point(|count| {
+        let is_killed = kill_after_change(&site, &line, count);
+        site.run(&line).ok();
+        let mut new = Cluster::unformed(&NodeSpec::default(), 0);
+        serve(&mut new, &site, "data", program, ["appendonly yes", "appendonly no"][count % 2]);
+        assert_eq!(own_slots(&new, 0), "8192-16383", "{count}");
+        assert_eq!(new.ok(0, &["DEBUG", "DIGEST"]), cluster.ok(1, &["DEBUG", "DIGEST"]));
+        drop(new);
+        fs::remove_dir_all(site.path("data")).unwrap();
+        is_killed
     });
-    assert!(kills[0] >= 3, "{kills:?}");
+    assert!(kills >= 5, "{kills}");
 
     // A node that saves no data keeps its id.
     site.shell("mkdir data; echo precious >data/nodes.conf").ok();
