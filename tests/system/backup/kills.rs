@@ -8,7 +8,7 @@ use super::cluster::{filled_cluster, own_slots, serve};
 use super::data::{add_noise, assert_equal, content, filled};
 use super::site::{Ended, NAME, Site, VEDETTE, address, take};
 use crate::support::cluster::Cluster;
-use crate::support::node::server_of_this_test;
+use crate::support::node::{NodeSpec, server_of_this_test};
 use crate::support::store_proxy::{Fault, StoreProxy};
 use crate::support::stores::S3;
 use crate::support::{Node, poll};
@@ -189,7 +189,7 @@ fn at_each_change_of_the_folder_of_a_shard() {
     let kills = each_point(|count| {
         let is_killed = kill_after_change(&site, &line, count);
         site.run(&line).ok();
-        let mut new = Cluster::unformed(&Default::default(), 0);
+        let mut new = Cluster::unformed(&NodeSpec::default(), 0);
         serve(&mut new, &site, "data", program, ["appendonly yes", "appendonly no"][count % 2]);
         assert_eq!(own_slots(&new, 0), "8192-16383", "{count}");
         assert_eq!(new.ok(0, &["DEBUG", "DIGEST"]), cluster.ok(1, &["DEBUG", "DIGEST"]));
@@ -197,7 +197,7 @@ fn at_each_change_of_the_folder_of_a_shard() {
         fs::remove_dir_all(site.path("data")).unwrap();
         is_killed
     });
-    assert!(kills >= 3, "{kills}");
+    assert!(kills >= 5, "{kills}");
 
     // A node that saves no data keeps its id.
     site.shell("mkdir data; echo precious >data/nodes.conf").ok();
