@@ -166,10 +166,19 @@ impl Site {
 
     #[track_caller]
     pub(super) fn drive(&mut self, what: &str, most: usize, is_done: impl Fn(&Round) -> bool) -> Round {
-        poll(what, || {
-            let round = self.round(most);
-            if is_done(&round) { Ok(round) } else { Err(Box::new(round)) }
-        })
+        // Thousands of slots take minutes on a busy machine, so the time limit begins anew when some have moved.
+        let mut shards = Vec::new();
+        for _ in 0..2000 {
+            let round = poll(what, || {
+                let round = self.round(most);
+                if is_done(&round) || round.shards != shards { Ok(round) } else { Err(Box::new(round)) }
+            });
+            if is_done(&round) {
+                return round;
+            }
+            shards = round.shards;
+        }
+        panic!("the shards keep changing while waiting for: {what}")
     }
 
     /// Drives the cluster until it is at rest, and checks it.
