@@ -1,6 +1,6 @@
 //! What an instance is to do.
 
-use super::report::Atomic;
+use super::report::Dialect;
 use crate::protocol::cluster::Slots;
 
 /// An instance that has just answered.
@@ -53,7 +53,7 @@ pub(crate) enum Action {
     Migrate {
         target: Peer,
         slots: Slots,
-        kind: Atomic,
+        kind: Dialect,
         /// Waits a few seconds for its end.
         waits: bool,
     },

@@ -26,7 +26,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 pub(crate) use self::command::{Action, Command, Manner, Peer};
-pub(crate) use self::report::{Atomic, Link, Memory, Migration, Progress, Report};
+pub(crate) use self::report::{Dialect, Link, Memory, Migration, Progress, Report};
 use self::world::World;
 use crate::protocol::cluster::Slots;
 

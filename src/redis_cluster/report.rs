@@ -22,7 +22,7 @@ pub(crate) struct Report {
     pub(crate) previous_history: String,
     pub(crate) memory: Memory,
     /// `None`: it moves slots only key by key.
-    pub(crate) atomic: Option<Atomic>,
+    pub(crate) atomic: Option<Dialect>,
     /// Primaries: the atomic migrations that it remembers, the newest first.
     pub(crate) migrations: Vec<Migration>,
     /// Primaries: slots in which it has keys, and which it doesn't own. Redis doesn't replicate that a slot is open,
@@ -71,7 +71,7 @@ pub(crate) struct Memory {
 
 /// The commands for atomic slot migration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Atomic {
+pub(crate) enum Dialect {
     /// Redis 8.4: CLUSTER MIGRATION IMPORT, sent to the target.
     Redis,
     /// Valkey 9: CLUSTER MIGRATESLOTS, sent to the source.

@@ -9,20 +9,20 @@ use super::{Clients, POLL, ask, client, identify, keys, with_ranges};
 use crate::link::client::{Client, Error};
 use crate::protocol::cluster::Slots;
 use crate::protocol::resp::Reply;
-use crate::redis_cluster::{Atomic, Migration, Peer, Progress};
+use crate::redis_cluster::{Dialect, Migration, Peer, Progress};
 use crate::types::text::cut;
 
 /// Most bytes of a server's reason for a failure.
 const MAX_WORDS: usize = 300;
 
 /// The migrations that a primary remembers, the newest first. `now` is the time of its own clock.
-pub(super) async fn list(client: &mut Client, kind: Atomic, now: Duration) -> Result<Vec<Migration>, Error> {
+pub(super) async fn list(client: &mut Client, kind: Dialect, now: Duration) -> Result<Vec<Migration>, Error> {
     match kind {
-        Atomic::Valkey => {
+        Dialect::Valkey => {
             let reply = ask(client, &["CLUSTER", "GETSLOTMIGRATIONS"]).await?;
             Ok(reply.elements().unwrap_or_default().iter().map(|job| of_valkey(job, now)).collect())
         }
-        Atomic::Redis => {
+        Dialect::Redis => {
             let reply = ask(client, &["CLUSTER", "MIGRATION", "STATUS", "ALL"]).await?;
             // A failed task may be active or archived. The active ones are listed first.
             let state = ask(client, &["CLUSTER", "INFO"]).await?;
@@ -78,13 +78,13 @@ pub(super) async fn migrate(
     clients: &mut Clients,
     [source, target]: [&Peer; 2],
     slots: &Slots,
-    kind: Atomic,
+    kind: Dialect,
     waits: bool,
 ) -> Result<String, String> {
     identify(clients, target).await?;
     let (leader, before, after): (_, &[&str], &[&str]) = match kind {
-        Atomic::Redis => (target, &["MIGRATION", "IMPORT"], &[]),
-        Atomic::Valkey => (source, &["MIGRATESLOTS", "SLOTSRANGE"], &["NODE", &target.id]),
+        Dialect::Redis => (target, &["MIGRATION", "IMPORT"], &[]),
+        Dialect::Valkey => (source, &["MIGRATESLOTS", "SLOTSRANGE"], &["NODE", &target.id]),
     };
     match with_ranges(clients, leader, before, slots, after).await {
         // Valkey refuses if a loaded module doesn't declare that it supports atomic migration.

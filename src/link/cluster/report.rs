@@ -8,7 +8,7 @@ use crate::link::client::{Client, Error};
 use crate::protocol::cluster::{Nodes, Slots};
 use crate::protocol::info::{Info, fields};
 use crate::protocol::resp::Reply;
-use crate::redis_cluster::{Atomic, Link, Memory, Report};
+use crate::redis_cluster::{Dialect, Link, Memory, Report};
 
 /// For more slots than this, a second connection with a pipeline is faster than single requests.
 const FEW_SLOTS: usize = 16;
@@ -69,10 +69,10 @@ pub(super) fn value<'r>(reply: &'r Reply, name: &str) -> Option<&'r str> {
     fields(reply.text()?.as_bytes()).find(|(key, _)| *key == name).map(|(_, value)| value)
 }
 
-fn atomic(redis: Option<(u32, u32)>, valkey: Option<&str>) -> Option<Atomic> {
+fn atomic(redis: Option<(u32, u32)>, valkey: Option<&str>) -> Option<Dialect> {
     match valkey {
-        Some(version) => (version.split('.').next()?.parse::<u32>().ok()? >= 9).then_some(Atomic::Valkey),
-        None => (redis? >= (8, 4)).then_some(Atomic::Redis),
+        Some(version) => (version.split('.').next()?.parse::<u32>().ok()? >= 9).then_some(Dialect::Valkey),
+        None => (redis? >= (8, 4)).then_some(Dialect::Redis),
     }
 }
 

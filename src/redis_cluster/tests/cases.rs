@@ -7,7 +7,7 @@ use super::model::{Model, State};
 use super::{formed, settle, turn};
 use crate::protocol::cluster::{Node, Nodes, SLOTS};
 use crate::redis_cluster::{
-    Action, Atomic, Cluster, Instance, Link, Manner, Migration, Presence, Progress, Report, decide,
+    Action, Cluster, Dialect, Instance, Link, Manner, Migration, Presence, Progress, Report, decide,
 };
 
 fn actions(cluster: &Cluster) -> Vec<(String, Action)> {
@@ -120,7 +120,7 @@ fn no_primary_hands_over_while_its_slot_is_open() {
 #[test]
 fn a_failed_migration_is_repeated_after_a_growing_wait() {
     let mut model = formed(4, 1, true);
-    (model.spec.shards, model.atomic) = (3, Some(Atomic::Valkey));
+    (model.spec.shards, model.atomic) = (3, Some(Dialect::Valkey));
     for (failures, age, waits, is_stalled) in [(1, 4, true, false), (1, 5, false, false), (3, 19, true, true)]
     {
         let mut cluster = model.observe();

@@ -11,7 +11,7 @@ use proptest::test_runner::RngSeed;
 
 use self::commands::{STAGES, carry_out};
 use self::model::{Model, State};
-use super::{Atomic, Decision, decide};
+use super::{Decision, Dialect, decide};
 use crate::protocol::cluster::{SLOTS, Slots};
 
 /// A cluster must be at rest after this many decisions without a disturbance.
@@ -150,7 +150,7 @@ proptest! {
         events in proptest::collection::vec(event(), 0..25),
     ) {
         let mut model = if starts_at_rest { formed(4, copies, has_volumes) } else { Model::new(3, copies, has_volumes) };
-        model.atomic = is_atomic.then_some(Atomic::Valkey);
+        model.atomic = is_atomic.then_some(Dialect::Valkey);
         events.iter().for_each(|event| happen(&mut model, event));
         settle(&mut model);
     }

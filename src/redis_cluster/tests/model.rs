@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::server::{Key, Server};
 use crate::protocol::cluster::{Node, Nodes};
-use crate::redis_cluster::{Atomic, Cluster, Instance, Link, Presence, Report};
+use crate::redis_cluster::{Cluster, Dialect, Instance, Link, Presence, Report};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum State {
@@ -37,7 +37,7 @@ pub(crate) struct Model {
     /// Without instances.
     pub(crate) spec: Cluster,
     pub(crate) copies: usize,
-    pub(crate) atomic: Option<Atomic>,
+    pub(crate) atomic: Option<Dialect>,
     pub(crate) pods: Vec<Pod>,
     /// The volumes of removed Pods.
     pub(crate) kept: BTreeMap<String, Server>,
