@@ -11,6 +11,7 @@ use super::fleet::{Address, Login, MOST_MEMBERS, explain};
 use super::node::Node;
 use super::{Error, Progress, Work};
 use crate::link::client::{self, Client};
+use crate::link::cluster::MIGRATION_COUNTERS;
 use crate::protocol::cluster::{self, Nodes, Slots};
 use crate::protocol::resp::Reply;
 use crate::types::text::with_port;
@@ -21,13 +22,6 @@ const POLL_PERIOD: Duration = Duration::from_millis(500);
 const PARALLEL_REQUESTS: usize = 16;
 /// The states in which an atomic migration has ended, in Redis or in Valkey.
 const ENDED: [&str; 5] = ["completed", "success", "failed", "canceled", "cancelled"];
-/// Fields that are above 0 during an atomic migration: of CLUSTER INFO in Redis, and of INFO in Valkey.
-const BUSY: [&str; 4] = [
-    "cluster_slot_migration_active_tasks",
-    "cluster_slot_migration_active_trim_running",
-    "mem_cluster_slot_import",
-    "mem_cluster_slot_export",
-];
 
 /// The primaries that have slots, by their lowest slot. Together they have each slot once.
 pub(super) struct Layout(pub(super) Vec<Owner>);
@@ -136,7 +130,7 @@ impl Owner {
         }
         let node = Node::new(&name, &ask(&mut client, &name, &["INFO"]).await?);
         let counters = Node::new(&name, &ask(&mut client, &name, &["CLUSTER", "INFO"]).await?);
-        let busy = BUSY.map(|field| node.text(field).or_else(|| counters.text(field)));
+        let busy = MIGRATION_COUNTERS.map(|field| node.text(field).or_else(|| counters.text(field)));
         let migrations = migrations(&mut client, &node, busy.iter().any(Option::is_some)).await?;
         let migrations = migrations.elements().unwrap_or_default();
         let has_ended = |one: &Reply| one.field("state").is_some_and(|state| ENDED.contains(&state));

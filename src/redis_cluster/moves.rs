@@ -28,8 +28,8 @@ pub(super) fn watch(world: &World, transfers: &[Transfer], plan: &mut Plan) {
             };
             fail(world, migration, &migration.error, failures, plan);
             let is_planned = transfers.iter().any(|one| one.source == source && one.target == Some(target));
-            let is_in_the_way =
-                [source, target].iter().any(|id| world.member(id).is_none_or(|end| end.instance.hands_over));
+            let goes = |end: &Member| end.instance.hands_over || end.instance.is_leaving;
+            let is_in_the_way = [source, target].iter().any(|id| world.member(id).is_none_or(goes));
             if !is_planned || is_in_the_way || !world.cluster.may_move {
                 plan.commands.push(member.in_any_role(Action::CancelImport));
             }

@@ -9,6 +9,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 
+use super::moving::{Moves, Verdict};
 use super::peers::client_at;
 use super::{is_majority, label, number, text, view};
 use crate::agent::block_on;
@@ -58,6 +59,8 @@ pub fn leave_cluster(args: &LeaveArgs) -> Result<String, String> {
 enum Prospect<'a> {
     Linked(&'a Node, Box<Client>),
     Synchronizing,
+    /// A replica is linked, but slots may be moving. Holds the line for the log.
+    Moving(String),
     /// Holds the reason.
     Blocked(String),
 }
@@ -70,6 +73,7 @@ async fn hand_over(
     let mut requests: BTreeMap<String, usize> = BTreeMap::new();
     let (mut next_request, mut hopeful_at) = (Instant::now(), Instant::now());
     let (mut state, mut was_primary) = (String::new(), false);
+    let mut moves = Moves::new(end);
     loop {
         let (own, nodes) = match view(client).await {
             // A server that is busy for a moment still has its slots.
@@ -83,10 +87,20 @@ async fn hand_over(
             answer => answer?,
         };
         if own.slots.is_empty() {
+            // It may be getting its first slots.
+            if own.is_primary
+                && can_elect(&nodes)
+                && let Verdict::Wait(line) = moves.check(client).await
+            {
+                hopeful_at = Instant::now();
+                note(line, &mut state, log);
+                sleep(POLL_INTERVAL).await;
+                continue;
+            }
             return Ok(Ok(match (was_primary, own.is_primary) {
-                (true, _) => Outcome::HandedOver.to_string(),
+                (true, false) => Outcome::HandedOver.to_string(),
                 (false, false) => Outcome::Replica.to_string(),
-                (false, true) => "this primary has no slots: nothing to hand over".to_owned(),
+                (_, true) => "this primary has no slots: nothing to hand over".to_owned(),
             }));
         }
         was_primary = true;
@@ -100,11 +114,21 @@ async fn hand_over(
             sleep(POLL_INTERVAL).await;
             continue;
         }
-        let Some(prospect) = prospect(client, &own, &nodes, &requests).await else {
+        let Some(mut prospect) = prospect(client, &own, &nodes, &requests).await else {
             return Ok(Ok(
                 "this primary has no replica: its slots are not served until it returns".to_owned()
             ));
         };
+        // The last question before the request. Without a replica to ask, there is no reason to wait for a move.
+        if matches!(prospect, Prospect::Linked(..)) {
+            match moves.check(client).await {
+                Verdict::AtRest => {}
+                Verdict::Wait(line) => prospect = Prospect::Moving(line),
+                Verdict::Overdue(why) => log.print(&format!(
+                    "time is running out: handing over although {why}. Keys of a slot that is partly moved may be lost"
+                )),
+            }
+        }
         let new_state = match prospect {
             Prospect::Linked(replica, mut other) => {
                 *requests.entry(replica.id.clone()).or_default() += 1;
@@ -121,17 +145,30 @@ async fn hand_over(
                 "waiting for a replica to finish its synchronization: no other can become the primary"
                     .to_owned()
             }
+            Prospect::Moving(line) => {
+                hopeful_at = Instant::now();
+                line
+            }
             Prospect::Blocked(why) if now - hopeful_at >= PATIENCE => {
                 return Ok(Err(format!("this data node is still the primary: {why}")));
             }
             Prospect::Blocked(why) => why,
         };
-        if new_state != state {
-            log.print(&new_state);
-            state = new_state;
-        }
+        note(new_state, &mut state, log);
         sleep(POLL_INTERVAL).await;
     }
+}
+
+/// Logs a state if it is new.
+fn note(new: String, state: &mut String, log: &mut Log) {
+    if new != *state {
+        log.print(&new);
+        *state = new;
+    }
+}
+
+fn can_elect(nodes: &Nodes) -> bool {
+    is_majority(nodes, |node| node.is_connected && !node.is_suspected && !node.has_failed)
 }
 
 /// `None` if the node has no replica. A replica that has failed to take over comes after the others.
@@ -150,7 +187,7 @@ async fn prospect<'a>(
     if replicas.clone().next().is_none() && attached.is_empty() {
         return None;
     }
-    if !is_majority(nodes, |node| node.is_connected && !node.is_suspected && !node.has_failed) {
+    if !can_elect(nodes) {
         return Some(Prospect::Blocked(
             "most primaries are unreachable, so no replica can be elected".to_owned(),
         ));

@@ -3,6 +3,7 @@
 mod boot;
 mod empty;
 mod leave;
+mod moving;
 mod peers;
 mod ready;
 mod rejoin;

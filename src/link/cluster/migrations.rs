@@ -14,6 +14,13 @@ use crate::types::text::cut;
 
 /// Most bytes of a server's reason for a failure.
 const MAX_WORDS: usize = 300;
+/// Fields that are above 0 during an atomic migration: of CLUSTER INFO in Redis, and of INFO in Valkey.
+pub(crate) const MIGRATION_COUNTERS: [&str; 4] = [
+    "cluster_slot_migration_active_tasks",
+    "cluster_slot_migration_active_trim_running",
+    "mem_cluster_slot_import",
+    "mem_cluster_slot_export",
+];
 
 /// The migrations that a primary remembers, the newest first. `now` is the time of its own clock.
 pub(super) async fn list(client: &mut Client, kind: Dialect, now: Duration) -> Result<Vec<Migration>, Error> {

@@ -9,6 +9,8 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
+pub(crate) use self::keys::BUDGET;
+pub(crate) use self::migrations::MIGRATION_COUNTERS;
 pub(crate) use self::report::report;
 use super::client::{Client, Error};
 use crate::protocol::cluster::{Node, Nodes, Slots};

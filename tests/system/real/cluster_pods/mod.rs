@@ -1,5 +1,6 @@
 //! `vedette boot cluster`, `ready --cluster` and `leave --cluster`, without an operator.
 
+mod moves;
 mod pods;
 
 use std::fs;
