@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use futures_util::{StreamExt as _, stream};
 use tokio::time::{Instant, sleep};
 
@@ -12,7 +13,7 @@ use super::node::Node;
 use super::{Error, Progress, Work};
 use crate::link::client::{self, Client};
 use crate::link::cluster::MIGRATION_COUNTERS;
-use crate::protocol::cluster::{self, Nodes, Slots};
+use crate::protocol::cluster::{self, Nodes, Slots, ports_to_try};
 use crate::protocol::resp::Reply;
 use crate::types::text::with_port;
 
@@ -88,15 +89,9 @@ impl Layout {
             .0
             .iter()
             .filter(|one| one.is_primary && !(one.slots.is_empty() && (one.has_failed || one.is_handshake)));
-        let ask = async |listed: &cluster::Node| {
-            let owner = match address(listed).or_else(|| listed.is_myself.then(|| entry.clone())) {
-                Some(address) => Owner::read(login, address, &listed.id).await,
-                None => Err(Unsettled::Absent(Error::Failed(format!("node {} has no address", listed.id)))),
-            };
-            match owner {
-                Err(Unsettled::Absent(_)) if listed.slots.is_empty() => Ok(None),
-                owner => owner.map(Some),
-            }
+        let ask = async |listed: &cluster::Node| match Owner::find(login, entry, listed).await {
+            Err(Unsettled::Absent(_)) if listed.slots.is_empty() => Ok(None),
+            owner => owner.map(Some),
         };
         let answers: Vec<_> = stream::iter(primaries).map(ask).buffered(PARALLEL_REQUESTS).collect().await;
         let mut owners = Vec::new();
@@ -117,21 +112,74 @@ impl Layout {
     }
 }
 
-impl Owner {
-    async fn read(login: &Login, at: Address, id: &str) -> Result<Self, Unsettled> {
+/// A node that has reported the expected id.
+struct Reached {
+    at: Address,
+    client: Client,
+    own: cluster::Node,
+    nodes: Nodes,
+}
+
+impl Reached {
+    async fn at(login: &Login, at: Address, id: &str) -> Result<Self, Unsettled> {
         let (mut client, name) = (login.client(&at), with_port(&at.0, at.1));
         let nodes = view(&mut client, &name).await?;
-        let Some(own) = nodes.myself().filter(|own| own.id == id) else {
-            return Err(Unsettled::Absent(Error::Failed(format!("{name} is no longer the node {id}"))));
+        match nodes.myself().filter(|own| own.id == id).cloned() {
+            Some(own) => Ok(Self { at, client, own, nodes }),
+            None => Err(Unsettled::Absent(Error::Failed(format!("{name} is not the node {id}")))),
+        }
+    }
+
+    /// Tries each address that the node may have.
+    async fn find(login: &Login, entry: &Address, listed: &cluster::Node) -> Result<Self, Unsettled> {
+        let mut absence: Option<Error> = None;
+        for at in addresses(listed, entry) {
+            match Self::at(login, at, &listed.id).await {
+                Err(Unsettled::Absent(error)) => {
+                    absence = Some(match absence {
+                        Some(first) => first.map(|why| format!("{why}, and {error}")),
+                        None => error,
+                    });
+                }
+                result => return result,
+            }
+        }
+        let unknown = || Error::Failed(format!("node {} has no address", listed.id));
+        Err(Unsettled::Absent(absence.unwrap_or_else(unknown)))
+    }
+}
+
+impl Owner {
+    async fn find(login: &Login, entry: &Address, listed: &cluster::Node) -> Result<Self, Unsettled> {
+        let mut reached = Reached::find(login, entry, listed).await?;
+        let owner = Self::read(&mut reached).await?;
+        let is_as_listed = reached.at.1 == listed.port;
+        let locate = async |replica: &cluster::Node| {
+            let mut all = addresses(replica, entry);
+            if all.len() > 1
+                && let Ok(found) = Reached::find(login, entry, replica).await
+            {
+                return Some(found.at);
+            }
+            // It may answer later, and is probably listed as its primary is.
+            if is_as_listed { all.into_iter().next() } else { all.pop() }
         };
+        let replicas = reached.nodes.0.iter().filter(|one| one.primary.as_ref() == Some(&listed.id));
+        let replicas = join_all(replicas.filter(|one| !one.has_failed).take(MOST_MEMBERS).map(locate)).await;
+        Ok(Self { replicas: replicas.into_iter().flatten().collect(), ..owner })
+    }
+
+    /// Without the replicas.
+    async fn read(Reached { at, client, own, .. }: &mut Reached) -> Result<Self, Unsettled> {
+        let name = with_port(&at.0, at.1);
         let unsettled = |why: String| Unsettled::ForNow(Error::Failed(why));
         if let Some(slot) = own.migrating.keys().chain(own.importing.keys()).next() {
             return Err(unsettled(format!("slot {slot} is open on {name}, so its keys may be on two nodes")));
         }
-        let node = Node::new(&name, &ask(&mut client, &name, &["INFO"]).await?);
-        let counters = Node::new(&name, &ask(&mut client, &name, &["CLUSTER", "INFO"]).await?);
+        let node = Node::new(&name, &ask(client, &name, &["INFO"]).await?);
+        let counters = Node::new(&name, &ask(client, &name, &["CLUSTER", "INFO"]).await?);
         let busy = MIGRATION_COUNTERS.map(|field| node.text(field).or_else(|| counters.text(field)));
-        let migrations = migrations(&mut client, &node, busy.iter().any(Option::is_some)).await?;
+        let migrations = migrations(client, &node, busy.iter().any(Option::is_some)).await?;
         let migrations = migrations.elements().unwrap_or_default();
         let has_ended = |one: &Reply| one.field("state").is_some_and(|state| ENDED.contains(&state));
         if busy.iter().flatten().any(|count| *count != "0") || !migrations.iter().all(has_ended) {
@@ -141,21 +189,20 @@ impl Owner {
         let mut history: Vec<String> =
             names.chain(node.text("total_net_cluster_slot_import_bytes")).map(str::to_owned).collect();
         history.sort();
-        let replicas = nodes.0.iter().filter(|one| one.primary.as_deref() == Some(id) && !one.has_failed);
         Ok(Self {
             id: own.id.clone(),
-            address: at,
+            address: at.clone(),
             slots: if own.is_primary { own.slots.clone() } else { Slots::default() },
             epoch: own.epoch,
             history,
-            replicas: replicas.filter_map(address).take(MOST_MEMBERS).collect(),
+            replicas: Vec::new(),
             node,
         })
     }
 
     /// As [`Layout::confirm`], for this node's slots.
     pub(super) async fn confirm(&self, login: &Login) -> Result<(), Error> {
-        let now = Self::read(login, self.address.clone(), &self.id).await?;
+        let now = Self::read(&mut Reached::at(login, self.address.clone(), &self.id).await?).await?;
         let change = if now.slots != self.slots {
             "has other slots now"
         } else if (now.epoch, &now.history) != (self.epoch, &self.history) {
@@ -193,9 +240,12 @@ pub(super) fn abridged(slots: &str) -> String {
         .map_or_else(|| slots.to_owned(), |(at, _)| format!("{},...", &slots[..at]))
 }
 
-/// The announced host name may be one for clients outside, so it isn't used.
-fn address(node: &cluster::Node) -> Option<Address> {
-    (!node.ip.is_empty() && !node.has_no_address).then(|| (node.ip.clone(), node.port))
+/// Where a node may answer. The announced host name may be one for clients outside, so it isn't used.
+fn addresses(node: &cluster::Node, entry: &Address) -> Vec<Address> {
+    if node.ip.is_empty() || node.has_no_address {
+        return Vec::from_iter((node.is_myself && node.is_primary).then(|| entry.clone()));
+    }
+    ports_to_try(node.port, entry.1).map(|port| (node.ip.clone(), port)).collect()
 }
 
 async fn view(client: &mut Client, name: &str) -> Result<Nodes, Unsettled> {

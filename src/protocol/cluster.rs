@@ -54,6 +54,15 @@ pub(crate) struct Node {
     pub(crate) importing: BTreeMap<u16, String>,
 }
 
+/// The ports at which a node may listen that is listed with the port `listed`, in the order in which to try them.
+/// `entry` is the port at which another node has answered.
+///
+/// Valkey 9 can list a port that only clients outside reach, at another address. Such nodes are containers, which all
+/// listen at the same port. Only the id that a server reports proves which node it is.
+pub(crate) fn ports_to_try(listed: u16, entry: u16) -> impl Iterator<Item = u16> {
+    [listed].into_iter().filter(move |port| ![0, entry].contains(port)).chain([entry])
+}
+
 impl Node {
     fn parse(line: &str) -> Result<Self, Error> {
         let words: Vec<&str> = line.split_ascii_whitespace().collect();

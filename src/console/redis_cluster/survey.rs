@@ -9,15 +9,16 @@ use crate::console::Failure;
 use crate::console::args::ConnectArgs;
 use crate::dns;
 use crate::link::client::{Client, Error, within};
-use crate::protocol::cluster::{Node, Nodes};
+use crate::protocol::cluster::{Node, Nodes, ports_to_try};
 use crate::protocol::info::Info;
 use crate::types::text::with_port;
 
 /// Most connections at a time, and most addresses in one round.
 const AT_ONCE: usize = 64;
 const MOST_ADDRESSES: usize = 2048;
-/// The nodes that the first one lists, then what these list, then the host names of those that are still missing.
-const ROUNDS: usize = 3;
+/// The nodes that the first one lists, then what these list, each at up to two ports, and then the host names of those
+/// that are still missing.
+const ROUNDS: usize = 5;
 const LOOKUP_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(3);
 
 /// A host and a port.
@@ -59,13 +60,15 @@ pub(super) struct Survey {
     pub(super) answers: BTreeMap<String, Answer>,
     /// The id of the node at each address that was tried, or the error.
     pub(super) replies: BTreeMap<Address, Result<String, String>>,
+    /// The port at which the first node has answered.
+    entry_port: u16,
 }
 
 impl Survey {
     /// `None` if the server at the address is not in cluster mode.
     pub(super) async fn take(connect: &ConnectArgs) -> Result<Option<Self>, Failure> {
         let (first, template) = (connect.address()?, connect.client()?);
-        let mut survey = Self::default();
+        let mut survey = Self { entry_port: first.1, ..Self::default() };
         match ask(&template, &first).await {
             Ok((nodes, answer)) => survey.add(nodes, answer),
             Err(Error::Refused(text))
@@ -116,29 +119,47 @@ impl Survey {
         }
     }
 
+    /// For each listing, the next address to try, unless the node has answered at an earlier one.
     fn listed(&self) -> BTreeSet<Address> {
-        let listings = self.answers.values().flat_map(|answer| answer.listings.values());
-        listings.map(|listing| listing.address.clone()).collect()
+        let listings = self.answers.values().flat_map(|answer| &answer.listings);
+        let next = |(id, listing): (&String, &Listing)| {
+            let mut open = self.to_try(&listing.address).take_while(|address| !self.is_at(id, address));
+            open.find(|address| !self.replies.contains_key(address))
+        };
+        listings.filter_map(next).collect()
+    }
+
+    fn to_try(&self, (ip, port): &Address) -> impl Iterator<Item = Address> + use<> {
+        let ip = ip.clone();
+        ports_to_try(*port, self.entry_port).map(move |port| (ip.clone(), port))
+    }
+
+    fn is_at(&self, id: &str, address: &Address) -> bool {
+        matches!(self.replies.get(address), Some(Ok(found)) if found == id)
+    }
+
+    /// Where the node has answered at the IP address that is listed for it.
+    fn proven(&self, node: &Node) -> Option<Address> {
+        self.to_try(&(node.ip.clone(), node.port)).find(|address| self.is_at(&node.id, address))
     }
 
     /// The addresses that DNS gives for the nodes that have not answered.
     async fn resolved(&self) -> BTreeSet<Address> {
-        let own_port = self.answers.keys().find_map(|id| self.nodes.get(id)).map_or(0, |node| node.port);
         let missing = self.nodes.values().filter(|node| !self.answers.contains_key(&node.id));
         let names = missing.filter_map(|node| Some((node.hostname.as_ref()?, node.port)));
         let lookups = stream::iter(names).map(|(name, port)| async move {
-            let lookup = async { Ok(dns::lookup(name, if port == 0 { own_port } else { port }).await?) };
+            let lookup = async { Ok(dns::lookup(name, port).await?) };
             within(LOOKUP_TIMEOUT, lookup).await.unwrap_or_default()
         });
         let found: Vec<_> = lookups.buffer_unordered(AT_ONCE).collect().await;
-        found.into_iter().flatten().map(|address| (address.ip().to_string(), address.port())).collect()
+        let found = found.into_iter().flatten();
+        found.flat_map(|address| self.to_try(&(address.ip().to_string(), address.port()))).collect()
     }
 
     /// Where the node has answered, or else where it is listed.
     pub(super) fn address(&self, node: &Node) -> Address {
-        let listed = (node.ip.clone(), node.port);
-        let answered = self.answers.get(&node.id).map(|answer| answer.address.clone());
-        answered.filter(|_| self.replies.get(&listed) != Some(&Ok(node.id.clone()))).unwrap_or(listed)
+        let answered = || self.answers.get(&node.id).map(|answer| answer.address.clone());
+        self.proven(node).or_else(answered).unwrap_or_else(|| (node.ip.clone(), node.port))
     }
 
     /// How messages name a node.
@@ -173,8 +194,7 @@ impl Survey {
 
     /// The IP address of a node that has answered there.
     pub(super) fn proven_ip(&self, node: &Node) -> Option<IpAddr> {
-        let is_proven = self.replies.get(&(node.ip.clone(), node.port)) == Some(&Ok(node.id.clone()));
-        node.ip.parse().ok().filter(|_| is_proven)
+        self.proven(node)?.0.parse().ok()
     }
 }
 

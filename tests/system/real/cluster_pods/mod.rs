@@ -1,6 +1,7 @@
 //! `vedette boot cluster`, `ready --cluster` and `leave --cluster`, without an operator.
 
 mod moves;
+mod outside;
 mod pods;
 
 use std::fs;

@@ -198,6 +198,14 @@ impl Pods {
         reply.as_ref().map(Value::text).unwrap_or_default()
     }
 
+    /// As [`Pods::ask`], at the port of clients. Only there a server with TLS lists TLS ports.
+    pub(super) fn ask_at_port(&self, pod: usize, words: &[&str]) -> String {
+        let (host, port) = (ip(self.hosts[pod]), self.port.number());
+        let client = (self.certs.as_ref())
+            .map_or_else(|| Client::connect(&host, port), |certs| Client::connect_tls(&host, port, certs));
+        client.and_then(|mut client| client.command(words)).as_ref().map(Value::text).unwrap_or_default()
+    }
+
     #[track_caller]
     pub(super) fn ok(&self, pod: usize, words: &[&str]) {
         assert_eq!(self.ask(pod, words), "OK", "Pod {pod}: {words:?}");
