@@ -32,8 +32,8 @@ use crate::protocol::cluster::Slots;
 
 /// ACL rules for the user that sends the commands, after `-@all +info +ping`. A server refuses a rule that names a
 /// subcommand which it doesn't have, so these allow CLUSTER as a whole.
-pub(crate) const OPERATOR_RIGHTS: &str =
-    "+cluster -cluster|flushslots +migrate +restore-asking +select +memory|usage ~*";
+pub(crate) const OPERATOR_RIGHTS: &str = "+cluster -cluster|flushslots +migrate +restore-asking +select +memory|usage +function|dump \
+    +function|restore ~*";
 
 /// ACL rules for `masteruser`. Valkey moves slots as this user: it sends CLUSTER SYNCSLOTS, and then the keys and
 /// their changes as ordinary writes.

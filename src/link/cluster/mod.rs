@@ -1,5 +1,6 @@
 //! Asks the instances of a Redis Cluster, and sends them the commands that `redis_cluster` has decided.
 
+mod functions;
 mod keys;
 mod migrations;
 mod report;
@@ -86,9 +87,11 @@ pub(crate) async fn carry_out(command: &Command, clients: &mut Clients) -> Resul
             Ok(format!("{name} has closed slot {slot}"))
         }
         Action::Move { target, slots, corrects_owner } => {
+            Box::pin(functions::copy_to_new_shard(clients, [to, target])).await?;
             keys::move_slots(clients, [to, target], slots, *corrects_owner).await
         }
         Action::Migrate { target, slots, kind, waits } => {
+            Box::pin(functions::copy_to_new_shard(clients, [to, target])).await?;
             migrations::migrate(clients, [to, target], slots, *kind, *waits).await
         }
         Action::CancelImport => {

@@ -5,22 +5,37 @@ use std::rc::Rc;
 use super::site::{KEYS, Site};
 use super::writer::Writer;
 use crate::support::node::{REDIS, VALKEY, newest_redis, newest_valkey, redis_8_8};
-use crate::support::{Certs, Value};
+use crate::support::{Certs, Value, eventually};
 
 /// The slot of this hash tag is 16383, the first that the last shard gives away.
 const TAG: &str = "{hia}";
+const LIBRARY: &str = "#!lua name=shop\nredis.register_function('answer', function() return 42 end)";
 
 /// `key_by_key`: whether the servers lack atomic migration.
 fn grow_and_shrink(program: &'static str, most: usize, key_by_key: bool) -> Site {
     let mut site = Site::unformed(program, [3, 2], None);
     site.drive("the cluster is created by single commands", 1, |round| round.reason.is_empty());
     site.fill();
+    for shard in 0..3 {
+        let primary = site.roles(shard).0;
+        site.ok(&primary, &["FUNCTION", "LOAD", LIBRARY]);
+    }
     let writer = Writer::start(site.node("cache-0-0").port());
     site.grow(most, 2);
+    // As from an old volume.
+    site.ok("cache-3-0", &["FUNCTION", "LOAD", &LIBRARY.replace("42", "41")]);
     let primary = site.roles(1).0;
     site.pod(&primary).hands_over = true;
     site.settle();
     assert_ne!(site.roles(1).0, primary);
+    for shard in 0..most {
+        let (primary, replica) = site.roles(shard);
+        assert_eq!(site.ok(&primary, &["FCALL", "answer", "0"]).text(), "42", "{primary}");
+        eventually("the replica has the function", || {
+            format!("{:?}", site.ok(&replica, &["FUNCTION", "DUMP"]))
+                == format!("{:?}", site.ok(&primary, &["FUNCTION", "DUMP"]))
+        });
+    }
     site.driver.shards = 3;
     site.settle();
     site.drive("the last shards are empty", usize::MAX, |round| {
