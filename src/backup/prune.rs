@@ -42,12 +42,12 @@ fn surplus(snapshots: &[Snapshot], retention: Retention<'_>) -> BTreeSet<String>
     let most_keys =
         whole.clone().take(retention.keep).map(|one| one.manifest.server.keys()).max().unwrap_or(0);
     let emptied = with_emptied_shards(&whole.clone().collect::<Vec<_>>(), retention.keep);
-    let spared = verified.take(retention.keep).chain(much_larger(whole, most_keys)).chain(emptied);
-    let spared = spared.map(|one| &*one.manifest.name);
-    let spared: BTreeSet<&str> = spared.chain(retention.taken).collect();
+    let kept = verified.take(retention.keep).chain(much_larger(whole, most_keys)).chain(emptied);
+    let kept = kept.map(|one| &*one.manifest.name);
+    let kept: BTreeSet<&str> = kept.chain(retention.taken).collect();
     let older =
         own.map(|one| &*one.manifest.name).skip_while(|name| *name != oldest_counted.manifest.name).skip(1);
-    older.filter(|name| !spared.contains(name)).map(str::to_owned).collect()
+    older.filter(|name| !kept.contains(name)).map(str::to_owned).collect()
 }
 
 /// For each shard that has lost most of its keys in the first `keep` snapshots, the snapshot in which it has the most.

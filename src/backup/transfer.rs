@@ -141,7 +141,7 @@ impl Transfer<'_> {
 
     /// One pipeline. No value is held as a whole. Returns the size of the values.
     async fn pipeline(&mut self, keys: &[Bytes], copied: &mut Copied) -> Result<usize, Error> {
-        // An older server tells only the time that is left. It runs on this machine's clock.
+        // Before 7.0 a server has no PEXPIRETIME. The expiry is then PTTL plus this machine's time.
         let (command, since): (&[u8], u64) =
             if self.is_before_7 { (b"PTTL", super::millis(super::now())) } else { (b"PEXPIRETIME", 0) };
         for key in keys {
