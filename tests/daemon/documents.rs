@@ -307,7 +307,7 @@ fn each_alert_fires_only_for_its_own_fault() {
         ("operator.yml", read(OPERATOR_RULES).split_once("\nspec:\n").unwrap().1),
         ("tests.yml", &read("tests/daemon/alerts.yml")),
     ] {
-        std::fs::write(folder.path().join(name), text).unwrap();
+        fs::write(folder.path().join(name), text).unwrap();
     }
     let output = std::process::Command::new("promtool")
         .args(["test", "rules"])

@@ -8,7 +8,7 @@ use super::reconcile::add_to_reason;
 use super::servers::Connections;
 use crate::link::client::Client;
 use crate::link::cluster::carry_out;
-use crate::operator::plan::{Observed, shard_of};
+use crate::operator::plan::{Observed, out_of_memory, shard_of};
 use crate::operator::types::{GroupStatus, RedisGroup};
 use crate::redis_cluster::Command;
 use crate::types::action::Level;
@@ -19,6 +19,7 @@ impl Operator {
     pub(super) async fn change_cluster(
         &self,
         group: &RedisGroup,
+        seen: &Observed,
         commands: &[Command],
         servers: &mut Connections,
         status: &mut GroupStatus,
@@ -28,7 +29,10 @@ impl Operator {
                 Ok(done) => self.log_for_group(group, Level::Notice, &done),
                 Err(error) => {
                     self.log_for_group(group, Level::Warning, &error);
-                    add_to_reason(status, &format!(". The last command has failed: {error}"));
+                    match out_of_memory(group, seen, status, &error) {
+                        Some(stalled) => *status = stalled,
+                        None => add_to_reason(status, &format!(". The last command has failed: {error}")),
+                    }
                     return false;
                 }
             }
@@ -41,7 +45,12 @@ impl Operator {
 
     /// Renews the metrics of a Redis Cluster, which has no fleet to export them.
     pub(super) async fn export(&self, group: &RedisGroup, seen: &Observed, servers: &mut Connections) {
-        let Some(cluster) = seen.cluster.as_ref().filter(|_| seen.servers.are_asked) else { return };
+        // A cluster that was stopped on purpose must raise no alert.
+        let Some(cluster) =
+            seen.cluster.as_ref().filter(|_| seen.servers.are_asked && group.spec.replicas > 0)
+        else {
+            return;
+        };
         // A silent server would cost another timeout.
         let answering = servers.0.iter_mut().filter(|(pod, _)| seen.servers.report(pod).is_some());
         let texts =

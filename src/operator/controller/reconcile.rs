@@ -38,7 +38,7 @@ impl Operator {
         };
         let retry = self.write_backups(&group, &seen, &backup_steps, &mut status).await;
         self.export(&group, &seen, &mut servers).await;
-        let is_done = self.change_cluster(&group, &cluster_commands, &mut servers, &mut status).await;
+        let is_done = self.change_cluster(&group, &seen, &cluster_commands, &mut servers, &mut status).await;
         let again = if is_done { again } else { Some(RETRY) };
         for step in &steps {
             if let Err(error) = self.carry_out(&group, step).await {

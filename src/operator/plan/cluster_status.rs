@@ -4,6 +4,7 @@ use super::model::{Observed, Problem};
 use super::set::Set;
 use super::shards::ACCEPT_LOSS;
 use super::{data, pods};
+use crate::operator::render::APPENDONLY;
 use crate::operator::types::{RedisGroup, ShardStatus};
 use crate::protocol::cluster::SLOTS;
 use crate::redis_cluster::Decision;
@@ -83,10 +84,12 @@ pub(super) fn entries(cluster: &Decision, shards: &[Set<'_>], kept: usize) -> Ve
     shards.iter().take(count).map(entry).collect()
 }
 
-/// Says that a primary without a volume has restarted, and that no replica has taken its place.
+/// Says that a primary that saves no file has restarted, and that no replica has taken its place.
 pub(super) fn emptied(cluster: &Decision, shard: &Set<'_>) -> Option<String> {
     let (pod, report) = shard.seen.primary_pod().zip(data::primary(&shard.seen))?;
-    let is_emptied = shard.group.spec.storage.is_none()
+    let saves = |name| report.setting(name).is_some_and(|value| !["", "no"].contains(&value));
+    let is_emptied = !saves(APPENDONLY)
+        && !saves("save")
         && has_slots(cluster, shard)
         && pods::has_restarted(pod)
         && report.uptime_seconds < LOSS_SHOWN
@@ -94,7 +97,7 @@ pub(super) fn emptied(cluster: &Decision, shard: &Set<'_>) -> Option<String> {
     let name = pods::name(pod);
     is_emptied.then(|| {
         format!(
-            "The primary '{name}' has restarted without a volume, and no replica took over. Any keys that its slots had are \
+            "The primary '{name}' has restarted. It saves no file, and no replica took over. Any keys that its slots had are \
              lost. See 'kubectl logs {name} -c redis'"
         )
     })

@@ -27,6 +27,8 @@ pub(super) const DATABASES: &str = "databases";
 /// The annotation by which the user allows fewer databases.
 const ALLOW_FEWER_DATABASES: &str = "vedette.dev/allow-fewer-databases";
 const DEFAULT_DATABASES: u64 = 16;
+/// The directive that replaces it in a cluster of Valkey 9. Its default is 1.
+pub(super) const CLUSTER_DATABASES: &str = "cluster-databases";
 /// The directives that name the append-only file, and their defaults.
 pub(super) const FILE_NAMES: [(&str, &str); 2] =
     [("appenddirname", "appendonlydir"), ("appendfilename", "appendonly.aof")];
@@ -53,19 +55,20 @@ fn is_lower(new: u64, old: Option<u64>) -> bool {
 /// Reports a change to fewer databases. A server that loads its append-only file would write what belongs to a missing
 /// database into another one, even if all those keys were deleted since. Without a file, it would not synchronize.
 pub(super) fn too_few_databases(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
+    let (directive, default) =
+        if group.is_cluster() { (CLUSTER_DATABASES, 1) } else { (DATABASES, DEFAULT_DATABASES) };
     let number = |text: Option<&str>| text.and_then(|text| text.parse::<u64>().ok());
     let needed = if group.spec.storage.is_some() {
-        let recorded =
-            || Some(number(render::recorded(seen.record(group)?, DATABASES)).unwrap_or(DEFAULT_DATABASES));
-        primary(seen).and_then(|report| number(report.setting(DATABASES))).or_else(recorded)
+        let recorded = || Some(number(render::recorded(seen.record(group)?, directive)).unwrap_or(default));
+        primary(seen).and_then(|report| number(report.setting(directive))).or_else(recorded)
     } else {
         primary(seen).map(|report| report.used_databases)
     };
-    let wanted = number(wanted(group, DATABASES).as_deref()).unwrap_or(DEFAULT_DATABASES);
+    let wanted = number(wanted(group, directive).as_deref()).unwrap_or(default);
     let needed = needed.filter(|needed| *needed > wanted && !group.says_yes(ALLOW_FEWER_DATABASES))?;
     let message = format!(
         "The instances would have {wanted} databases, but their data or files may use {needed}. They stay as they are. Set \
-         '{DATABASES}: {needed}' in spec.config. If no client has written to the others, run 'kubectl annotate redisgroup {} \
+         '{directive}: {needed}' in spec.config. If no client has written to the others, run 'kubectl annotate redisgroup {} \
          {ALLOW_FEWER_DATABASES}=yes'",
         group.name()
     );

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::model::{Observed, Problem, Step, id};
 use super::{objects, passwords, recovery, spread};
 use crate::kubernetes::ObjectId;
+use crate::operator::render::GROUP_LABEL;
 use crate::operator::render::fleet::{self, NAME, PASSWORD, SECRET};
 use crate::operator::render::outside::FLEET_OUTSIDE;
 use crate::operator::settings::Settings;
@@ -61,7 +62,12 @@ pub(super) fn plan(
     let unused = outside_ids(group)
         .into_iter()
         .filter(|id| wanted.iter().all(|wanted| ObjectId::of(&wanted.object) != *id));
-    let mut steps: Vec<Step> = unused.filter_map(|id| objects::deletion(group, seen, id)).collect();
+    // A group may have this name.
+    let is_shared = |id: &ObjectId| {
+        seen.objects.get(id).is_some_and(|object| object["metadata"]["labels"][GROUP_LABEL].is_null())
+    };
+    let mut steps: Vec<Step> =
+        unused.filter(is_shared).filter_map(|id| objects::deletion(group, seen, id)).collect();
     steps.extend(wanted.into_iter().flat_map(|wanted| objects::writes(wanted, seen)));
     steps.extend(recovery::of_members(group, seen));
     if steps.is_empty() {

@@ -11,7 +11,6 @@ use super::{
     causes, data, formats, live, moving, objects, outside, passwords, recovery, shards, source, volumes,
 };
 use crate::kubernetes::ObjectId;
-use crate::operator::render::cluster::SHARDS;
 use crate::operator::render::outside::WITH_SERVICE;
 use crate::operator::render::{self, Inputs, Passwords, Wanted};
 use crate::operator::settings::Settings;
@@ -170,9 +169,8 @@ fn inputs<'s>(
     if is_moving {
         held.extend([(moving::PRIORITY, Some("0".to_owned())), ("slave-priority", None)]);
     }
-    let shards = group.is_cluster().then(|| (SHARDS, shards::to_record(group, seen).to_string()));
     Inputs {
-        records: shards
+        records: shards::to_record(group, seen)
             .into_iter()
             .chain(outside::to_record(group, seen).map(|pods| (WITH_SERVICE, pods)))
             .collect(),

@@ -188,7 +188,7 @@ impl Instances {
         first.map_or(Next::Scale(0), |(_, waiting)| Next::Wait(waiting))
     }
 
-    fn has_primary(&self) -> bool {
+    pub(crate) fn has_primary(&self) -> bool {
         self.primary.is_some_and(|primary| primary < self.replicas && self.is_ready(primary))
     }
 

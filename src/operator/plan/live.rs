@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::Pod;
 use super::certificates::{self, Certificates};
 use super::model::{Observed, Problem};
 use super::servers::{Command, Failure, Report};
-use super::{adoption, data, formats, moving, outside, passwords, pods};
+use super::{adoption, data, formats, moving, outside, passwords, pods, shards};
 use crate::operator::render::{
     self, APPENDONLY, AUTH_CLIENTS, BACKUP_USER, MAX_LAG, MAXMEMORY, MIN_REPLICAS, OPERATOR_USER, directives,
 };
@@ -43,7 +43,10 @@ pub(in crate::operator) struct Inquiry {
 fn fleet_password(group: &RedisGroup, seen: &Observed) -> Option<String> {
     let users =
         passwords::users_secret(group, seen).filter(|users| render::text(users, render::OPERATOR).is_some());
-    users.filter(|_| !group.spec.paused).and_then(|_| passwords::replication_password(group, seen))
+    // The status and the metrics of a Redis Cluster have no other source, so it is asked during a pause.
+    users
+        .filter(|_| !group.spec.paused || group.is_cluster())
+        .and_then(|_| passwords::replication_password(group, seen))
 }
 
 /// The servers to ask, the primary first. `None` if the group isn't far enough.
@@ -57,7 +60,10 @@ pub(in crate::operator) fn inquiries(group: &RedisGroup, seen: &Observed) -> Opt
     directives
         .extend([CERT_FILE, MAXMEMORY, data::DATABASES, "save"].into_iter().chain(LOGIN).map(str::to_owned));
     directives.extend(moving::address(group).into_iter().flat_map(|_| moving::DIRECTIVES.map(str::to_owned)));
-    directives.extend(group.spec.shards.into_iter().flat_map(|_| outside::DIRECTIVES.map(str::to_owned)));
+    if group.is_cluster() {
+        directives
+            .extend(outside::DIRECTIVES.into_iter().chain([data::CLUSTER_DATABASES]).map(str::to_owned));
+    }
     let inquiry = |pod: &Pod| {
         let certificates = certificates.clone().filter(|_| certificates::has_certificates(pod));
         let own = Inquiry {
@@ -94,7 +100,9 @@ pub(in crate::operator) fn inquiries(group: &RedisGroup, seen: &Observed) -> Opt
 
 /// The commands for all servers that have reported.
 pub(super) fn commands(group: &RedisGroup, seen: &Observed) -> BTreeMap<String, Vec<Command>> {
-    let Some(fleet) = fleet_password(group, seen) else { return BTreeMap::new() };
+    let Some(fleet) = fleet_password(group, seen).filter(|_| !group.spec.paused) else {
+        return BTreeMap::new();
+    };
     let users = passwords::live_users(group, seen, &passwords::passwords(group, seen, &fleet));
     let for_pod = |pod: &Pod| {
         let report = seen.servers.report(pods::name(pod))?;
@@ -249,7 +257,11 @@ pub(super) fn refused(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
 
 /// Reports the first server that the operator can't reach or use.
 pub(super) fn unreachable(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
-    seen.pods.iter().filter(|pod| !pods::is_leaving(pod)).find_map(|pod| {
+    let kept = shards::kept(group, seen);
+    let stays = |pod: &&Pod| {
+        !pods::is_leaving(pod) && shards::number(&pod.metadata).is_none_or(|number| number < kept)
+    };
+    seen.pods.iter().filter(stays).find_map(|pod| {
         let (name, answer) = (pods::name(pod), seen.servers.answers.get(pods::name(pod))?);
         let message = match &answer.failure {
             Some(Failure::Silent(why) | Failure::Refused(why)) if answer.closes_connections => format!(

@@ -198,6 +198,26 @@ pub(super) fn refused(
     } else {
         Problem::stalled("WriteRefused", format!("The API server refuses a write of the operator: {why}"))
     };
+    with_problem(group, seen, status, problem)
+}
+
+/// The status after a server has refused a key that moves to it, because its memory is full. `None` for other errors.
+pub(super) fn out_of_memory(
+    group: &RedisGroup,
+    seen: &Observed,
+    status: &GroupStatus,
+    error: &str,
+) -> Option<GroupStatus> {
+    let message = format!(
+        "A slot is half moved, and its target is full: {error}. No Pod is replaced until it has moved. Delete keys there, or \
+         raise maxmemory in spec.config, which takes effect at once"
+    );
+    error
+        .contains("OOM ")
+        .then(|| with_problem(group, seen, status.clone(), Problem::stalled("NotEnoughMemory", message)))
+}
+
+fn with_problem(group: &RedisGroup, seen: &Observed, status: GroupStatus, problem: Problem) -> GroupStatus {
     let mut conditions = status::conditions(group, seen, &Set::all(group, seen), Some(problem));
     // A refusal for a backup stays.
     conditions.retain(|condition| condition.kind != BACKED_UP);

@@ -169,7 +169,7 @@ pub(super) fn live_users(
         let [record, _] = render::record_keys(&user.name);
         let is_new = users_secret(group, seen).and_then(|users| render::text(users, &record)).is_none();
         let rules = match login.password() {
-            Some(_) => format!("reset {}", render::user_rules(&user.rules, password)),
+            Some(_) => format!("reset {}", passwords.user_rules(&user.rules, password)),
             // The server checks the rules of a new user before they are written to the ACL file.
             None if is_new => format!("reset {} off", user.rules),
             None => String::new(),

@@ -14,11 +14,12 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use super::instances::{Instances, Next, Waiting};
 use super::model::{Observed, Step, id};
 use super::set::{self, Set};
-use super::{objects, pods, recovery, source};
+use super::{objects, pods, recovery, source, volumes};
 use crate::kubernetes::ObjectId;
-use crate::operator::render::cluster::{SHARD_LABEL, SHARDS};
-use crate::operator::render::milliseconds;
+use crate::operator::render::cluster::{FORMED, SHARD_LABEL, SHARDS};
+use crate::operator::render::{INSTANCES, milliseconds};
 use crate::operator::types::{BUS_PORT, RedisGroup};
+use crate::protocol::cluster::SLOTS;
 use crate::redis_cluster::{self, Cluster, Command, Decision, Presence};
 
 /// The annotation by which the user accepts that slots have lost their keys.
@@ -53,17 +54,24 @@ pub(super) fn kept(group: &RedisGroup, seen: &Observed) -> usize {
     recorded(group, seen).unwrap_or_else(|| span(group, seen)).max(group.wanted_shards())
 }
 
-/// The value of [`kept`] for the next plan.
-pub(super) fn to_record(group: &RedisGroup, seen: &Observed) -> usize {
-    let mut surplus = group.wanted_shards()..kept(group, seen);
-    surplus.rfind(|number| !is_removable(seen, *number)).map_or(group.wanted_shards(), |last| last + 1)
+/// What the ConfigMap of a Redis Cluster records for the next plans.
+pub(super) fn to_record(group: &RedisGroup, seen: &Observed) -> Vec<(&'static str, String)> {
+    let Some(cluster) = &seen.cluster else { return Vec::new() };
+    // A shard beyond the list has no instance that could have data.
+    let is_needed = |number: &usize| cluster.shards.get(*number).is_some_and(|shard| !shard.is_removable);
+    let last = (group.wanted_shards()..kept(group, seen)).rfind(is_needed);
+    let count = last.map_or(group.wanted_shards(), |last| last + 1);
+    let is_formed =
+        was_formed(group, seen) || group.spec.storage.is_some() && cluster.served == usize::from(SLOTS);
+    [(SHARDS, count.to_string())]
+        .into_iter()
+        .chain(is_formed.then(|| (FORMED, group.uid().to_owned())))
+        .collect()
 }
 
-fn is_removable(seen: &Observed, number: usize) -> bool {
-    seen.cluster
-        .as_ref()
-        .and_then(|cluster| cluster.shards.get(number))
-        .is_some_and(|shard| shard.is_removable)
+/// Whether instances without slots mean that volumes were lost, and not that the cluster is new.
+fn was_formed(group: &RedisGroup, seen: &Observed) -> bool {
+    seen.recorded(group, FORMED) == Some(group.uid())
 }
 
 /// The PodDisruptionBudget and the StatefulSet of a shard.
@@ -125,7 +133,7 @@ pub(super) fn survey(group: &RedisGroup, seen: &Observed) -> Option<Decision> {
         accepts_loss: group.metadata.annotations.as_ref().and_then(|all| all.get(ACCEPT_LOSS)).cloned(),
         // An update comes first: it may bring the memory that a move needs.
         may_move: !is_loading && shards.iter().take(kept).all(is_settled),
-        may_create: !is_loading,
+        may_create: !is_loading && !was_formed(group, seen),
     }))
 }
 
@@ -149,7 +157,17 @@ fn instances_of(shard: &Set<'_>, number: usize, is_dropped: bool) -> Vec<redis_c
     let names = (0..count).map(|ordinal| format!("{}-{ordinal}", group.set_name()));
     let missing = names.filter(|name| seen.pods.iter().all(|pod| pods::name(pod) != name));
     let existing = seen.pods.iter().map(|pod| describe(pods::name(pod).to_owned(), Some(pod)));
-    existing.chain(missing.map(|name| describe(name, None))).collect()
+    // A surplus instance that has never had a node or a volume has no data. It may never start, so nothing waits for it.
+    let is_void = |instance: &redis_cluster::Instance| {
+        let ordinal = pods::ordinal(group, &instance.name);
+        let is_surplus = number >= group.wanted_shards()
+            || group.spec.replicas > 0 && ordinal >= Some(group.spec.replicas);
+        let mut claims = seen.claims.iter().filter(|claim| volumes::phase(claim) != "Pending");
+        is_surplus
+            && instance.host.is_empty()
+            && claims.all(|claim| volumes::ordinal(group, claim) != ordinal)
+    };
+    existing.chain(missing.map(|name| describe(name, None))).filter(|instance| !is_void(instance)).collect()
 }
 
 fn presence(group: &RedisGroup, seen: &Observed, pod: Option<&Pod>) -> Presence {
@@ -176,7 +194,8 @@ fn presence(group: &RedisGroup, seen: &Observed, pod: Option<&Pod>) -> Presence 
 
 /// The commands that form, repair or change the cluster.
 pub(super) fn commands(group: &RedisGroup, seen: &Observed) -> Vec<Command> {
-    let is_held = group.spec.replicas == 0
+    let is_held = group.spec.paused
+        || group.spec.replicas == 0
         || objects::predecessor(group, seen).is_some()
         || source::is_loading(group, seen) && !source::has_all_parts(group, seen);
     seen.cluster.as_ref().filter(|_| !is_held).map(|cluster| cluster.commands.clone()).unwrap_or_default()
@@ -186,7 +205,7 @@ pub(super) fn commands(group: &RedisGroup, seen: &Observed) -> Vec<Command> {
 pub(super) fn next(cluster: &Decision, shards: &[Set<'_>], instances: &[Instances]) -> Vec<Next> {
     let own = |((shard, instances), state): ((&Set<'_>, &Instances), Option<&redis_cluster::Shard>)| {
         source::next(&shard.group, &shard.seen, instances).unwrap_or_else(|| {
-            let is_empty = state.is_some_and(|state| state.is_removable) && instances.wanted > 0;
+            let is_empty = state.is_none_or(|state| state.is_removable) && instances.wanted > 0;
             if is_empty { next_while_empty(cluster, instances) } else { instances.next() }
         })
     };
@@ -200,10 +219,18 @@ pub(super) fn next(cluster: &Decision, shards: &[Set<'_>], instances: &[Instance
         all.iter_mut().filter(|next| **next == Next::Scale(0)).for_each(|next| *next = wait.unwrap_or(*next));
         return all;
     }
+    // A second shard without a primary could cost the others their majority.
+    let is_shaken = |(own, shard): (&Instances, &redis_cluster::Shard)| {
+        own.pods.iter().any(|pod| pod.is_leaving) || !shard.slots.is_empty() && !own.has_primary()
+    };
+    let shaken: Vec<bool> = instances.iter().zip(&cluster.shards).map(is_shaken).collect();
     let mut is_busy = cluster.is_moving;
-    for (next, instances) in all.iter_mut().zip(instances) {
-        let is_pending = *next != Next::Rest;
-        if is_busy && instances.is_disruptive(*next) {
+    for (number, (next, instances)) in all.iter_mut().zip(instances).enumerate() {
+        // The user may take days for a switchover.
+        let is_pending = !matches!(next, Next::Rest | Next::Wait(Waiting::Switchover(_)));
+        let is_other_shaken =
+            shaken.iter().enumerate().any(|(other, is_shaken)| *is_shaken && other != number);
+        if (is_busy || is_other_shaken) && instances.is_disruptive(*next) {
             *next = Next::Wait(Waiting::Turn);
         }
         is_busy |= is_pending;
@@ -246,9 +273,13 @@ pub(super) fn due_in(cluster: &Decision, has_commands: bool) -> Duration {
     }
 }
 
-/// With how many instances a shard that doesn't run must start: any of its volumes may be that of its primary.
+/// With how many instances a shard that doesn't run must start: each volume that was last in use may be its primary's.
 pub(super) fn count_to_start(group: &RedisGroup, seen: &Observed) -> Option<i32> {
     let is_stopped = set::own(group, seen)
         .is_none_or(|set| set.spec.as_ref().is_some_and(|spec| spec.replicas == Some(0)));
-    super::volumes::ordinals(group, &seen.claims).last().filter(|_| is_stopped).map(|highest| highest + 1)
+    let last_count = seen.recorded(group, INSTANCES).and_then(|count| count.parse().ok()).unwrap_or(i32::MAX);
+    volumes::ordinals(group, &seen.claims)
+        .last()
+        .filter(|_| is_stopped)
+        .map(|highest| last_count.min(highest + 1))
 }

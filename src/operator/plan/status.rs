@@ -45,12 +45,18 @@ pub(super) fn first_problem(
     let is_own = |next| {
         !matches!(
             next,
-            Next::Wait(Waiting::Instance(_) | Waiting::Link(_) | Waiting::Primary | Waiting::Turn)
+            Next::Wait(
+                Waiting::Instance(_)
+                    | Waiting::Link(_)
+                    | Waiting::Primary
+                    | Waiting::Turn
+                    | Waiting::Switchover(_)
+            )
         )
     };
     let first = of_group.or_else(of_pods).or_else(|| of_sets(is_own)).or(of_cluster);
     first
-        .or_else(|| of_sets(|next| next != Next::Wait(Waiting::Turn)))
+        .or_else(|| of_sets(|next| !matches!(next, Next::Wait(Waiting::Turn | Waiting::Switchover(_)))))
         .or_else(|| of_sets(|_| true))
         .or_else(outside)
 }
@@ -153,6 +159,9 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
     let pod = |ordinal| format!("{}-{ordinal}", group.set_name());
     let (reason, message) = match next {
         Next::Rest => return None,
+        Next::Scale(count) if group.is_cluster() => {
+            ("Scaling", format!("The shard '{}' gets {count} instances", group.set_name()))
+        }
         Next::Scale(count) => ("Scaling", format!("The number of instances changes to {count}")),
         Next::HandOver(ordinal) => {
             let message = format!(
@@ -205,9 +214,13 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
             );
             (waiting, message)
         }
-        Next::Wait(Waiting::Turn) => {
-            (waiting, format!("The shard '{}' waits until no slot moves", group.set_name()))
-        }
+        Next::Wait(Waiting::Turn) => (
+            waiting,
+            format!(
+                "The shard '{}' waits until no slot moves, and each other shard is whole",
+                group.set_name()
+            ),
+        ),
         Next::Wait(Waiting::Primary) if group.is_cluster() => {
             ("WaitingForPrimary", format!("The shard '{}' has no primary that is ready", group.set_name()))
         }
@@ -223,8 +236,13 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
             } else {
                 format!("delete pod {name}")
             };
+            let who = if group.is_cluster() {
+                format!("The primary of '{}'", group.set_name())
+            } else {
+                "Only the primary".to_owned()
+            };
             let message = format!(
-                "Only the primary is not updated, because spec.update.primary is Manual. To switch over and replace \
+                "{who} is not updated, because spec.update.primary is Manual. To switch over and replace \
                  it, run 'kubectl {command}'"
             );
             ("WaitingForSwitchover", message)

@@ -10,6 +10,8 @@ use crate::operator::types::{BUS_PORT, GroupSpec, RedisGroup};
 pub(in crate::operator) const SHARD_LABEL: &str = "vedette.dev/shard";
 /// The annotation of the ConfigMap with the number of shards that may have slots. It lasts as long as the volumes.
 pub(in crate::operator) const SHARDS: &str = "vedette.dev/shards";
+/// The annotation of the ConfigMap with the uid of the group, once its volumes have had all slots.
+pub(in crate::operator) const FORMED: &str = "vedette.dev/formed";
 /// The value of the label in the Pod template that all shards share.
 const ANY_SHARD: &str = "any";
 /// Directives that the operator or `vedette boot` sets, and those that would hide a shard's primary or its replicas.
@@ -53,7 +55,7 @@ pub(super) fn mistake(name: &str, value: &str) -> Option<String> {
     if OWN_DIRECTIVES.contains(&name) || name.starts_with("cluster-announce-") {
         return Some("with spec.shards, the operator sets this directive".to_owned());
     }
-    let renamed = (name == "rename-command").then(|| directives::lines(name, value)).unwrap_or_default();
+    let renamed = if name == "rename-command" { directives::lines(name, value) } else { Vec::new() };
     let is_renamed = |command: &&str| {
         let mut old = renamed.iter().filter_map(|line| line.split_whitespace().next());
         old.any(|old| old.trim_matches(['"', '\'']).eq_ignore_ascii_case(command))

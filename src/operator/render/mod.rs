@@ -29,7 +29,7 @@ pub(super) use self::pods::{ADOPTED, INSTANCES, SERVER_IMAGE, SOURCE, TEMPLATE, 
 pub(super) use self::restore::{Origin, RESTORE};
 pub(super) use self::secrets::{
     BACKUP, BACKUP_USER, IDENTITY, OPERATOR, OPERATOR_USER, Password, Passwords, SOURCE_CA, password_hash,
-    record_keys, text, user_rules, user_secret,
+    record_keys, text, user_secret,
 };
 pub(super) use self::server::{
     APPENDONLY, AUTH_CLIENTS, MAX_LAG, MAXMEMORY, MIN_REPLICAS, maxmemory, mistake, recorded, settings,

@@ -95,6 +95,14 @@ impl Passwords {
         self.with_cluster_rights(rules, CLUSTER_BACKUP_RIGHTS)
     }
 
+    /// The rules of an additional user, as ACL SETUSER takes them.
+    pub(in crate::operator) fn user_rules(&self, rules: &str, password: &Password) -> String {
+        // A line feed would begin another user.
+        let rules =
+            format!("on {} {}", password.hashes(), rules.split_whitespace().collect::<Vec<_>>().join(" "));
+        self.with_cluster_rights(rules, CLUSTER_CLIENT_RIGHTS)
+    }
+
     fn with_cluster_rights(&self, rules: String, more: &str) -> String {
         if self.is_cluster { format!("{rules} {more}") } else { rules }
     }
@@ -116,11 +124,11 @@ const FLEET_RIGHTS: &str = "resetchannels &* -@all +multi +slaveof +ping +exec +
     +publish +info +client|setname +client|kill +client|list +script|kill +client|pause +client|unpause \
     +failover +sync +psync +replconf";
 
-/// What a backup of a Redis Cluster needs. A server refuses a rule for a subcommand that it doesn't have, such as that
-/// which lists migrations. So the rules allow CLUSTER, and forbid what changes a node.
-const CLUSTER_BACKUP_RIGHTS: &str = "+cluster -cluster|reset -cluster|flushslots -cluster|forget -cluster|meet \
-    -cluster|setslot -cluster|addslots -cluster|addslotsrange -cluster|delslots -cluster|delslotsrange \
-    -cluster|failover -cluster|replicate -cluster|bumpepoch -cluster|set-config-epoch";
+/// What a backup of a Redis Cluster needs.
+const CLUSTER_BACKUP_RIGHTS: &str = "+cluster|nodes +cluster|info";
+/// What a client library needs in order to find the node of a key. None of it reads or changes data.
+const CLUSTER_CLIENT_RIGHTS: &str =
+    "+cluster|slots +cluster|shards +cluster|nodes +cluster|info +command +asking +readonly +readwrite";
 
 /// A text in the data of a Secret. `None` if the key is missing or no text.
 pub(in crate::operator) fn text(secret: &Value, key: &str) -> Option<String> {
@@ -141,12 +149,6 @@ pub(super) fn user(group: &RedisGroup, inputs: &Inputs<'_>, name: &str, password
 /// What follows the group's name in the name of a user's Secret.
 pub(in crate::operator) fn user_secret(name: &str) -> String {
     format!("-user-{name}")
-}
-
-/// The rules of an additional user, as ACL SETUSER takes them.
-pub(in crate::operator) fn user_rules(rules: &str, password: &Password) -> String {
-    // A line feed would begin another user.
-    format!("on {} {}", password.hashes(), rules.split_whitespace().collect::<Vec<_>>().join(" "))
 }
 
 /// A Secret in the format of the Service Binding specification. The password is written only when the Secret is
@@ -178,7 +180,8 @@ pub(super) fn users(group: &RedisGroup, inputs: &Inputs<'_>) -> Wanted {
         ("vedette", passwords.fleet_rules()),
         (OPERATOR_USER, passwords.with_cluster_rights(operator, redis_cluster::OPERATOR_RIGHTS)),
     ];
-    let users = additional().map(|(user, password)| (&*user.name, user_rules(&user.rules, password)));
+    let users =
+        additional().map(|(user, password)| (&*user.name, passwords.user_rules(&user.rules, password)));
     let users = fixed.into_iter().chain(backup.map(|_| (BACKUP_USER, passwords.backup_rules()))).chain(users);
     let files = [
         ("users.acl", users.map(|(name, rules)| format!("user {name} {rules}\n")).collect()),

@@ -29,15 +29,6 @@ impl Slots {
         is_new
     }
 
-    /// Returns whether the slot was a member.
-    pub(crate) fn remove(&mut self, slot: u16) -> bool {
-        let was_member = self.contains(slot);
-        if was_member {
-            *self = self.difference(&Self(vec![(slot, slot)]));
-        }
-        was_member
-    }
-
     pub(crate) fn contains(&self, slot: u16) -> bool {
         let index = self.0.partition_point(|(_, last)| *last < slot);
         self.0.get(index).is_some_and(|(first, _)| *first <= slot)

@@ -77,8 +77,8 @@ fn slots_are_a_set() {
     assert_eq!(low.union(&high), slots("0-199"));
     assert_eq!(low.difference(&high), slots("0-49"));
     assert_eq!(low.intersection(&high), slots("50-99"));
-    assert!(low.remove(5) && !low.remove(5) && low.insert(200) && !low.insert(200) && !low.insert(SLOTS));
-    assert_eq!((low.len(), Slots::all().len(), low.is_empty()), (100, 16384, false));
+    assert!(low.insert(200) && !low.insert(200) && !low.insert(SLOTS));
+    assert_eq!((low.len(), Slots::all().len(), low.is_empty()), (101, 16384, false));
     assert!("9-5".parse::<Slots>().is_err() && "1,,2".parse::<Slots>().is_err());
 }
 

@@ -882,6 +882,8 @@ spec:
                 with shards, source must be backup or object; for other data, create the group
                 empty and run 'vedette restore --into-group'
               rule: "!has(self.shards) || !has(self.source) || has(self.source.backup) || has(self.source.object)"
+            - message: "with shards and service.perInstance, the certificate needs the outside addresses: use tls.secretName instead of tls.issuer"
+              rule: "!has(self.shards) || !has(self.service) || !has(self.service.perInstance) || !has(self.tls) || !has(self.tls.issuer)"
             - message: "with shards there is no Service for replicas: remove service.replicas, and let clients send READONLY"
               rule: "!has(self.shards) || !has(self.service) || !has(self.service.replicas)"
             - message: "a client of a Redis Cluster must reach each instance: set service.perInstance, or use the type ClusterIP"

@@ -7,6 +7,7 @@ mod backups;
 mod cluster;
 mod data;
 mod hazards;
+mod namespace;
 mod node;
 mod problems;
 mod server;

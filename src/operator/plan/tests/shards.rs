@@ -1,264 +1,15 @@
-//! Random edits of a group with shards, and crashes of the operator. No key is lost, and the group comes to rest.
-//!
-//! The servers are those of the model in `redis_cluster`. Their Pods have no preStop hook, so the plan alone must move each
-//! role in time.
-
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+//! Edits of a group with shards, and crashes of the operator. No key is lost, and the group comes to rest.
 
 use proptest::prelude::*;
 use proptest::sample::Index;
 use proptest::test_runner::RngSeed;
 use serde_json::{Value, json};
 
-use super::cluster::{choose, settings};
+use super::namespace::Namespace;
 use super::typed;
-use crate::kubernetes::ObjectId;
-use crate::operator::plan::{
-    Answer, Command, NewPasswords, Observed, Plan, Report, Step, commands, further_ids, ids, inquiries, plan,
-    survey,
-};
-use crate::operator::render::{MANAGER, digest};
-use crate::operator::types::{BUS_PORT, PLAIN_PORT, RedisGroup};
+use crate::operator::plan::{Step, out_of_memory};
 use crate::protocol::cluster::SLOTS;
-use crate::redis_cluster::tests::commands::{STAGES, carry_out};
-use crate::redis_cluster::tests::model::{self, Model, State};
-use crate::redis_cluster::{self, Presence};
-use crate::types::objects::LEAVING;
-
-/// A group must be at rest after this many turns without a disturbance.
-const MAX_TURNS: usize = 400;
-
-struct Pod {
-    template: Value,
-    is_leaving: bool,
-    is_asked_to_leave: bool,
-    settings: BTreeMap<String, String>,
-}
-
-enum Task {
-    ObserveSet(ObjectId),
-    CreatePod(String, Value),
-    DeletePod(String),
-    RemovePod(String),
-}
-
-struct Namespace {
-    group: RedisGroup,
-    objects: BTreeMap<ObjectId, Value>,
-    pods: BTreeMap<String, Pod>,
-    claims: BTreeSet<String>,
-    servers: Model,
-}
-
-/// The shard in the name of a Pod.
-fn shard(pod: &str) -> usize {
-    pod.split('-').nth(1).unwrap().parse().unwrap()
-}
-
-/// The model has a port for each address.
-fn address(port: u16) -> String {
-    format!("10.0.{}.{}", port / 256, port % 256)
-}
-
-fn with_addresses(mut report: redis_cluster::Report) -> redis_cluster::Report {
-    for node in &mut report.nodes.0 {
-        (node.ip, node.port, node.bus_port) = (address(node.bus_port), PLAIN_PORT, BUS_PORT);
-    }
-    report.link.iter_mut().for_each(|link| (link.ip, link.port) = (address(link.port), PLAIN_PORT));
-    report
-}
-
-impl Namespace {
-    fn new(replicas: i32, has_volumes: bool) -> Self {
-        let spec = json!({"shards": 3, "replicas": replicas, "storage": has_volumes.then(|| json!({"size": "1Gi"}))});
-        let group =
-            typed(&json!({"metadata": {"name": "cache", "namespace": "shop", "uid": "u"}, "spec": spec}));
-        let servers = Model::new(0, 1, has_volumes);
-        Self { group, objects: BTreeMap::new(), pods: BTreeMap::new(), claims: BTreeSet::new(), servers }
-    }
-
-    fn pod_object(&self, server: &model::Pod) -> Value {
-        let (pod, me) = (&self.pods[&server.name], server.server.me());
-        let mut object = pod.template.clone();
-        let metadata = &mut object["metadata"];
-        (metadata["name"], metadata["uid"]) = (server.name.as_str().into(), "u".into());
-        metadata["labels"]["controller-revision-hash"] = digest(&pod.template).into();
-        if pod.is_asked_to_leave {
-            metadata["annotations"][LEAVING] = "yes".into();
-        }
-        metadata["deletionTimestamp"] = json!(pod.is_leaving.then_some("1971-01-01T00:00:00Z"));
-        let is_ready = if me.is_primary { !me.slots.is_empty() } else { server.server.was_linked };
-        object["status"] = json!({
-            "conditions": [{"type": "Ready", "status": if is_ready { "True" } else { "False" }}],
-            "containerStatuses": [{"name": "redis", "state": {"running": {}}}],
-            "podIP": address(me.bus_port),
-        });
-        object
-    }
-
-    /// Reads the objects and asks the servers, as the controller does.
-    fn read(&self) -> Observed {
-        let read = |ids: Vec<ObjectId>| {
-            ids.into_iter().filter_map(|id| Some((id.clone(), self.objects.get(&id)?.clone()))).collect()
-        };
-        let claim = |pod: &String| {
-            let labels = json!({"vedette.dev/shard": shard(pod).to_string()});
-            typed(&json!({"metadata": {"name": format!("data-{pod}"), "uid": pod, "labels": labels}}))
-        };
-        let [default_user, fleet, operator, seed] = ["a", "b", "c", "d"].map(str::to_owned);
-        let mut seen = Observed {
-            pods: self.servers.pods.iter().map(|pod| typed(&self.pod_object(pod))).collect(),
-            claims: self.claims.iter().map(claim).collect(),
-            new_passwords: NewPasswords { default_user, fleet, operator, seed },
-            ..Observed::of(&self.group, read(ids(&self.group, &[]))).unwrap()
-        };
-        seen.extend(&self.group, read(further_ids(&self.group, &seen))).unwrap();
-        seen.servers.are_asked = inquiries(&self.group, &seen).is_some();
-        for instance in self.servers.observe().instances.into_iter().filter(|_| seen.servers.are_asked) {
-            let Presence::Answers(own) = instance.presence else { continue };
-            let report = Report {
-                is_primary: own.link.is_none(),
-                is_linked: own.link.as_ref().is_some_and(|link| link.is_up),
-                has_complete_file: true,
-                settings: self.pods[&instance.name].settings.clone(),
-                cluster: Some(Arc::new(with_addresses(*own))),
-                ..Report::default()
-            };
-            seen.servers.answers.insert(instance.name, Answer { report: Some(report), ..Answer::default() });
-        }
-        survey(&self.group, &mut seen);
-        seen
-    }
-
-    /// Makes a plan, and carries out at most `writes` of its commands and as many of its steps.
-    fn reconcile(&mut self, writes: usize, stages: usize) -> Plan {
-        let seen = self.read();
-        for (pod, commands) in commands(&self.group, &seen) {
-            let settings = commands.into_iter().filter_map(|command| match command {
-                Command::Set(name, value) => Some((name, value)),
-                _ => None,
-            });
-            self.pods.get_mut(&pod).unwrap().settings.extend(settings);
-        }
-        let plan = plan(&self.group, &seen, &settings());
-        plan.cluster_commands
-            .iter()
-            .take(writes)
-            .all(|command| carry_out(&mut self.servers, command, stages).is_some());
-        plan.steps.iter().take(writes).for_each(|step| self.carry_out(step));
-        self.group.status = plan.status.clone();
-        assert_ne!(plan.status.condition("Ready").unwrap().reason, "DataLost", "{:?}", plan.status);
-        plan
-    }
-
-    fn carry_out(&mut self, step: &Step) {
-        match step {
-            Step::Create(object) | Step::Apply(object) => {
-                let (mut object, id) = (object.clone(), ObjectId::of(object));
-                let known = self.objects.remove(&id).unwrap_or_default();
-                if !known["data"]["password"].is_null() {
-                    object["data"]["password"] = known["data"]["password"].clone();
-                }
-                let generation = known["metadata"]["generation"].as_u64().unwrap_or_default();
-                object["metadata"]["generation"] =
-                    (generation + u64::from(object["spec"] != known["spec"])).into();
-                object["metadata"]["managedFields"] =
-                    json!([{"manager": MANAGER, "operation": "Apply", "fieldsV1": {}}]);
-                (object["metadata"]["uid"], object["status"]) = ("u".into(), known["status"].clone());
-                self.objects.insert(id, object);
-            }
-            Step::Evict(pod, _) => self.pods.get_mut(&pod.name).unwrap().is_leaving = true,
-            Step::Leave(pod) => self.pods.get_mut(&pod.name).unwrap().is_asked_to_leave = true,
-            Step::Delete(id, _) => drop(self.objects.remove(id).unwrap()),
-            _ => panic!("the model has no cause for this step: {step:?}"),
-        }
-    }
-
-    fn tasks(&self) -> Vec<Task> {
-        let (mut tasks, mut wanted) = (Vec::new(), BTreeSet::new());
-        let has_config = self.objects.keys().any(|id| id.kind == "ConfigMap");
-        for (id, set) in self.objects.iter().filter(|(id, _)| id.kind == "StatefulSet") {
-            if set["status"]["observedGeneration"] != set["metadata"]["generation"] {
-                tasks.push(Task::ObserveSet(id.clone()));
-            }
-            for name in
-                (0..set["spec"]["replicas"].as_u64().unwrap()).map(|ordinal| format!("{}-{ordinal}", id.name))
-            {
-                if has_config && !self.pods.contains_key(&name) {
-                    tasks.push(Task::CreatePod(name.clone(), set["spec"]["template"].clone()));
-                }
-                wanted.insert(name);
-            }
-        }
-        for (name, pod) in &self.pods {
-            if pod.is_leaving {
-                tasks.push(Task::RemovePod(name.clone()));
-            } else if !wanted.contains(name) {
-                tasks.push(Task::DeletePod(name.clone()));
-            }
-        }
-        tasks
-    }
-
-    /// Kubernetes does one of its pending tasks. Returns whether there was one.
-    fn advance(&mut self, choice: Index) -> bool {
-        let (has_volumes, Some(task)) = (self.group.spec.storage.is_some(), choose(choice, self.tasks()))
-        else {
-            return false;
-        };
-        match task {
-            Task::ObserveSet(id) => {
-                let set = self.objects.get_mut(&id).unwrap();
-                let (generation, revision) =
-                    (&set["metadata"]["generation"], digest(&set["spec"]["template"]));
-                set["status"] = json!({"observedGeneration": generation, "updateRevision": revision});
-            }
-            Task::CreatePod(name, template) => {
-                let server =
-                    self.servers.kept.remove(&name).unwrap_or_else(|| self.servers.new_server(&name));
-                let (shard, state) = (shard(&name), State::Down(0));
-                self.servers.pods.push(model::Pod {
-                    name: name.clone(),
-                    shard,
-                    state,
-                    hands_over: false,
-                    server,
-                });
-                self.servers.start(self.servers.pods.len() - 1);
-                self.claims.extend(has_volumes.then(|| name.clone()));
-                let settings = BTreeMap::new();
-                self.pods
-                    .insert(name, Pod { template, is_leaving: false, is_asked_to_leave: false, settings });
-            }
-            Task::DeletePod(name) => self.pods.get_mut(&name).unwrap().is_leaving = true,
-            Task::RemovePod(name) => {
-                let index = self.servers.pods.iter().position(|pod| pod.name == name).unwrap();
-                let server = self.servers.pods.remove(index).server;
-                self.pods.remove(&name);
-                self.servers.kept.extend(has_volumes.then_some((name, server)));
-            }
-        }
-        self.servers.replicate();
-        true
-    }
-
-    /// Lets the operator, the servers and Kubernetes take turns until the group is ready.
-    fn settle(&mut self, order: &[Index]) {
-        for tasks in order.iter().cycle().take(MAX_TURNS) {
-            let plan = self.reconcile(usize::MAX, STAGES);
-            let has_advanced = (0..3).filter(|_| self.advance(*tasks)).count() > 0;
-            self.servers.gossip();
-            if !has_advanced
-                && plan.steps.is_empty()
-                && plan.status.condition("Ready").unwrap().status == "True"
-            {
-                return;
-            }
-        }
-        panic!("the group doesn't come to rest: {:#?}", self.reconcile(0, 0));
-    }
-}
+use crate::redis_cluster::tests::commands::STAGES;
 
 #[derive(Clone, Debug)]
 enum Event {
@@ -287,11 +38,7 @@ fn event() -> impl Strategy<Value = Event> {
 fn happen(namespace: &mut Namespace, event: Event) {
     let has_volumes = namespace.group.spec.storage.is_some();
     match event {
-        Event::Edit(field, value) if has_volumes || value != 0 => {
-            let mut spec = json!(namespace.group.spec);
-            spec[field] = value;
-            namespace.group.spec = typed(&spec);
-        }
+        Event::Edit(field, value) if has_volumes || value != 0 => namespace.edit(field, value),
         Event::CreateAgain(task) if has_volumes => {
             let lasts = |object: &Value| {
                 object["metadata"]["ownerReferences"].as_array().is_some_and(|all| all.len() > 1)
@@ -345,4 +92,92 @@ proptest! {
             prop_assert!(owner.server.keys.contains(key), "{key:?} is lost");
         }
     }
+}
+
+#[test]
+fn shards_whose_pods_never_start_can_be_taken_back() {
+    for is_formed in [false, true] {
+        let mut namespace = if is_formed { Namespace::at_rest(1, true) } else { Namespace::new(1, true) };
+        namespace.first_refused = 4;
+        namespace.edit("shards", json!(6));
+        assert_ne!(namespace.run(15).0, "Ready");
+        namespace.edit("shards", json!(3));
+        assert_eq!(namespace.run(30).0, "Ready");
+        assert_eq!(namespace.objects.keys().filter(|id| id.kind == "StatefulSet").count(), 3);
+    }
+}
+
+#[test]
+fn a_stopped_cluster_starts_only_the_instances_that_it_last_had() {
+    let mut namespace = Namespace::at_rest(3, true);
+    for replicas in [1, 0] {
+        namespace.edit("replicas", json!(replicas));
+        assert_eq!(namespace.run(30).0, "Ready");
+    }
+    namespace.edit("replicas", json!(1));
+    namespace.run(1);
+    assert_eq!(namespace.pods.len(), 3);
+}
+
+#[test]
+fn a_cluster_that_has_lost_all_volumes_is_not_created_anew() {
+    let mut namespace = Namespace::at_rest(1, true);
+    (0..3).for_each(|pod| namespace.servers.destroy(pod));
+    let (reason, message) = namespace.run(3);
+    assert!(reason == "DataLost" && message.contains("vedette.dev/accept-loss="), "{message}");
+}
+
+#[test]
+fn no_primary_is_evicted_while_a_later_shard_loses_its_own() {
+    let mut namespace = Namespace::at_rest(1, true);
+    namespace.edit("image", json!("valkey:9"));
+    namespace.run(1);
+    let evicts = |namespace: &mut Namespace| {
+        namespace.reconcile(0, 0).steps.iter().any(|step| matches!(step, Step::Evict(..)))
+    };
+    assert!(evicts(&mut namespace));
+    namespace.pods.get_mut("cache-2-0").unwrap().is_leaving = true;
+    assert!(!evicts(&mut namespace));
+}
+
+#[test]
+fn a_manual_update_replaces_the_replicas_of_all_shards() {
+    let mut namespace = Namespace::at_rest(2, false);
+    namespace.edit("update", json!({"primary": "Manual"}));
+    namespace.edit("image", json!("valkey:9"));
+    let (reason, message) = namespace.run(30);
+    assert!(reason == "WaitingForSwitchover" && message.starts_with("The primary of 'cache-0'"), "{message}");
+    let updated =
+        namespace.pods.values().filter(|pod| pod.template["spec"]["containers"][0]["image"] == "valkey:9");
+    assert_eq!(updated.count(), 3);
+}
+
+#[test]
+fn fewer_databases_of_a_cluster_are_refused() {
+    let mut namespace = Namespace::new(1, true);
+    namespace.edit("config", json!({"cluster-databases": 4}));
+    assert_eq!(namespace.run(10).0, "Ready");
+    namespace.edit("config", json!({}));
+    assert_eq!(namespace.run(2).0, "TooFewDatabases");
+}
+
+#[test]
+fn a_paused_cluster_is_observed_and_not_repaired() {
+    let mut namespace = Namespace::at_rest(2, false);
+    namespace.edit("paused", json!(true));
+    let replica = namespace.servers.pods.iter().position(|pod| !pod.server.me().is_primary).unwrap();
+    namespace.servers.destroy(replica);
+    let plan = namespace.reconcile(usize::MAX, STAGES);
+    assert_eq!((plan.cluster_commands, plan.steps), (vec![], vec![]));
+    assert_eq!(plan.status.condition("Available").unwrap().status, "True");
+    assert!(plan.status.shards.iter().all(|shard| shard.primary.is_some()));
+}
+
+#[test]
+fn a_move_into_a_full_shard_is_stalled() {
+    let namespace = Namespace::at_rest(1, false);
+    let after = |error| out_of_memory(&namespace.group, &namespace.read(), &namespace.group.status, error);
+    let stalled = after("ERR Target instance replied with error: OOM command not allowed").unwrap();
+    assert_eq!(stalled.condition("Stalled").unwrap().reason, "NotEnoughMemory");
+    assert_eq!(after("IOERR error or timeout"), None);
 }

@@ -84,6 +84,10 @@ fn bad_input_is_refused_with_a_sentence_that_says_what_to_do() {
         (json!({"shards": 2}), "greater than or equal to 3"),
         (json!({"shards": 256, "replicas": 5}), "shards times replicas"),
         (json!({"source": {"group": "other"}}), "source must be backup or object"),
+        (
+            json!({"service": {"perInstance": "NodePort"}, "tls": {"issuer": {"name": "a"}}}),
+            "use tls.secretName",
+        ),
         (json!({"service": {"replicas": {}}}), "no Service for replicas"),
         (json!({"service": {"type": "NodePort"}}), "set service.perInstance"),
         (json!({"service": {"perInstance": "ClusterIP"}}), "LoadBalancer"),

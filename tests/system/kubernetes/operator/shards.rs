@@ -72,6 +72,7 @@ fn a_cluster_in_memory_loses_no_write_while_it_changes() {
     drop(writers);
 
     a_primary_that_restarts_empty_hands_over(&site, &written);
+    a_user_with_few_rights_finds_the_slots(&site);
     the_operator_exports_the_metrics(&site);
     a_lost_shard_waits_for_the_user(&site);
 }
@@ -93,6 +94,17 @@ fn a_primary_that_restarts_empty_hands_over(site: &Site, written: &BTreeSet<Stri
     });
     site.wait_until_sound("cache");
     expect_keys(site, "cache", written);
+}
+
+fn a_user_with_few_rights_finds_the_slots(site: &Site) {
+    change(site, &json!({"users": [{"name": "reports", "rules": "~* +@read"}]}));
+    let password = site.secret("cache-user-reports", "password");
+    let mut client = site.connect("cache", "cache-0-0");
+    eventually("the user exists", || !client.call(&["AUTH", "reports", &password]).is_error());
+    for words in [&["CLUSTER", "SLOTS"][..], &["ASKING"], &["READONLY"], &["COMMAND", "COUNT"]] {
+        assert!(!client.call(words).is_error(), "{words:?}");
+    }
+    assert!(client.call(&["CLUSTER", "RESET"]).text().starts_with("NOPERM"));
 }
 
 fn the_operator_exports_the_metrics(site: &Site) {
