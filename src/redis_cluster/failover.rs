@@ -88,11 +88,13 @@ pub(super) fn replace_primaries(world: &World, owners: &Owners, plan: &mut Plan)
         let Some(replica) = best(copies().filter(|replica| replica.was_linked() || !needs_link)) else {
             let message = format!(
                 "{subject}. {} isn't promoted: it has had no link since its start, so the primary's volume may have \
-                 newer writes. Start the primary, or delete its volume and its Pod to give these up",
+                 newer writes",
                 any.name
             );
+            // A primary that only starts later than its replica must not be given up.
             if is_dead(id) {
-                plan.stall("PrimaryDown", message);
+                let advice = "Start the primary, or delete its volume and its Pod to give these up";
+                plan.stall("PrimaryDown", format!("{message}. {advice}"));
             } else {
                 plan.wait("PrimaryDown", message);
             }

@@ -147,10 +147,17 @@ impl<'a> Checks<'a> {
                 if node.slots.intersection(&unknown).is_empty() { Severity::Advice } else { Severity::Fails };
             let why =
                 format!("{} does not answer this command: {}.", survey.label(node), survey.silence(node));
+            // Forgetting a primary would leave its slots without an owner.
+            let first = if node.slots.is_empty() {
+                ""
+            } else {
+                "first let a replica take its slots: send that CLUSTER FAILOVER FORCE, or TAKEOVER if most primaries are \
+                 gone. Then "
+            };
             let remedy = format!(
                 "Check that it runs, and that this host can reach it and log in. If it has a new address, send CLUSTER \
-                 MEET with that address to another node. If it is gone for good, send CLUSTER FORGET {} to all nodes \
-                 within a minute.",
+                 MEET with that address to another node. If it is gone for good, {first}send CLUSTER FORGET {} to all \
+                 nodes within a minute.",
                 node.id
             );
             self.add(("answer", severity), "The state of a node is unknown", why, &remedy, String::new());

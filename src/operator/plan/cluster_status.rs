@@ -12,6 +12,17 @@ use crate::redis_cluster::Decision;
 /// For how many seconds the status says that a shard has restarted without its data.
 const LOSS_SHOWN: u64 = 3600;
 
+/// What happens next while [`awaits_failover`] is true.
+pub(super) const TAKEOVER: &str = "If no election is possible, the operator promotes replicas after Kubernetes has reported \
+    the primaries as down for spec.failover.downAfter and 30 s";
+
+/// Whether the primary of a shard doesn't answer, and a replica that has had its data does.
+pub(super) fn awaits_failover(shard: &Set<'_>) -> bool {
+    let mut reports = shard.seen.servers.reports();
+    data::primary(&shard.seen).is_none()
+        && reports.any(|(_, report)| !report.is_primary && !report.was_never_linked)
+}
+
 /// The status, the reason and the message of the condition `Available`.
 pub(super) fn availability(
     cluster: &Decision,

@@ -22,6 +22,7 @@ mod outside;
 mod ownership;
 mod passwords;
 mod pods;
+mod primaries;
 mod records;
 mod recovery;
 mod rivals;

@@ -14,11 +14,11 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use super::instances::{Instances, Next, Waiting};
 use super::model::{Observed, Step, id};
 use super::set::{self, Set};
-use super::{objects, pods, recovery, source, volumes};
+use super::{objects, pods, primaries, recovery, source, volumes};
 use crate::kubernetes::ObjectId;
 use crate::operator::render::cluster::{FORMED, SHARD_LABEL, SHARDS};
 use crate::operator::render::{INSTANCES, milliseconds};
-use crate::operator::types::{BUS_PORT, RedisGroup};
+use crate::operator::types::{BUS_PORT, PrimaryUpdate, RedisGroup};
 use crate::protocol::cluster::SLOTS;
 use crate::redis_cluster::{self, Cluster, Command, Decision, Presence};
 
@@ -124,15 +124,22 @@ pub(super) fn survey(group: &RedisGroup, seen: &Observed) -> Option<Decision> {
                 .all(|pod| pod.is_updated && !pod.is_leaving && pod.ordinal < instances.wanted)
     };
     let is_loading = source::is_loading(group, seen);
+    // An update comes first: it may bring the memory that a move needs.
+    let may_move = !is_loading && shards.iter().take(kept).all(is_settled);
     let of_shard = |(number, shard)| instances_of(shard, number, number >= kept);
+    let mut instances: Vec<_> = shards.iter().enumerate().flat_map(of_shard).collect();
+    let may_spread =
+        may_move && kept == group.wanted_shards() && group.spec.update.primary == PrimaryUpdate::Automatic;
+    let crowding =
+        primaries::places(&shards).filter(|_| may_spread).and_then(|places| primaries::to_hand_over(&places));
+    instances.iter_mut().for_each(|instance| instance.hands_over |= crowding == Some(&instance.name));
     Some(redis_cluster::decide(&Cluster {
-        instances: shards.iter().enumerate().flat_map(of_shard).collect(),
+        instances,
         shards: group.wanted_shards(),
         has_volumes: group.spec.storage.is_some(),
         down_after: Duration::from_millis(milliseconds(&group.spec.failover.down_after)),
         accepts_loss: group.metadata.annotations.as_ref().and_then(|all| all.get(ACCEPT_LOSS)).cloned(),
-        // An update comes first: it may bring the memory that a move needs.
-        may_move: !is_loading && shards.iter().take(kept).all(is_settled),
+        may_move,
         may_create: !is_loading && !was_formed(group, seen),
     }))
 }

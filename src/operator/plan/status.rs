@@ -8,7 +8,9 @@ use super::instances::{Instances, Next, Waiting};
 use super::model::{Observed, Problem, id};
 use super::set::Set;
 use super::source::{self, RESTORED, Stage};
-use super::{backups, causes, cluster_status, data, outside, passwords, pods, shards, spread, volumes};
+use super::{
+    backups, causes, cluster_status, data, outside, passwords, pods, primaries, shards, spread, volumes,
+};
 use crate::operator::render::GROUP_LABEL;
 use crate::operator::types::{Binding, Condition, GroupStatus, Instance, RedisGroup};
 use crate::types::objects::LEAVING;
@@ -40,6 +42,15 @@ pub(super) fn first_problem(
     let is_stalled = |problem: &Option<Problem>| problem.as_ref().is_some_and(|problem| problem.is_stalled);
     if is_stalled(&of_cluster) && !is_stalled(&of_group) {
         return of_cluster;
+    }
+    if !is_stalled(&of_group)
+        && !group.spec.paused
+        && sets.iter().any(|(set, ..)| cluster_status::awaits_failover(set))
+        && let Some(problem) =
+            of_cluster.as_ref().filter(|problem| ["PrimaryDown", "NoMajority"].contains(&problem.reason))
+    {
+        let message = format!("{}. {}", problem.message, cluster_status::TAKEOVER);
+        return Some(Problem::passing(problem.reason, message));
     }
     // The cluster knows best why an instance isn't ready or in sync.
     let is_own = |next| {
@@ -318,7 +329,8 @@ pub(super) fn conditions(
             all.push(condition(if is_stalled { "Stalled" } else { "Reconciling" }, "True", reason, &message));
         }
     }
-    let crowded = sets.iter().find_map(|set| spread::warning(&set.group, &set.seen));
+    let of_primaries = || Some(("Crowded", primaries::warning(&primaries::places(sets)?)?));
+    let crowded = sets.iter().find_map(|set| spread::warning(&set.group, &set.seen)).or_else(of_primaries);
     all.extend(crowded.map(|(reason, message)| condition("Spread", "False", reason, &message)));
     let emptied = sets.iter().find_map(|set| cluster_status::emptied(seen.cluster.as_ref()?, set));
     all.extend(emptied.map(|message| condition("DataKept", "False", "RestartedEmpty", &message)));

@@ -35,7 +35,7 @@ pub struct GroupStatus {
     pub last_backup: Option<LastBackup>,
     /// Available: the Service leads to a primary that accepts writes; with spec.shards, each slot has one. Ready: the observed state matches the
     /// spec. Reconciling and Stalled: present only while Ready is not true. Spread: present only while the loss of one
-    /// node would take all instances, or a majority of the vedettes. PasswordClean: present only while a password ends
+    /// node would take all instances, a majority of the vedettes, or half of the primaries. PasswordClean: present only while a password ends
     /// with a line feed. BackedUp: the last backup is stored and verified; present only with spec.backup. Restored: present
     /// once the data of spec.source have arrived. DataKept: present for an hour after a shard has restarted without its data.
     #[cfg_attr(test, schemars(length(max = 16), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"])))]

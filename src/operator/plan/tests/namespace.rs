@@ -102,7 +102,8 @@ impl Namespace {
         }
         metadata["deletionTimestamp"] = json!(pod.is_leaving.then_some("1971-01-01T00:00:00Z"));
         let is_ready = if me.is_primary { !me.slots.is_empty() } else { server.server.was_linked };
-        object["spec"]["nodeName"] = server.name.as_str().into();
+        // Each node has one instance of each shard, so the primaries must be spread.
+        object["spec"]["nodeName"] = format!("node-{}", server.name.rsplit('-').next().unwrap()).into();
         object["status"] = json!({
             "conditions": [{"type": "Ready", "status": if is_ready { "True" } else { "False" }}],
             "containerStatuses": [{"name": "redis", "state": {"running": {}}}],

@@ -181,3 +181,15 @@ fn a_move_into_a_full_shard_is_stalled() {
     assert_eq!(stalled.condition("Stalled").unwrap().reason, "NotEnoughMemory");
     assert_eq!(after("IOERR error or timeout"), None);
 }
+
+#[test]
+fn the_primaries_are_spread_again_after_an_update() {
+    let mut namespace = Namespace::at_rest(3, false);
+    namespace.edit("image", json!("valkey:9"));
+    assert_eq!(namespace.run(60).0, "Ready");
+    let status = &namespace.group.status;
+    let mut nodes: Vec<&str> =
+        status.instances.iter().filter(|one| one.role == "Primary").map(|one| &*one.node).collect();
+    nodes.sort_unstable();
+    assert_eq!((nodes, status.condition("Spread")), (vec!["node-0", "node-1", "node-2"], None));
+}

@@ -148,6 +148,8 @@ fn a_cluster_with_volumes_and_tls_comes_back_at_new_addresses_and_is_restored() 
     certificate(&site, "certificate");
     let spec = json!({
         "shards": 3, "replicas": 2, "storage": {"size": "1Gi"}, "tls": {"secretName": "certificate"},
+        // The test decides which instance is a primary.
+        "placement": {"nodes": "Any"},
         "image": "valkey", "backup": {"destination": {"claimName": "store"}},
     });
     site.apply("cache", spec).unwrap();
