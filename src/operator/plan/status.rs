@@ -8,7 +8,9 @@ use super::instances::{Instances, Next, Waiting};
 use super::model::{Observed, Problem, id};
 use super::set::Set;
 use super::source::{self, RESTORED, Stage};
-use super::{backups, causes, cluster_status, data, outside, passwords, pods, shards, spread, volumes};
+use super::{
+    backups, causes, cluster_status, data, outside, passwords, pods, primaries, shards, spread, volumes,
+};
 use crate::operator::render::GROUP_LABEL;
 use crate::operator::types::{Binding, Condition, GroupStatus, Instance, RedisGroup};
 use crate::types::objects::LEAVING;
@@ -41,16 +43,31 @@ pub(super) fn first_problem(
     if is_stalled(&of_cluster) && !is_stalled(&of_group) {
         return of_cluster;
     }
+    if !is_stalled(&of_group)
+        && !group.spec.paused
+        && sets.iter().any(|(set, ..)| cluster_status::awaits_failover(set))
+        && let Some(problem) =
+            of_cluster.as_ref().filter(|problem| ["PrimaryDown", "NoMajority"].contains(&problem.reason))
+    {
+        let message = format!("{}. {}", problem.message, cluster_status::TAKEOVER);
+        return Some(Problem::passing(problem.reason, message));
+    }
     // The cluster knows best why an instance isn't ready or in sync.
     let is_own = |next| {
         !matches!(
             next,
-            Next::Wait(Waiting::Instance(_) | Waiting::Link(_) | Waiting::Primary | Waiting::Turn)
+            Next::Wait(
+                Waiting::Instance(_)
+                    | Waiting::Link(_)
+                    | Waiting::Primary
+                    | Waiting::Turn
+                    | Waiting::Switchover(_)
+            )
         )
     };
     let first = of_group.or_else(of_pods).or_else(|| of_sets(is_own)).or(of_cluster);
     first
-        .or_else(|| of_sets(|next| next != Next::Wait(Waiting::Turn)))
+        .or_else(|| of_sets(|next| !matches!(next, Next::Wait(Waiting::Turn | Waiting::Switchover(_)))))
         .or_else(|| of_sets(|_| true))
         .or_else(outside)
 }
@@ -153,6 +170,9 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
     let pod = |ordinal| format!("{}-{ordinal}", group.set_name());
     let (reason, message) = match next {
         Next::Rest => return None,
+        Next::Scale(count) if group.is_cluster() => {
+            ("Scaling", format!("The shard '{}' gets {count} instances", group.set_name()))
+        }
         Next::Scale(count) => ("Scaling", format!("The number of instances changes to {count}")),
         Next::HandOver(ordinal) => {
             let message = format!(
@@ -205,9 +225,13 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
             );
             (waiting, message)
         }
-        Next::Wait(Waiting::Turn) => {
-            (waiting, format!("The shard '{}' waits until no slot moves", group.set_name()))
-        }
+        Next::Wait(Waiting::Turn) => (
+            waiting,
+            format!(
+                "The shard '{}' waits until no slot moves, and each other shard is whole",
+                group.set_name()
+            ),
+        ),
         Next::Wait(Waiting::Primary) if group.is_cluster() => {
             ("WaitingForPrimary", format!("The shard '{}' has no primary that is ready", group.set_name()))
         }
@@ -223,8 +247,13 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
             } else {
                 format!("delete pod {name}")
             };
+            let who = if group.is_cluster() {
+                format!("The primary of '{}'", group.set_name())
+            } else {
+                "Only the primary".to_owned()
+            };
             let message = format!(
-                "Only the primary is not updated, because spec.update.primary is Manual. To switch over and replace \
+                "{who} is not updated, because spec.update.primary is Manual. To switch over and replace \
                  it, run 'kubectl {command}'"
             );
             ("WaitingForSwitchover", message)
@@ -300,7 +329,8 @@ pub(super) fn conditions(
             all.push(condition(if is_stalled { "Stalled" } else { "Reconciling" }, "True", reason, &message));
         }
     }
-    let crowded = sets.iter().find_map(|set| spread::warning(&set.group, &set.seen));
+    let of_primaries = || Some(("Crowded", primaries::warning(&primaries::places(sets)?)?));
+    let crowded = sets.iter().find_map(|set| spread::warning(&set.group, &set.seen)).or_else(of_primaries);
     all.extend(crowded.map(|(reason, message)| condition("Spread", "False", reason, &message)));
     let emptied = sets.iter().find_map(|set| cluster_status::emptied(seen.cluster.as_ref()?, set));
     all.extend(emptied.map(|message| condition("DataKept", "False", "RestartedEmpty", &message)));
