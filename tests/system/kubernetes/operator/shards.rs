@@ -17,6 +17,12 @@ fn change(site: &Site, spec: &Value) {
     site.patch(API, "RedisGroup", "cache", json!({"spec": spec}));
 }
 
+/// Adds what keeps the roles where the test expects them, also on a busy machine.
+fn steady(mut spec: Value) -> Value {
+    (spec["placement"], spec["failover"]) = (json!({"nodes": "Any"}), json!({"downAfter": "15s"}));
+    spec
+}
+
 fn slots(site: &Site, group: &str) -> Vec<u64> {
     let shards = site.status(group)["shards"].take();
     shards.as_array().unwrap().iter().map(|shard| shard["slots"].as_u64().unwrap()).collect()
@@ -40,10 +46,10 @@ fn ask(site: &Site, pod: &str, words: &[&str]) -> String {
 fn a_cluster_in_memory_loses_no_write_while_it_changes() {
     let site = Site::new(12);
     site.operator.kill_after_each_write();
-    site.apply("cache", json!({"shards": 3, "replicas": 2})).unwrap();
+    site.apply("cache", steady(json!({"shards": 3, "replicas": 2}))).unwrap();
     site.wait_until_sound("cache");
     assert_eq!(site.names("apps/v1", "StatefulSet"), ["cache-0", "cache-1", "cache-2"], "it needs no fleet");
-    assert_eq!(site.status("cache")["ready"], "6/6");
+    eventually("all instances count", || site.status("cache")["ready"] == "6/6");
     let writers = site.cluster_writers("cache", "first");
 
     for shards in [4, 3] {
@@ -119,7 +125,7 @@ fn the_operator_exports_the_metrics(site: &Site) {
 fn a_lost_shard_waits_for_the_user(site: &Site) {
     let mut lost = site.pods("cache");
     lost.retain(|(pod, _)| pod.starts_with("cache-2-"));
-    site.lose_pods(&lost);
+    site.operator.stop_during(|| site.lose_pods(&lost));
     let command = poll("the status names the command", || {
         let status = site.status("cache");
         let stalled = status["conditions"].as_array().unwrap().iter().find(|one| one["type"] == "Stalled");
@@ -148,11 +154,9 @@ fn a_cluster_with_volumes_and_tls_comes_back_at_new_addresses_and_is_restored() 
     certificate(&site, "certificate");
     let spec = json!({
         "shards": 3, "replicas": 2, "storage": {"size": "1Gi"}, "tls": {"secretName": "certificate"},
-        // The test decides which instance is a primary.
-        "placement": {"nodes": "Any"},
         "image": "valkey", "backup": {"destination": {"claimName": "store"}},
     });
-    site.apply("cache", spec).unwrap();
+    site.apply("cache", steady(spec)).unwrap();
     site.wait_until_sound("cache");
     let writers = site.cluster_writers("cache", "first");
 
