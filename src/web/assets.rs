@@ -14,6 +14,8 @@ const SHARED: &[File] = &[
     ("style.css", STYLE, include_bytes!("ui/style.css")),
     ("icon.svg", "image/svg+xml", include_bytes!("ui/icon.svg")),
     ("dom.js", SCRIPT, include_bytes!("ui/dom.js")),
+    ("keys.js", SCRIPT, include_bytes!("ui/keys.js")),
+    ("findings.js", SCRIPT, include_bytes!("ui/findings.js")),
     ("topology.js", SCRIPT, include_bytes!("ui/topology.js")),
 ];
 

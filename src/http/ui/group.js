@@ -4,6 +4,7 @@ import { QUESTIONS, answers, clock, code, h, heading, mark, millis, number, path
 import { get, state, watch } from "./store.js";
 import { phases } from "./phases.js";
 import { choices, forget, pauseOrResume, settings, switchOver, unlocked } from "./actions.js";
+import findings from "./findings.js";
 import topology from "./topology.js";
 
 const host = (address) => (address || "–").replace(/:6379$/, "");
@@ -107,14 +108,8 @@ function whatIf(name) {
   return { offer, element: h("div", {}, h("div", { class: "what-if" }, h("label", { for: "lost" }, "If this is lost too"), select), answer) };
 }
 
-function findings(group) {
-  const checkup = group.checkup;
-  const found = checkup.findings.map((finding) => h("li", {}, mark(finding.severity === "fails" ? "at_risk" : "advice"), h("div", {}, h("p", {}, finding.title),
-    h("p", { class: "muted small" }, `${finding.why} ${finding.remedy}`), finding.command && code(finding.command),
-    finding.check === "stale-daemons" && h("button", { class: "button", type: "button", onclick: () => forget(group) }, "Forget it here …"))));
-  const passed = h("li", {}, mark("ok", ""), h("div", {}, `${checkup.passed} checks passed`, checkup.not_checked > 0 && h("span", { class: "muted" }, `, ${checkup.not_checked} not checked`)));
-  return [heading("Doctor", `${checkup.findings.length + checkup.passed + checkup.not_checked} checks`), h("ul", { class: "findings" }, found, passed)];
-}
+const forgetButton = (group, finding) =>
+  finding.check === "stale-daemons" && h("button", { class: "button", type: "button", onclick: () => forget(group) }, "Forget it here …");
 
 /** The newest snapshot, and the command that restores it. Doctor lists what is wrong with it. */
 function backup({ text, snapshot, failures, restore_command: command }) {
@@ -156,7 +151,7 @@ export default function (main, name) {
       ...(refused && group.replicas.length && group.replicas.every((replica) => replica.obstacle) ? [heading("Why no replica may be promoted"), obstacles(group)] : []),
       ...(past.length ? [heading("Failovers", "as this daemon saw them"), failoverTable(past)] : []), ...backup(group.backup));
     lost.offer(group);
-    right.replaceChildren(...[refused ? remedies(group) : order(group, lost.element), !refused && (!waits && group.daemons.some((daemon) => daemon.reports_down) ? evidence(group) : findings(group))].flat().filter(Boolean));
+    right.replaceChildren(...[refused ? remedies(group) : order(group, lost.element), !refused && (!waits && group.daemons.some((daemon) => daemon.reports_down) ? evidence(group) : findings(group.checkup, (finding) => forgetButton(group, finding)))].flat().filter(Boolean));
     main.classList.toggle("refused", refused);
   }
 

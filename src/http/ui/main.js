@@ -1,8 +1,9 @@
 // The entry: shows the view that the path names, and the parts that all views share.
 
-import { h, span, tick } from "./dom.js";
+import { span, tick } from "./dom.js";
 import { connect, state, watch } from "./store.js";
 import { unlock } from "./actions.js";
+import keys from "./keys.js";
 import groups from "./groups.js";
 import group from "./group.js";
 import { list, one } from "./failovers.js";
@@ -59,46 +60,7 @@ search.addEventListener("input", () => {
   }
 });
 
-const KEYS = [
-  ["/", "find a group"], ["j k", "next, previous"], ["Enter", "open"], ["g g", "groups"], ["g f", "failovers"],
-  ["g d", "doctor"], ["Esc", "close, or leave the search"], ["?", "these keys"],
-];
-
-function help() {
-  const dialog = h("dialog", { class: "keys-dialog", "aria-label": "Keys" },
-    h("h2", {}, "Keys"),
-    h("dl", {}, KEYS.map(([key, what]) => [h("dt", {}, key.split(" ").map((one) => h("kbd", {}, one))), h("dd", {}, what)])),
-    h("form", { method: "dialog" }, h("button", { class: "button" }, "Close")));
-  dialog.addEventListener("close", () => dialog.remove());
-  document.body.append(dialog);
-  dialog.showModal();
-}
-
-let before = "";
-document.addEventListener("keydown", (event) => {
-  if (event.metaKey || event.ctrlKey || event.altKey || document.querySelector("dialog[open]")) return;
-  if (event.target === search && event.key === "Escape") {
-    search.value = "";
-    search.dispatchEvent(new Event("input"));
-    search.blur();
-    return;
-  }
-  if (event.target.matches("input, select, textarea")) return;
-  const second = before === "g" && { g: "/", f: "/failovers", d: "/doctor" }[event.key];
-  before = event.key;
-  if (second) {
-    before = "";
-    go(second);
-  } else if (event.key === "/") {
-    event.preventDefault();
-    search.focus();
-  } else if (event.key === "?") help();
-  else if (event.key === "j" || event.key === "k") {
-    const links = [...document.querySelectorAll("main .row a:first-of-type")];
-    const at = links.indexOf(document.activeElement);
-    (links[at + (event.key === "j" ? 1 : -1)] || links[at === -1 ? 0 : at])?.focus();
-  }
-});
+keys(search, { g: ["groups", "/"], f: ["failovers", "/failovers"], d: ["doctor", "/doctor"] }, go);
 
 document.getElementById("unlock").addEventListener("click", unlock);
 

@@ -10,7 +10,27 @@ use crate::web::assets::{self, File, HTML, SCRIPT, STYLE};
 
 const FILES: &[File] = &[
     ("manager.css", STYLE, include_bytes!("manager.css")),
+    ("actions.js", SCRIPT, include_bytes!("actions.js")),
+    ("activity.js", SCRIPT, include_bytes!("activity.js")),
+    ("api.js", SCRIPT, include_bytes!("api.js")),
+    ("backups.js", SCRIPT, include_bytes!("backups.js")),
+    ("bar.js", SCRIPT, include_bytes!("bar.js")),
+    ("charts.js", SCRIPT, include_bytes!("charts.js")),
+    ("chooser.js", SCRIPT, include_bytes!("chooser.js")),
+    ("connect.js", SCRIPT, include_bytes!("connect.js")),
+    ("create.js", SCRIPT, include_bytes!("create.js")),
+    ("fields.js", SCRIPT, include_bytes!("fields.js")),
+    ("group.js", SCRIPT, include_bytes!("group.js")),
+    ("groups.js", SCRIPT, include_bytes!("groups.js")),
+    ("layout.js", SCRIPT, include_bytes!("layout.js")),
     ("main.js", SCRIPT, include_bytes!("main.js")),
+    ("morph.js", SCRIPT, include_bytes!("morph.js")),
+    ("parts.js", SCRIPT, include_bytes!("parts.js")),
+    ("preview.js", SCRIPT, include_bytes!("preview.js")),
+    ("signin.js", SCRIPT, include_bytes!("signin.js")),
+    ("spec.js", SCRIPT, include_bytes!("spec.js")),
+    ("storage.js", SCRIPT, include_bytes!("storage.js")),
+    ("store.js", SCRIPT, include_bytes!("store.js")),
 ];
 
 pub(super) fn router<S: Clone + Send + Sync + 'static>() -> Router<S> {

@@ -1,4 +1,4 @@
-// Elements, marks, and the format of times and sizes. Everything from the daemon becomes a text node.
+// Elements, marks, and the format of times and sizes. Everything from the server becomes a text node.
 
 const SVG = "http://www.w3.org/2000/svg";
 
@@ -14,7 +14,7 @@ export function svg(tag, props, ...children) {
 function fill(element, props, children) {
   for (const [name, value] of Object.entries(props || {})) {
     if (value === undefined || value === null || value === false) continue;
-    if (name.startsWith("on")) element.addEventListener(name.slice(2), value);
+    if (name.startsWith("on")) element[name] = value;
     else element.setAttribute(name, value === true ? "" : value);
   }
   element.append(...children.flat(Infinity).filter((child) => child !== null && child !== undefined && child !== false));

@@ -28,7 +28,8 @@ function ping(us) {
   return us === null ? "" : `ping ${us < 1000 ? (us / 1000).toFixed(1) : Math.round(us / 1000)} ms`;
 }
 
-export default function (group) {
+/** `own` is the remark on the daemon whose view this is. `nameOf` gives the name that is shown for a data node. */
+export default function (group, { own = "this page", nameOf = (address) => address } = {}) {
   const daemons = group.daemons.slice(0, MOST);
   const replicas = group.replicas.slice(0, MOST);
   const down = !["yes", "held", "refused", "unknown"].includes(group.writes.state);
@@ -57,14 +58,14 @@ export default function (group) {
     wires.append(svg("path", { d: `M176 ${at}H280V${middle}H292`, class: lost ? "broken" : daemon.down ? "faint" : "" }));
     // This daemon measures its own PING to the primary. The others only report whether it is down.
     label(lost ? "no reply" : index === 0 ? ping(group.primary.ping_us) : daemon.down ? "" : "reachable", 183, at - 6);
-    const remark = index === 0 ? "this page" : daemon.down ? "down" : ping(daemon.ping_us);
+    const remark = index === 0 ? own : daemon.down ? "down" : ping(daemon.ping_us);
     put(h("div", { class: `box daemon ${daemon.down ? "unfit" : ""}` }, h("b", {}, names(daemon)[0]), h("span", {}, [names(daemon)[1], remark].filter(Boolean).join(", "))), 0, y, 176, DAEMON);
   });
 
   const server = group.primary.server;
   const rate = server.input_rate === null ? null : `receives ${size(server.input_rate)}/s`;
   put(h("div", { class: `box primary ${down ? "down" : ""}` },
-    h("b", {}, down && mark("no_primary", ""), group.primary.address),
+    h("b", {}, down && mark("no_primary", ""), nameOf(group.primary.address)),
     h("span", {}, down ? `primary, ${group.primary.down ? "down" : "no reply"}` : ["primary", server.version].filter(Boolean).join(", ")),
     h("span", {}, down && group.primary.last_reply !== null ? ["last reply ", age(group.primary.last_reply), " ago"] : rate)),
   292, middle - PRIMARY / 2, 208, PRIMARY);
@@ -76,7 +77,7 @@ export default function (group) {
     const linked = replica.linked && !down;
     wires.append(svg("path", { d: `M500 ${middle}H512V${at}H616`, class: linked ? "" : "faint" }));
     label(linked ? (replica.behind === null ? "" : `${size(replica.behind)} behind`) : "link lost", 605, at - 6, true);
-    put(h("div", { class: `box replica ${state}` }, h("b", {}, replica.node.address), h("span", {}, words)), 616, y, 200, REPLICA);
+    put(h("div", { class: `box replica ${state}` }, h("b", {}, nameOf(replica.node.address)), h("span", {}, words)), 616, y, 200, REPLICA);
   });
   const title = (text, x) => {
     const element = h("span", {}, text);

@@ -1,0 +1,111 @@
+// Backups: the snapshots of all groups or of one, and the ways to take, restore and clone.
+
+import { clock, h, mark, number, size } from "./dom.js";
+import { backUp, backupSettings } from "./actions.js";
+import { groupLink, groupPath, link, rightsPath } from "./api.js";
+import bar from "./bar.js";
+import chooser from "./chooser.js";
+import { morph } from "./morph.js";
+import { button, count, denied, known, note, reasons, section, table, when } from "./parts.js";
+import { trouble } from "./signin.js";
+import { keyOf, listPath, poll, successive, watch } from "./store.js";
+
+const PAGE = 100;
+const MARKS = { Complete: "ok", Failed: "at_risk", Running: "failing_over", Pending: "failing_over" };
+const VERIFIED = { Checksum: "Checksum verified", Load: "Verified by loading it" };
+
+const isOpen = (backup) => ["Pending", "Running"].includes(backup.phase);
+const isStored = (backup) => backup.phase === "Complete" && backup.snapshot;
+const opener = (query) => () => { location.hash = link(["new"], query); };
+const restore = (backup) => opener({ namespace: backup.namespace, backup: backup.name });
+
+/** The buttons of one group. `started` follows the request for a backup. */
+export function backupButtons(group, rights, started) {
+  const { row, spec } = group;
+  const buttons = [
+    button("Back up now …", () => backUp(group, started), denied(rights, "backup") || (!spec.backup && "This group has no store for backups yet.")),
+    button(spec.backup ? "Settings …" : "Set up …", () => backupSettings(group), denied(rights, "change"), { "data-key": "settings", "aria-label": spec.backup ? "Backup settings …" : "Set up backups …" }),
+    button("Clone …", opener({ namespace: row.namespace, group: row.name }),
+      denied(rights, "create") || (row.shards !== null && "A cluster can’t be cloned: restore one of its snapshots.")),
+  ];
+  return [h("div", { class: "actions", "data-key": "buttons" }, buttons), reasons(buttons)];
+}
+
+function list(backups, showsGroup, whyNot) {
+  const columns = [["Taken"], ...(showsGroup ? [["Group"]] : []), ["Backup"], ["Keys", "number"], ["Size", "number"], ["State", "words"], ["Asked by"], ["", "number"]];
+  return table("Backups", columns, backups.map((backup) => {
+    const { snapshot, namespace, group } = backup;
+    const state = isStored(backup) ? [VERIFIED[snapshot.verified] ?? "Complete", snapshot.encrypted && ", encrypted"] : [backup.phase, backup.message && `: ${backup.message}`];
+    return [
+      keyOf(backup), when(snapshot?.time ?? backup.created),
+      ...(showsGroup ? [h("a", { href: link(["backups"], { namespace, group }) }, `${namespace}/${group}`)] : []),
+      h("span", { title: snapshot?.place }, backup.name), snapshot ? known(snapshot.keys, number) : "–", snapshot ? known(snapshot.bytes, size) : "–",
+      h("span", { class: "marked" }, mark(MARKS[backup.phase] ?? "unknown", ""), h("span", {}, state)), known(backup.asked_by),
+      isStored(backup) && button("Restore …", restore(backup), whyNot(backup), { class: "link", "aria-label": `Restore ${backup.name} …` }),
+    ];
+  }));
+}
+
+export default function (main, signal, query) {
+  const [page, next] = [h("div"), successive(signal)];
+  let backups, group, failovers, rights, chosen, most, own;
+  main.append(h("div", { class: "title-line" }, h("h1", {}, "Backups"), chooser(signal, query, () => {
+    history.replaceState(null, "", link(["backups"], query));
+    load();
+  })), page);
+
+  /** The rights are requested once for each namespace that has a row on the screen. */
+  function rightsIn(namespace) {
+    if (!rights.has(namespace)) rights.set(namespace, poll(own, rightsPath({ namespace, name: query.group }), 120000, draw));
+    return rights.get(namespace).value;
+  }
+  const whyNot = (backup) => denied(rightsIn(backup.namespace), "create");
+
+  function restorable(all) {
+    const selected = all.find((backup) => isStored(backup) && backup.name === chosen) ?? all.find(isStored);
+    if (!selected) return null;
+    const { time, keys, server } = selected.snapshot;
+    const choose = (backup) => {
+      chosen = backup.name;
+      draw();
+    };
+    return section("Restorable times", null, bar(page.clientWidth, all, failovers.value?.entries.map((entry) => entry.at) ?? [], selected, choose),
+      failovers.problem && note(`The failovers are unknown. ${failovers.problem.message}`),
+      h("div", { class: "selected", "data-key": "selected" },
+        h("p", {}, h("b", {}, `Snapshot of ${clock(time)}`), h("span", { class: "muted" }, [keys !== null && count(keys, "key"), server].filter(Boolean).map((part) => `, ${part}`))),
+        button("Restore into a new group …", restore(selected), whyNot(selected))));
+  }
+
+  function header() {
+    if (group.problem?.kind === "not-found") return h("p", { class: "notice calm" }, `‘${query.group}’ doesn’t exist. The snapshots below can still be restored.`);
+    if (!group.value) return !backups.problem && trouble(group);
+    return h("div", { "data-key": "group" }, h("p", { class: "lead" }, "Of the group ", h("a", { class: "inline", href: groupLink(group.value.row) }, query.group), ` in ${query.namespace}.`),
+      backupButtons(group.value, rightsIn(query.namespace), backups.reload));
+  }
+
+  function draw() {
+    const all = backups.value?.backups;
+    const shown = all?.slice(0, most);
+    const hint = group ? "This group has no backup yet." : "No backup yet. Choose a group to set up its backups.";
+    morph(page, trouble(backups), backups.value?.problem && h("p", { class: "notice", "data-key": "problem" }, backups.value.problem),
+      group && [header(), all && restorable(all)],
+      !all ? !backups.problem && h("p", { class: "empty" }, "Loading …")
+        : !all.length ? !backups.value.problem && h("p", { class: "empty" }, hint)
+          : h("section", { "data-key": "list" }, group && h("h2", { class: "section" }, "Snapshots", h("span", {}, "newest first")), list(shown, !group, whyNot),
+            !group && note([...new Set(shown.filter(isStored).map(whyNot))].filter(Boolean).join(" ")),
+            all.length > most && h("p", { class: "more" }, button("Show more", () => { most += PAGE; draw(); }), ` ${number(most)} of ${number(all.length)}`)));
+  }
+
+  function load() {
+    [own, rights, chosen, most] = [next(), new Map(), null, PAGE];
+    const id = query.namespace && query.group ? { namespace: query.namespace, name: query.group } : null;
+    const filter = id && { namespace: id.namespace, group: id.name };
+    backups = poll(own, listPath(["backups"], filter), (value) => (value?.backups.some(isOpen) ? 2000 : 10000), draw);
+    group = id && poll(own, groupPath(id), 30000, draw);
+    failovers = id && poll(own, listPath(["activity"], { ...filter, kind: "failover" }), 30000, draw);
+    if (id) watch(own, (keys) => keys.has(keyOf(id)) && group.reload());
+    draw();
+  }
+  addEventListener("resize", draw, { signal });
+  load();
+}
