@@ -36,7 +36,7 @@ function who({ actor, actor_kind: actorKind, kind }) {
 const TABS = {
   timeline: {
     title: "Timeline", path: ["activity"], field: "entries", empty: "Nothing has happened yet.", key: (entry) => String(entry.id),
-    columns: [["When"], ["Group"], ["What", "words"], ["Who"]],
+    columns: [["When"], ["Group"], ["What", "what"], ["Who"]],
     cells: (entry) => [when(entry.at), groupCell(entry), what(entry), who(entry)],
   },
   instances: {

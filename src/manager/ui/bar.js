@@ -33,6 +33,7 @@ export default function (width, backups, failovers, chosen, choose) {
   return [
     bar, h("div", { class: "ends" }, h("span", {}, clock(oldest)), h("span", {}, "now")),
     h("p", { class: "legend muted small" }, h("span", {}, h("i", { class: "dot" }), "snapshot"), h("span", {}, mark("new_primary", ""), "failover"),
+      failed.length > 0 && h("span", {}, mark("at_risk", ""), "failed backup"),
       h("span", {}, `The gaps between snapshots can’t be restored. The newest is ${age} old.`)),
   ];
 }

@@ -29,7 +29,7 @@ function definitions(namespace, hasSource) {
     { ...spec.replicas, hint: "Including the primary. With shards: in each." },
     { ...spec.shards, placeholder: "none", hint: "With shards, clients need Redis Cluster." },
     { ...spec.memoryLimit, write: writeMemory },
-    { ...spec.volume, placeholder: "none", hint: "Empty: the data are in memory only, for good." },
+    { ...spec.volume, placeholder: "none", hint: "Empty: memory only. It can’t be added later." },
     ...spec.backup,
   ];
 }

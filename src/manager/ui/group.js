@@ -10,7 +10,7 @@ import charts from "./charts.js";
 import connectSection from "./connect.js";
 import { plainTopology, slotMap } from "./layout.js";
 import { morph } from "./morph.js";
-import { ago, block, button, copy, count, denied, facts, isBusy, known, line, note, reasons, section, table } from "./parts.js";
+import { ago, block, button, copy, count, denied, facts, known, line, note, reasons, section, table } from "./parts.js";
 import { trouble } from "./signin.js";
 import { keyOf, poll, successive, watch } from "./store.js";
 
@@ -19,7 +19,6 @@ const SEVERITY = { plain: 0, acting: 1, warning: 2, failure: 3 };
 /** The fleet notices a failure sooner. Only the operator knows of a change that runs or is stalled. */
 function threeAnswers(group, fleet) {
   const own = group.answers.map(({ tone, headline, detail }) => ({ tone, title: [headline], detail: [detail] }));
-  if (isBusy(group.row) && own[1].tone === "plain") own[1].tone = "acting";
   if (!fleet) return answers(QUESTIONS, own);
   return answers(QUESTIONS, [fleet.can_write, fleet.doing, fleet.advice].map((theirs, index) => {
     const lead = SEVERITY[theirs.tone] - SEVERITY[own[index].tone];

@@ -5,7 +5,7 @@ import { groupLink } from "./api.js";
 import { NAMESPACE } from "./create.js";
 import { input } from "./fields.js";
 import { morph } from "./morph.js";
-import { ago, count, isBusy, known, markOf, memory, note, unknown } from "./parts.js";
+import { TONE_MARKS, ago, count, isBusy, known, markOf, memory, note, unknown } from "./parts.js";
 import { added, connect, keyOf, listPath, poll, state, watch } from "./store.js";
 
 const FILTERS = [["no_primary", "Failing"], ["at_risk", "At risk"], ["failing_over", "Changing"]];
@@ -23,7 +23,7 @@ const answer = (tone, title, detail) => ({ tone, title: [title], detail: [detail
 function summary(rows) {
   const running = rows.filter((row) => !["Creating", "Stopped", "Deleting"].includes(row.state));
   const [down, unsure] = [false, null].map((value) => running.filter((row) => row.is_available === value));
-  const [busy, troubled] = [rows.filter(isBusy), rows.filter((row) => row.tone !== "plain")];
+  const [busy, troubled] = [rows.filter(isBusy), rows.filter((row) => TONE_MARKS[row.tone])];
   const idle = rows.length - running.length;
   const rest = idle ? `Not counted: ${count(idle, "group")} being created, stopped or deleted.` : "Each has a primary that accepts writes.";
   let writes = answer("plain", running.length === 1 ? `Yes, to ${running[0].name}` : `Yes, in ${idle ? "" : "all "}${count(running.length, "group")}`, rest);

@@ -1,5 +1,8 @@
 // Redraws by changing only what differs. Focus, selected text and open <details> survive a live update.
 
+/** Attributes that result from what the user has done. */
+const OWN = ["open", "data-result"];
+
 const keyOf = (node) => node.dataset?.key;
 
 function update(old, next) {
@@ -7,7 +10,7 @@ function update(old, next) {
     if (old.data !== next.data) old.data = next.data;
     return;
   }
-  for (const name of old.getAttributeNames()) if (name !== "open" && !next.hasAttribute(name)) old.removeAttribute(name);
+  for (const name of old.getAttributeNames()) if (!OWN.includes(name) && !next.hasAttribute(name)) old.removeAttribute(name);
   for (const { name, value } of next.attributes) {
     if (old.getAttribute(name) === value) continue;
     // The content security policy forbids setting this attribute as text.
