@@ -15,7 +15,7 @@ const MARKS = { Complete: "ok", Failed: "at_risk", Running: "failing_over", Pend
 const VERIFIED = { Checksum: "Checksum verified", Load: "Verified by loading it" };
 
 const isOpen = (backup) => ["Pending", "Running"].includes(backup.phase);
-const isStored = (backup) => backup.phase === "Complete" && backup.snapshot;
+const isStored = (backup) => backup.phase === "Complete" && Boolean(backup.snapshot?.time);
 const opener = (query) => () => { location.hash = link(["new"], query); };
 const restore = (backup) => opener({ namespace: backup.namespace, backup: backup.name });
 
@@ -37,7 +37,7 @@ function list(backups, showsGroup, whyNot) {
     const { snapshot, namespace, group } = backup;
     const state = isStored(backup) ? [VERIFIED[snapshot.verified] ?? "Complete", snapshot.encrypted && ", encrypted"] : [backup.phase, backup.message && `: ${backup.message}`];
     return [
-      keyOf(backup), when(snapshot?.time ?? backup.created),
+      keyOf(backup), known(snapshot?.time ?? backup.created, when),
       ...(showsGroup ? [h("a", { href: link(["backups"], { namespace, group }) }, `${namespace}/${group}`)] : []),
       h("span", { title: snapshot?.place }, backup.name), snapshot ? known(snapshot.keys, number) : "–", snapshot ? known(snapshot.bytes, size) : "–",
       h("span", { class: "marked" }, mark(MARKS[backup.phase] ?? "unknown", ""), h("span", {}, state)), known(backup.asked_by),
@@ -65,11 +65,12 @@ export default function (main, signal, query) {
     const selected = all.find((backup) => isStored(backup) && backup.name === chosen) ?? all.find(isStored);
     if (!selected) return null;
     const { time, keys, server } = selected.snapshot;
+    const failed = all.filter((backup) => backup.phase === "Failed").map((backup) => backup.created);
     const choose = (backup) => {
       chosen = backup.name;
       draw();
     };
-    return section("Restorable times", null, bar(page.clientWidth, all, failovers.value?.entries.map((entry) => entry.at) ?? [], selected, choose),
+    return section("Restorable times", null, bar(page.clientWidth, all.filter(isStored), { failed, failovers: failovers.value?.entries.map((entry) => entry.at) ?? [] }, selected, choose),
       failovers.problem && note(`The failovers are unknown. ${failovers.problem.message}`),
       h("div", { class: "selected", "data-key": "selected" },
         h("p", {}, h("b", {}, `Snapshot of ${clock(time)}`), h("span", { class: "muted" }, [keys !== null && count(keys, "key"), server].filter(Boolean).map((part) => `, ${part}`))),

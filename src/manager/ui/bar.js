@@ -6,9 +6,9 @@ import { now } from "./store.js";
 /** The bar consists of cells of this width in px, so that snapshots never overlap and a finger can hit each one. */
 const CELL = 28;
 
-/** `backups` has the newest first, and `failovers` are times. `choose` gets the backup of a snapshot that is pressed. */
-export default function (width, backups, failovers, chosen, choose) {
-  const stored = backups.filter((backup) => backup.phase === "Complete" && backup.snapshot).sort((a, b) => b.snapshot.time - a.snapshot.time);
+/** Each of `backups` has a snapshot. `failovers` and `failed` are times. `choose` gets the backup of a snapshot that is pressed. */
+export default function (width, backups, { failovers, failed }, chosen, choose) {
+  const stored = backups.toSorted((a, b) => b.snapshot.time - a.snapshot.time);
   const [oldest, newest] = [stored.at(-1).snapshot.time, stored[0].snapshot.time];
   const cells = Math.max(4, Math.floor(width / CELL));
   const length = Math.max(now() - oldest, 60000);
@@ -25,7 +25,6 @@ export default function (width, backups, failovers, chosen, choose) {
   });
   const marks = (times, state, what, row) => [...Map.groupBy(times.filter((at) => at >= oldest), cellOf)].map(([cell, [at]]) =>
     place(h("span", { class: "event", title: `${what}, ${clock(at)}` }, mark(state, `${what}, ${clock(at)}`)), row, cell));
-  const failed = backups.filter((backup) => backup.phase === "Failed").map((backup) => backup.created);
   const bar = h("div", { class: "times", role: "group", "aria-label": "Snapshots in time" },
     place(h("i", { class: "line" }), 1, 0, cells - 1), points, marks(failovers, "new_primary", "Failover", 2), marks(failed, "at_risk", "Failed backup", 3));
   bar.style.gridTemplateColumns = `repeat(${cells}, 1fr)`;

@@ -117,6 +117,6 @@ export default function (main, signal, query) {
   const draft = poll(next(), address(["namespaces", namespace, "drafts"], { backup, group }), 5000, () => {
     if (!draft.value) return morph(place, trouble(draft));
     next();
-    form(place, signal, namespace, draft.value, true);
+    form(place, signal, namespace, { ...draft.value, spec: { replicas: DEFAULTS.replicas, ...draft.value.spec } }, true);
   });
 }

@@ -89,7 +89,9 @@ export function fields(definitions, spec) {
   /** Shows each error beside its field. Returns those that belong to none. */
   function complain(errors) {
     const shown = inputs.filter(({ element }) => !element.hidden);
-    const owner = ({ field: place }) => shown.find(({ field }) => place === field.name || place === `spec.${field.path}`);
+    // A rule of the definition belongs to an object, and its sentence begins with the field.
+    const owner = ({ field: place, detail }) =>
+      shown.find(({ field }) => place === field.name || (field.path && (place === `spec.${field.path}` || detail.startsWith(`${field.path} `))));
     for (const one of inputs) one.complain(errors.filter((error) => owner(error) === one).map((error) => error.detail).join(" "));
     return errors.filter((error) => !owner(error));
   }

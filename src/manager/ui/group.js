@@ -117,7 +117,7 @@ export default function (main, signal, id) {
       threeAnswers(group, details),
       h("div", { class: "split", "data-key": "split" },
         h("div", {}, row.state === "Creating" ? progress(group) : picture,
-          group.instances.length > 0 && section("Instances", `${row.ready} ready`, instances(group, whyNoRequest)),
+          group.instances.length > 0 && section("Instances", row.ready && `${row.ready} ready`, instances(group, whyNoRequest)),
           section("Last hour", row.shards !== null && "sums of the primaries", charts(usage)),
           section("More", h("a", { class: "inline", href: activity }, "activity of this group"), conditions(group),
             h("details", { "data-key": "yaml" }, h("summary", {}, "YAML"), block(group.yaml, "YAML"), copy("Copy the YAML", group.yaml)))),

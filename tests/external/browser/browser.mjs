@@ -6,11 +6,11 @@ const RULES = ["wcag2a", "wcag2aa", "wcag21aa", "wcag22aa"];
 const browser = await chromium.launch({ executablePath: process.env.CHROMIUM || "/usr/bin/chromium", args: ["--no-sandbox"] });
 const found = [];
 
-/** Opens a page. Its errors and messages in the console fail the test. */
-export async function open(width, colorScheme) {
+/** Opens a page. Its errors fail the test, and so do messages in the console that don't match `expected`. */
+export async function open(width, colorScheme, expected) {
   const context = await browser.newContext({ viewport: { width, height: 800 }, colorScheme, deviceScaleFactor: 1.5 });
   const page = await context.newPage();
-  page.on("console", (message) => found.push(`console: ${message.text()}`));
+  page.on("console", (message) => expected?.test(message.text()) || found.push(`console: ${message.text()}`));
   page.on("pageerror", (error) => found.push(`error: ${error.message}`));
   return page;
 }
@@ -28,7 +28,8 @@ export async function run(steps) {
   try {
     await steps();
   } catch (error) {
-    found.push(String(error));
+    found.push(error.stack ?? String(error));
+    for (const page of browser.contexts().flatMap((context) => context.pages())) found.push(`${page.url()} shows:\n${await page.innerText("body").catch(String)}`);
   }
   await browser.close();
   for (const one of found) console.error(one);
