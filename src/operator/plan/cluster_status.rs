@@ -6,11 +6,13 @@ use super::shards::ACCEPT_LOSS;
 use super::{data, pods};
 use crate::operator::render::APPENDONLY;
 use crate::operator::types::{RedisGroup, ShardStatus};
-use crate::protocol::cluster::SLOTS;
+use crate::protocol::cluster::{SLOTS, Slots};
 use crate::redis_cluster::Decision;
 
 /// For how many seconds the status says that a shard has restarted without its data.
 const LOSS_SHOWN: u64 = 3600;
+/// Longest text of a shard's slots in the status, in bytes.
+const LONGEST_RANGES: usize = 1024;
 
 /// What happens next while [`awaits_failover`] is true.
 pub(super) const TAKEOVER: &str = "If no election is possible, the operator promotes replicas after Kubernetes has reported \
@@ -60,13 +62,14 @@ pub(super) fn availability(
     }
 }
 
-fn slots(cluster: &Decision, shard: &Set<'_>) -> usize {
-    let state = shard.group.shard.as_ref().and_then(|(number, _)| cluster.shards.get(*number));
-    state.map_or(0, |state| state.slots.len())
+/// `None` if it has none.
+fn slots<'c>(cluster: &'c Decision, shard: &Set<'_>) -> Option<&'c Slots> {
+    let (number, _) = shard.group.shard.as_ref()?;
+    Some(&cluster.shards.get(*number)?.slots).filter(|slots| !slots.is_empty())
 }
 
-fn has_slots(cluster: &Decision, shard: &Set<'_>) -> bool {
-    slots(cluster, shard) > 0
+pub(super) fn has_slots(cluster: &Decision, shard: &Set<'_>) -> bool {
+    slots(cluster, shard).is_some()
 }
 
 /// Why the cluster isn't at rest.
@@ -90,7 +93,8 @@ pub(super) fn entries(cluster: &Decision, shards: &[Set<'_>], kept: usize) -> Ve
     let entry = |shard: &Set<'_>| ShardStatus {
         name: shard.group.set_name().to_owned(),
         primary: shard.seen.primary().map(str::to_owned),
-        slots: slots(cluster, shard).try_into().unwrap_or_default(),
+        slots: slots(cluster, shard).map_or(0, Slots::len).try_into().unwrap_or_default(),
+        slot_ranges: slots(cluster, shard).map(Slots::to_string).filter(|text| text.len() <= LONGEST_RANGES),
     };
     shards.iter().take(count).map(entry).collect()
 }

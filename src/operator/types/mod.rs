@@ -6,9 +6,11 @@ mod backup;
 pub(super) mod config;
 #[cfg(test)]
 mod definition;
+mod publish;
 mod quantity;
 #[cfg(test)]
 mod reference;
+mod requests;
 mod service;
 mod source;
 mod spec;
@@ -26,7 +28,10 @@ use crate::kubernetes::Trim;
 pub use self::adopted::Adopted;
 pub(super) use self::backup::{BACKUP_KIND, BackupStatus, Phase, RedisBackup, Stored};
 pub use self::backup::{Backup, Destination, LastBackup, Verify};
+pub use self::publish::{LabelRequirement, PodSelector, PublishPods};
 pub use self::quantity::Quantity;
+pub(crate) use self::requests::{NEW_PASSWORD, REPLACE, SWITCHOVER};
+pub use self::requests::{Request, RequestState};
 pub use self::service::{OutsideType, ReplicaService, Service, ServiceType};
 pub use self::source::{Source, SourceAddress, SourceObject};
 pub(super) use self::spec::BUS_PORT;
@@ -105,10 +110,19 @@ impl RedisGroup {
         Self {
             metadata: ObjectMeta { name, namespace, uid, annotations, ..ObjectMeta::default() },
             spec: self.spec.clone(),
-            status: GroupStatus { conditions: self.status.conditions.clone(), ..GroupStatus::default() },
+            status: GroupStatus {
+                conditions: self.status.conditions.clone(),
+                requests: self.open_requests().cloned().collect(),
+                ..GroupStatus::default()
+            },
             adopted: None,
             shard: Some((number, format!("{}-{number}", self.name()))),
         }
+    }
+
+    /// The requests that the stored status lists as open, the oldest first.
+    pub(super) fn open_requests(&self) -> impl Iterator<Item = &Request> {
+        self.status.requests.iter().filter(|request| request.state == RequestState::Open)
     }
 
     /// The DNS name of one of its Pods. The search list of each Pod completes it.

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{Backup, Quantity, Service, Source};
+use super::{Backup, PublishPods, Quantity, Service, Source};
 
 /// Desired state. An empty spec creates one primary and two replicas, without volumes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -99,6 +99,9 @@ pub struct GroupSpec {
     /// Where the first data or the instances come from. Without this field, the group starts empty. The field cannot be
     /// added, changed or removed after creation.
     pub source: Option<Source>,
+    /// Keeps one hash for each selected Pod of the namespace in the group, with its status, node, zone and address. Adding,
+    /// changing or removing it restarts no instance.
+    pub publish_pods: Option<PublishPods>,
     /// Any part of a Pod template, for example sidecars, volumes, tolerations, priorities or labels. It is
     /// merged into the Pod template that the operator creates; lists are merged by their keys, for example
     /// containers by name. The container of the server is named redis.
@@ -127,6 +130,7 @@ impl Default for GroupSpec {
             update: Update::default(),
             backup: None,
             source: None,
+            publish_pods: None,
             template: None,
             paused: false,
         }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::LastBackup;
+use super::{LastBackup, Request};
 
 /// Observed state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,11 +33,17 @@ pub struct GroupStatus {
     pub slots_to_move: Option<i32>,
     /// The newest verified snapshot that this group has stored.
     pub last_backup: Option<LastBackup>,
+    /// The last 32 requests that were made by annotations, the oldest first. A request in this list is never repeated.
+    #[cfg_attr(test, schemars(length(max = 32), extend("x-kubernetes-list-type" = "atomic")))]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub requests: Vec<Request>,
     /// Available: the Service leads to a primary that accepts writes; with spec.shards, each slot has one. Ready: the observed state matches the
     /// spec. Reconciling and Stalled: present only while Ready is not true. Spread: present only while the loss of one
     /// node would take all instances, a majority of the vedettes, or half of the primaries. PasswordClean: present only while a password ends
     /// with a line feed. BackedUp: the last backup is stored and verified; present only with spec.backup. Restored: present
     /// once the data of spec.source have arrived. DataKept: present for an hour after a shard has restarted without its data.
+    /// RequestAccepted: present only while an annotation has a request that was refused. PodsPublished: the hashes are up to
+    /// date; present only with spec.publishPods.
     #[cfg_attr(test, schemars(length(max = 16), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"])))]
     pub conditions: Vec<Condition>,
 }
@@ -98,6 +104,10 @@ pub struct ShardStatus {
     /// Number of its slots, as far as the instances report them.
     #[serde(default)]
     pub slots: i32,
+    /// These slots as ranges, for example 0-5460,6000. Missing if it has none, or if the text would be too long.
+    #[cfg_attr(test, schemars(length(max = 1024)))]
+    #[serde(default, rename = "slotRanges", skip_serializing_if = "Option::is_none")]
+    pub slot_ranges: Option<String>,
 }
 
 /// One condition, in the form of metav1.Condition.
