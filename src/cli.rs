@@ -11,6 +11,7 @@ use crate::config::{Sources, grammar};
 use crate::console;
 use crate::demo::DemoArgs;
 use crate::init::InitArgs;
+use crate::manager::{ManagerArgs, UiArgs};
 use crate::operator::OperatorArgs;
 use crate::protocol::identity::Identity;
 
@@ -44,7 +45,7 @@ pub enum Invocation {
 #[command(
     override_usage = "vedette FILE [--DIRECTIVE VALUE...]... [-]\n       vedette status|watch|explain|doctor|history|switchover|reset [OPTIONS]\n       \
                             vedette backup take|list|verify|prune [OPTIONS]\n       vedette restore [OPTIONS]\n       \
-                            vedette init|demo|boot|ready|leave|operator|repair|man|completions [OPTIONS]\n       \
+                            vedette init|demo|boot|ready|leave|operator|ui|manager|repair|man|completions [OPTIONS]\n       \
                             vedette -v|--version\n       vedette -h|--help"
 )]
 #[command(after_help = "Every directive of the configuration file can also be given as an option, such as\n\
@@ -117,6 +118,15 @@ pub enum Tool {
     /// It creates the Services, Pods, passwords and vedettes of each RedisGroup, and replaces the Pods one by one
     /// when the RedisGroup changes. While it is down, failovers work as always.
     Operator(OperatorArgs),
+    /// Open a page that creates, scales, backs up and restores the RedisGroups of a Kubernetes cluster
+    ///
+    /// It acts with the identity of your kubeconfig, and needs no installation in the cluster besides the operator. It
+    /// listens on 127.0.0.1, and answers only a browser that has the key in the printed address.
+    Ui(Box<UiArgs>),
+    /// Serve the same page for a team, behind an Ingress or a gateway
+    ///
+    /// It has no rights of its own. Each request must carry the Kubernetes token of its user.
+    Manager(Box<ManagerArgs>),
     /// Lower the epochs in a configuration file if they are so high that no failover is possible any more
     ///
     /// Stop all daemons that monitor the same groups, repair the file of each one, and start them again. This
@@ -157,8 +167,19 @@ fn parse_tool(args: &[OsString]) -> Result<Option<Tool>, clap::Error> {
 }
 
 impl Tool {
-    const NAMES: [&str; 9] =
-        ["init", "demo", "boot", "ready", "leave", "operator", "repair", "man", "completions"];
+    const NAMES: [&str; 11] = [
+        "init",
+        "demo",
+        "boot",
+        "ready",
+        "leave",
+        "operator",
+        "ui",
+        "manager",
+        "repair",
+        "man",
+        "completions",
+    ];
 }
 
 /// Parses a command line that begins with the program's name. `identity` is the value of the environment

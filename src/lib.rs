@@ -54,6 +54,8 @@ pub mod kubernetes;
 #[cfg(feature = "daemon")]
 pub mod link;
 #[cfg(feature = "daemon")]
+pub mod manager;
+#[cfg(feature = "daemon")]
 pub mod metrics;
 #[cfg(feature = "daemon")]
 pub mod notify;
@@ -67,3 +69,5 @@ mod redis_cluster;
 pub mod server;
 #[cfg(feature = "daemon")]
 pub mod telemetry;
+#[cfg(feature = "daemon")]
+mod web;

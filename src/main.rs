@@ -12,7 +12,7 @@ use vedette::config::{Loaded, Sources, load};
 use vedette::process::{EXIT_REFUSED, ProcessHost, Supervisor, background};
 use vedette::telemetry::Telemetry;
 use vedette::types::action::Level;
-use vedette::{agent, app, console, demo, init, operator};
+use vedette::{agent, app, console, demo, init, manager, operator};
 
 fn main() -> ExitCode {
     let args: Vec<OsString> = env::args_os().collect();
@@ -117,6 +117,16 @@ fn run_tool(tool: &Tool) -> ExitCode {
         Tool::Operator(args) => {
             if let Err(error) = operator::run(args) {
                 return fail("operator", &error.into());
+            }
+        }
+        Tool::Ui(args) => {
+            if let Err(error) = manager::ui(args) {
+                return fail("ui", &error);
+            }
+        }
+        Tool::Manager(args) => {
+            if let Err(error) = manager::manager(args) {
+                return fail("manager", &error);
             }
         }
         Tool::Repair { file } => match repair_file(file) {

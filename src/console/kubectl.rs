@@ -59,6 +59,15 @@ pub fn run_as_plugin(args: &[OsString]) -> Option<(u8, Option<String>)> {
 
 fn run(args: &[OsString]) -> Result<u8, Failure> {
     let (options, command) = split(args);
+    if command.first().is_some_and(|word| word == "ui") {
+        // It talks to the API server itself. This process becomes it, so that it receives the signals.
+        return Err(Command::new(env::current_exe()?)
+            .arg0("vedette")
+            .args(command)
+            .args(options)
+            .exec()
+            .into());
+    }
     let no_start = |error| Failure::NoAnswer(format!("failed to start 'kubectl port-forward': {error}"));
     let mut forwarding = Forwarding::start(options).map_err(no_start)?;
     let mut line = String::new();

@@ -4,7 +4,6 @@
 //! hangs, clients get an error response instead of no response.
 
 mod api;
-mod listener;
 mod routes;
 mod ui;
 
@@ -12,6 +11,7 @@ use std::net::{IpAddr, SocketAddr, TcpListener};
 use std::path::PathBuf;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot};
@@ -23,9 +23,12 @@ use crate::protocol::resp::Reply;
 use crate::types::action::Level;
 use crate::types::explanation::{Explanation, GroupDetails};
 use crate::types::history::FailoverRecord;
+use crate::web::{self, Limits};
 
 /// Queries that may wait for the event loop.
 const WAITING: usize = 32;
+const LIMITS: Limits =
+    Limits { connections: 128, request_time: Duration::from_secs(10), request_bytes: 16 * 1024 };
 
 /// The port can't be opened, or its thread can't be started.
 #[derive(Debug, thiserror::Error)]
@@ -82,12 +85,7 @@ impl Bound {
     /// The system refuses it.
     pub fn open(addr: &str) -> Result<Self, Error> {
         let fail = |source| Error { addr: addr.to_owned(), source };
-        let (host, port) = addr.rsplit_once(':').unwrap_or((addr, ""));
-        let port = port.parse().map_err(|_| fail(std::io::ErrorKind::InvalidInput.into()))?;
-        let found = crate::dns::lookup_blocking(host.trim_matches(['[', ']']), port).map_err(fail)?;
-        #[expect(clippy::disallowed_methods, reason = "these are addresses, not names")]
-        let listener = TcpListener::bind(&found[..]).map_err(fail)?;
-        listener.set_nonblocking(true).map_err(fail)?;
+        let listener = web::bind(addr).map_err(fail)?;
         let addr = listener.local_addr().map_err(fail)?;
         Ok(Self { listener, addr, token_sources: Vec::new() })
     }
@@ -107,7 +105,10 @@ impl Bound {
     pub(crate) fn serve_routes(self, router: axum::Router) -> Result<(), Error> {
         let addr = self.addr.to_string();
         let thread = std::thread::Builder::new().name("admin".to_owned());
-        let started = thread.spawn(move || listener::serve(self.listener, router));
+        let started = thread.spawn(move || {
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+            runtime.block_on(web::serve(self.listener, router, LIMITS))
+        });
         started.map(drop).map_err(|source| Error { addr, source })
     }
 

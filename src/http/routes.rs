@@ -109,7 +109,7 @@ pub(super) fn router(state: State) -> Router {
     // The web page and the API are for browsers, and so need more protection than what monitoring reads.
     let console = api::router()
         .merge(ui::router())
-        .layer(axum::middleware::from_fn_with_state(state.clone(), api::guard::protect));
+        .layer(axum::middleware::from_fn_with_state(state.clone(), api::protect));
     Router::new()
         .merge(console)
         .route("/metrics", get(metrics))

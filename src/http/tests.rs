@@ -23,7 +23,7 @@ fn open() -> Port {
     let hub = Hub::new(tokio::sync::watch::Sender::new(0).subscribe());
     let exposition = Metrics::new(Registry::new()).unwrap().exposition();
     let state = routes::State::new(ask, exposition, hub, Access::default());
-    std::thread::spawn(move || listener::serve(bound.listener, routes::router(state)));
+    bound.serve_routes(routes::router(state)).unwrap();
     Port { addr, asked }
 }
 

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use http_body_util::Limited;
 use hyper_util::client::legacy::Client as HttpClient;
+use hyper_util::client::legacy::connect::Connect;
 use hyper_util::rt::TokioExecutor;
 use kube::client::{Client, ConfigExt};
 use kube::{Config, Error};
@@ -34,7 +35,14 @@ pub(super) fn client(config: &Config) -> Result<Client, Error> {
     connector.set_keepalive_retries(Some(KEEPALIVE_RETRIES));
     #[cfg(target_os = "linux")]
     connector.set_tcp_user_timeout(Some(UNCONFIRMED_LIMIT));
-    let connector = config.rustls_https_connector_with_connector(connector)?;
+    over(config.rustls_https_connector_with_connector(connector)?, config)
+}
+
+/// Creates a client that opens its connections by `connector`.
+pub(super) fn over(
+    connector: impl Connect + Clone + Send + Sync + 'static,
+    config: &Config,
+) -> Result<Client, Error> {
     let http = HttpClient::builder(TokioExecutor::new()).pool_idle_timeout(IDLE_LIMIT).build(connector);
     let service = ServiceBuilder::new()
         .layer(config.base_uri_layer())

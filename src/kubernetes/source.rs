@@ -81,17 +81,23 @@ fn read_cluster(address: &str, folder: &Path) -> Result<Reading, SetupError> {
         })
     };
     let (token, authority, namespace) = (file("token")?, file("ca.crt")?, file("namespace")?);
+    let mut config = trusting(address, folder, authority.as_bytes())?;
+    namespace.trim().clone_into(&mut config.default_namespace);
+    config.auth_info = AuthInfo { token: Some(token.trim().to_owned().into()), ..AuthInfo::default() };
+    Ok(Reading { config, digest: hasher.finalize().into() })
+}
+
+/// A configuration without credentials. `authority` is the content of `ca.crt` in `folder`.
+pub(super) fn trusting(address: &str, folder: &Path, authority: &[u8]) -> Result<Config, SetupError> {
     let url = address.parse().map_err(|_| SetupError::Address(address.to_owned()))?;
     let mut config = Config::new(url);
-    let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(authority.as_bytes())
+    let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(authority)
         .map(|found| found.map(|certificate| certificate.to_vec()))
         .collect();
     let certificates = certificates.ok().filter(|found| !found.is_empty());
     let authority = || SetupError::Authority { path: folder.join("ca.crt").display().to_string() };
     config.root_cert = Some(certificates.ok_or_else(authority)?);
-    namespace.trim().clone_into(&mut config.default_namespace);
-    config.auth_info = AuthInfo { token: Some(token.trim().to_owned().into()), ..AuthInfo::default() };
-    Ok(Reading { config, digest: hasher.finalize().into() })
+    Ok(config)
 }
 
 async fn read_kubeconfig(path: &Path) -> Result<Reading, SetupError> {
@@ -122,7 +128,7 @@ fn named_files(kubeconfig: &Kubeconfig) -> Vec<String> {
         .collect()
 }
 
-fn read(path: &Path) -> Result<Vec<u8>, SetupError> {
+pub(super) fn read(path: &Path) -> Result<Vec<u8>, SetupError> {
     files::read_file_or_pipe(path, files::LARGEST_PEM)
         .map_err(|error| SetupError::Read { path: path.display().to_string(), error })
 }

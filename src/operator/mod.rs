@@ -8,8 +8,10 @@
 //! - `render`: the Kubernetes objects of a group
 //! - `plan`: a pure function from what exists to the next writes
 //! - `controller`: reads, watches and writes
+//! - `effects`: what a change will cause, in words
 
 mod controller;
+pub(crate) mod effects;
 mod plan;
 mod render;
 mod settings;

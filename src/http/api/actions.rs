@@ -19,15 +19,15 @@ use tokio::time::Instant;
 use utoipa::ToSchema;
 
 use super::json;
-use super::problem::Problem;
 use crate::files;
 use crate::http::Query;
-use crate::http::listener::Peer;
 use crate::http::routes::State;
 use crate::protocol::glob;
 use crate::protocol::resp::Reply;
 use crate::types::explanation::{Facts, STALE_AFTER};
 use crate::types::maintenance::NO_WRITE_PAUSE;
+use crate::web::Peer;
+use crate::web::Problem;
 
 /// A token has at least this many characters.
 const SHORTEST_TOKEN: usize = 32;

@@ -9,10 +9,10 @@ use utoipa::ToSchema;
 
 use super::actions::{Action, command};
 use super::json;
-use super::problem::Problem;
 use crate::http::routes::State;
 use crate::types::explanation::Explanation;
 use crate::types::maintenance::{DEFAULT_PAUSE, LONGEST_PAUSE, Missed};
+use crate::web::Problem;
 
 /// A group after a change
 #[derive(Serialize, ToSchema)]

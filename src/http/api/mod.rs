@@ -2,7 +2,6 @@
 //! so that a large number of groups never delays the loop for long.
 
 mod actions;
-pub(super) mod guard;
 mod maintenance;
 mod problem;
 mod stream;
@@ -12,8 +11,9 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::body::Bytes;
-use axum::extract::{Path, RawQuery, State as Shared};
+use axum::extract::{Path, RawQuery, Request, State as Shared};
 use axum::http::header;
+use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use serde::Serialize;
@@ -23,7 +23,6 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 pub(super) use self::actions::Access;
-use self::problem::Problem;
 pub(super) use self::stream::Hub;
 use super::Query;
 use super::routes::State;
@@ -32,6 +31,7 @@ use crate::types::explanation::{
     Aftermath, Explanation, Finding, Fleet, GroupDetails, Lost, Moment, Row, Status,
 };
 use crate::types::history::{FailoverRecord, incomplete};
+use crate::web::{Parameters, Problem, foreign_host, json, with_policy};
 
 /// The largest timestamp in a parameter: the OpenAPI document declares it as `int64`.
 const LATEST: u64 = i64::MAX.unsigned_abs();
@@ -74,35 +74,17 @@ pub(super) fn router() -> Router<State> {
         .route("/api/{*rest}", get(missing))
 }
 
-fn json(value: &impl Serialize) -> Response {
-    match serde_json::to_vec(value) {
-        Ok(text) => ([(header::CONTENT_TYPE, "application/json")], text).into_response(),
-        Err(error) => Problem::internal(&error.to_string()).into_response(),
-    }
-}
-
-/// The values of a query string.
-struct Parameters(Vec<(String, String)>);
-
-impl Parameters {
-    fn of(query: Option<String>) -> Self {
-        let query = query.unwrap_or_default();
-        Self(form_urlencoded::parse(query.as_bytes()).into_owned().collect())
-    }
-
-    /// The value of that name.
-    fn get(&self, name: &str) -> Option<&str> {
-        let found = self.0.iter().find(|(known, _)| known == name);
-        found.map(|(_, value)| value.as_str())
-    }
-
-    fn number(&self, name: &str, most: u64) -> Result<Option<u64>, Problem> {
-        let Some(text) = self.get(name) else { return Ok(None) };
-        let number = text.parse().ok().filter(|number| (1..=most).contains(number));
-        number
-            .map(Some)
-            .ok_or_else(|| Problem::invalid(&format!("'{name}' must be from 1 to {most}, not '{text}'")))
-    }
+/// Answers only to IP addresses, `localhost` and the names in `vedette admin-host`.
+pub(super) async fn protect(Shared(state): Shared<State>, request: Request, next: Next) -> Response {
+    let refusal = foreign_host(request.headers(), &state.access().hosts).map(|host| {
+        Problem::wrong_host(&format!(
+            "'{host}' is neither an IP address nor localhost; allow it with 'vedette admin-host'"
+        ))
+    });
+    with_policy(match refusal {
+        Some(problem) => problem.into_response(),
+        None => next.run(request).await,
+    })
 }
 
 impl State {

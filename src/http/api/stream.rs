@@ -18,11 +18,11 @@ use tokio::sync::{Mutex, broadcast, mpsc, watch};
 use tokio::time::timeout;
 
 use super::event;
-use super::problem::Problem;
 use crate::daemon::PER_TURN;
 use crate::http::Query;
 use crate::http::routes::State;
 use crate::types::explanation::{Explanation, Fleet, Moment, Row};
+use crate::web::Problem;
 
 /// Queued events for each subscriber. A subscriber that lags further is disconnected. It reconnects and receives a
 /// new snapshot.

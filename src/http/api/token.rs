@@ -9,9 +9,9 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::json;
-use super::problem::Problem;
-use crate::http::listener::Peer;
 use crate::http::routes::State;
+use crate::web::Peer;
+use crate::web::Problem;
 
 /// The port has no TLS, so a token must not cross a network. A port that Docker maps to the host's loopback crosses
 /// none, but its connections come from the gateway of the containers. `sources` names such addresses.

@@ -105,6 +105,7 @@ pub(super) fn status(
             .and_then(|cluster| cluster.to_move.try_into().ok())
             .filter(|count| *count > 0),
         last_backup: backups::last(group, seen),
+        requests: group.status.requests.clone(),
         conditions: conditions(group, seen, sets, problem),
     }
 }

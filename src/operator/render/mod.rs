@@ -25,7 +25,9 @@ use sha2::{Digest as _, Sha256};
 
 pub(super) use self::lease::{first_lease, lease_name};
 pub(super) use self::network::milliseconds;
-pub(super) use self::pods::{ADOPTED, INSTANCES, SERVER_IMAGE, SOURCE, TEMPLATE, TRUSTED, WRITER};
+pub(super) use self::pods::{
+    ADOPTED, INSTANCES, SERVER_IMAGE, SOURCE, TEMPLATE, TRUSTED, WRITER, concerning_pods,
+};
 pub(super) use self::restore::{Origin, RESTORE};
 pub(super) use self::secrets::{
     BACKUP, BACKUP_USER, IDENTITY, OPERATOR, OPERATOR_USER, Password, Passwords, SOURCE_CA, password_hash,

@@ -166,7 +166,7 @@ pub(super) fn template(group: &RedisGroup, inputs: &Inputs<'_>) -> (Value, Value
 }
 
 /// The fields of the spec that a Pod depends on.
-fn concerning_pods(spec: &GroupSpec) -> Value {
+pub(in crate::operator) fn concerning_pods(spec: &GroupSpec) -> Value {
     json!([spec.image, spec.image_pull_secrets, spec.resources, spec.placement, spec.template, spec.tls])
 }
 

@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::{API_GROUP, Condition, Resources, VERSION};
 
 /// The kind of a backup.
-pub(in crate::operator) const BACKUP_KIND: &str = "RedisBackup";
+pub(crate) const BACKUP_KIND: &str = "RedisBackup";
 
 /// When and where a group is backed up.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -180,14 +180,14 @@ pub struct LastBackup {
 /// One RedisBackup.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub(in crate::operator) struct RedisBackup {
-    pub(in crate::operator) metadata: ObjectMeta,
-    pub(in crate::operator) spec: BackupSpec,
-    pub(in crate::operator) status: BackupStatus,
+pub(crate) struct RedisBackup {
+    pub(crate) metadata: ObjectMeta,
+    pub(crate) spec: BackupSpec,
+    pub(crate) status: BackupStatus,
 }
 
 impl RedisBackup {
-    pub(in crate::operator) fn name(&self) -> &str {
+    pub(crate) fn name(&self) -> &str {
         self.metadata.name.as_deref().unwrap_or_default()
     }
 }
@@ -198,34 +198,34 @@ impl RedisBackup {
 #[cfg_attr(test, schemars(extend("x-kubernetes-validations" = [
     {"rule": "self == oldSelf", "message": "spec of a RedisBackup cannot be changed; to take another backup, create a new RedisBackup"},
 ])))]
-pub(in crate::operator) struct BackupSpec {
+pub(crate) struct BackupSpec {
     /// Name of a RedisGroup in this namespace. Its spec.backup says where the snapshot is stored.
     #[cfg_attr(test, schemars(length(min = 1, max = 40)))]
-    pub(in crate::operator) group: String,
+    pub(crate) group: String,
 }
 
 /// Result of the backup.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
-pub(in crate::operator) struct BackupStatus {
+pub(crate) struct BackupStatus {
     /// How far the backup is.
-    pub(in crate::operator) phase: Phase,
+    pub(crate) phase: Phase,
     /// What it waits for, or why it has failed.
-    pub(in crate::operator) message: String,
+    pub(crate) message: String,
     /// Name of its Job.
-    pub(in crate::operator) job: Option<String>,
+    pub(crate) job: Option<String>,
     /// The stored snapshot.
-    pub(in crate::operator) snapshot: Option<Stored>,
+    pub(crate) snapshot: Option<Stored>,
     /// Complete: the snapshot is stored and verified.
     #[cfg_attr(test, schemars(length(max = 16), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"])))]
-    pub(in crate::operator) conditions: Vec<Condition>,
+    pub(crate) conditions: Vec<Condition>,
 }
 
 /// How far a backup is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub(in crate::operator) enum Phase {
+pub(crate) enum Phase {
     /// It has no Job yet.
     #[default]
     Pending,
@@ -241,33 +241,33 @@ pub(in crate::operator) enum Phase {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
-pub(in crate::operator) struct Stored {
+pub(crate) struct Stored {
     /// Its name in the store.
-    pub(in crate::operator) name: String,
+    pub(crate) name: String,
     /// The moment of its data.
     #[cfg_attr(test, schemars(extend("format" = "date-time")))]
-    pub(in crate::operator) time: String,
+    pub(crate) time: String,
     /// Number of its keys.
-    pub(in crate::operator) keys: i64,
+    pub(crate) keys: i64,
     /// Its size in the store.
-    pub(in crate::operator) bytes: i64,
+    pub(crate) bytes: i64,
     /// Product and version of the server that wrote it.
-    pub(in crate::operator) server: String,
+    pub(crate) server: String,
     /// How it was verified.
-    pub(in crate::operator) verified: Verify,
+    pub(crate) verified: Verify,
     /// Whether it is encrypted.
-    pub(in crate::operator) encrypted: bool,
+    pub(crate) encrypted: bool,
     /// The store, as in backup.destination of a RedisGroup.
     #[cfg_attr(test, schemars(schema_with = "super::definition::stored_destination"))]
-    pub(in crate::operator) destination: Destination,
+    pub(crate) destination: Destination,
     /// Secret with the private key, if the group named one.
-    pub(in crate::operator) identity_secret_name: Option<String>,
+    pub(crate) identity_secret_name: Option<String>,
     /// The uid of the RedisGroup. Only that group deletes the snapshot.
-    pub(in crate::operator) owner: String,
+    pub(crate) owner: String,
     /// Number of that group's snapshots that this backup has kept.
-    pub(in crate::operator) keep: i32,
+    pub(crate) keep: i32,
     /// Name of the oldest snapshot that the store had afterwards.
-    pub(in crate::operator) oldest: Option<String>,
+    pub(crate) oldest: Option<String>,
 }
 
 impl Resource for RedisBackup {

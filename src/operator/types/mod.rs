@@ -26,7 +26,7 @@ use serde::{Deserialize, Serialize};
 use crate::kubernetes::Trim;
 
 pub use self::adopted::Adopted;
-pub(super) use self::backup::{BACKUP_KIND, BackupStatus, Phase, RedisBackup, Stored};
+pub(crate) use self::backup::{BACKUP_KIND, BackupStatus, Phase, RedisBackup, Stored};
 pub use self::backup::{Backup, Destination, LastBackup, Verify};
 pub use self::publish::{LabelRequirement, PodSelector, PublishPods};
 pub use self::quantity::Quantity;

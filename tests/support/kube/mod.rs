@@ -14,6 +14,7 @@ pub(crate) mod gate;
 pub(crate) mod keys;
 pub(crate) mod kubelet;
 pub(crate) mod layout;
+pub(crate) mod manager;
 pub(crate) mod manifests;
 pub(crate) mod member;
 mod operator;

@@ -9,6 +9,7 @@ mod failovers;
 mod labels;
 mod leases;
 mod maintenance;
+mod manager;
 mod manifests;
 mod member_faults;
 mod migration;

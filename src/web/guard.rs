@@ -2,35 +2,28 @@
 
 use std::net::IpAddr;
 
-use axum::extract::{Request, State as Shared};
-use axum::http::{HeaderValue, header};
-use axum::middleware::Next;
-use axum::response::{IntoResponse as _, Response};
-
-use super::problem::Problem;
-use crate::http::routes::State;
+use axum::http::{HeaderMap, HeaderValue, header};
+use axum::response::Response;
 
 /// Only files of this server, and no frames.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
                       base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-/// Answers only to IP addresses, `localhost` and the names in `vedette admin-host`. Otherwise another website
-/// could reach this port by a name of its own that resolves to this host (DNS rebinding).
-pub(in crate::http) async fn protect(Shared(state): Shared<State>, request: Request, next: Next) -> Response {
-    let host = request.headers().get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
-    let mut response = if is_allowed(host, &state.access().hosts) {
-        next.run(request).await
-    } else {
-        let detail =
-            format!("'{host}' is neither an IP address nor localhost; allow it with 'vedette admin-host'");
-        Problem::wrong_host(&detail).into_response()
-    };
+/// Adds the headers that tell a browser what a page may do.
+pub(crate) fn with_policy(mut response: Response) -> Response {
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static(POLICY));
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     headers.insert(header::REFERRER_POLICY, HeaderValue::from_static("no-referrer"));
     headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
     response
+}
+
+/// The request's host, unless it is an IP address, `localhost` or one of `names`. Another website could reach the port by
+/// a name of its own that resolves to this host (DNS rebinding).
+pub(crate) fn foreign_host<'h>(headers: &'h HeaderMap, names: &[String]) -> Option<&'h str> {
+    let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
+    (!is_allowed(host, names)).then_some(host)
 }
 
 fn is_allowed(host: &str, names: &[String]) -> bool {

@@ -1,4 +1,4 @@
-//! Accepts connections to the admin port, and limits their number and duration.
+//! Accepts HTTP connections, and limits their number and duration.
 //!
 //! A health check must always be answered, so a new connection is always accepted. If there are too many, another
 //! one is closed: the one with the oldest request, of the host with the most connections.
@@ -20,12 +20,6 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, Sleep};
 
-/// Connections that are open at the same time. An open web page has two, one of them for its events.
-const MAX_CONNECTIONS: usize = 128;
-/// Time from the first byte of a request, or from a new connection, until the response begins.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
-/// Longest request, in bytes.
-const MAX_REQUEST: usize = 16 * 1024;
 /// Time for the client to receive a response.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time between a response and the next request.
@@ -33,15 +27,31 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
 /// Pause after an error of accept, such as too many open files.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Serves until the process ends.
-pub(super) fn serve(listener: std::net::TcpListener, router: Router) {
-    let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_all().build() else { return };
-    runtime.block_on(async {
-        let Ok(listener) = TcpListener::from_std(listener) else { return };
-        let listener = Bounded { listener, slots: Slots::default() };
-        // This ends only with the process.
-        let _ = axum::serve(listener, router.into_make_service_with_connect_info::<Peer>()).await;
-    });
+/// What a server allows its clients.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Limits {
+    /// Connections that are open at the same time. An open web page has two, one of them for its events.
+    pub(crate) connections: usize,
+    /// Time from the first byte of a request, or from a new connection, until the response begins.
+    pub(crate) request_time: Duration,
+    /// Longest request, in bytes.
+    pub(crate) request_bytes: usize,
+}
+
+/// Opens the port at `ADDR:PORT`. Blocks while it resolves a name.
+pub(crate) fn bind(addr: &str) -> io::Result<std::net::TcpListener> {
+    let (host, port) = addr.rsplit_once(':').unwrap_or((addr, ""));
+    let port = port.parse().map_err(|_| io::ErrorKind::InvalidInput)?;
+    let found = crate::dns::lookup_blocking(host.trim_matches(['[', ']']), port)?;
+    #[expect(clippy::disallowed_methods, reason = "these are addresses, not names")]
+    let listener = std::net::TcpListener::bind(&found[..])?;
+    listener.set_nonblocking(true).map(|()| listener)
+}
+
+/// Serves until the future is dropped.
+pub(crate) async fn serve(listener: std::net::TcpListener, router: Router, limits: Limits) -> io::Result<()> {
+    let listener = Bounded { listener: TcpListener::from_std(listener)?, slots: Slots::default(), limits };
+    axum::serve(listener, router.into_make_service_with_connect_info::<Peer>()).await
 }
 
 /// The open connections. Clones share them.
@@ -62,10 +72,10 @@ impl Slots {
     }
 
     /// Adds a connection. If there are too many, another one is closed.
-    fn take(&self, host: IpAddr) -> Slot {
+    fn take(&self, host: IpAddr, most: usize) -> Slot {
         let (sender, ended) = oneshot::channel();
         let number = self.change(|connections| {
-            if connections.open.len() >= MAX_CONNECTIONS {
+            if connections.open.len() >= most {
                 connections.close_one();
             }
             connections.append((host, sender))
@@ -120,7 +130,7 @@ impl Drop for Slot {
 
 /// The address of the client.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Peer(pub(super) IpAddr);
+pub(crate) struct Peer(pub(crate) IpAddr);
 
 impl Connected<IncomingStream<'_, Bounded>> for Peer {
     fn connect_info(stream: IncomingStream<'_, Bounded>) -> Self {
@@ -131,6 +141,7 @@ impl Connected<IncomingStream<'_, Bounded>> for Peer {
 struct Bounded {
     listener: TcpListener,
     slots: Slots,
+    limits: Limits,
 }
 
 impl axum::serve::Listener for Bounded {
@@ -140,7 +151,12 @@ impl axum::serve::Listener for Bounded {
     async fn accept(&mut self) -> (Self::Io, Self::Addr) {
         loop {
             match self.listener.accept().await {
-                Ok((stream, addr)) => return (Connection::new(stream, self.slots.take(addr.ip())), addr),
+                Ok((stream, addr)) => {
+                    // Otherwise an event could wait for the acknowledgement of the one before it.
+                    let _ = stream.set_nodelay(true);
+                    let slot = self.slots.take(addr.ip(), self.limits.connections);
+                    return (Connection::new(stream, slot, self.limits), addr);
+                }
                 Err(_) => tokio::time::sleep(ACCEPT_PAUSE).await,
             }
         }
@@ -169,14 +185,15 @@ struct Connection {
     deadline: Pin<Box<Sleep>>,
     phase: Phase,
     slot: Slot,
+    limits: Limits,
     /// The timeout is over, or the connection was closed to make room for another.
     is_over: bool,
 }
 
 impl Connection {
-    fn new(stream: TcpStream, slot: Slot) -> Self {
-        let deadline = Box::pin(tokio::time::sleep(REQUEST_TIMEOUT));
-        Self { stream, deadline, phase: Phase::Request(0), slot, is_over: false }
+    fn new(stream: TcpStream, slot: Slot, limits: Limits) -> Self {
+        let deadline = Box::pin(tokio::time::sleep(limits.request_time));
+        Self { stream, deadline, phase: Phase::Request(0), slot, limits, is_over: false }
     }
 
     /// An error if the connection must end. Otherwise the task is woken when that happens.
@@ -197,12 +214,16 @@ impl Connection {
             Phase::Request(before) => before,
             Phase::Response { .. } => {
                 self.slot.renew();
-                self.end_at(Instant::now() + REQUEST_TIMEOUT, cx)?;
+                self.end_at(Instant::now() + self.limits.request_time, cx)?;
                 0
             }
         };
         self.phase = Phase::Request(before + bytes);
-        if before + bytes > MAX_REQUEST { Err(io::ErrorKind::FileTooLarge.into()) } else { Ok(()) }
+        if before + bytes > self.limits.request_bytes {
+            Err(io::ErrorKind::FileTooLarge.into())
+        } else {
+            Ok(())
+        }
     }
 
     /// Part of a response was sent (`is_ready`), or can't be sent now.
@@ -269,12 +290,14 @@ impl AsyncWrite for Connection {
 mod tests {
     use super::*;
 
+    const MAX_CONNECTIONS: usize = 128;
+
     #[test]
     fn many_connections_of_one_host_close_none_of_another() {
         let slots = Slots::default();
-        let mut check = slots.take([10, 0, 0, 1].into());
+        let mut check = slots.take([10, 0, 0, 1].into(), MAX_CONNECTIONS);
         let mut flood: Vec<Slot> =
-            (0..MAX_CONNECTIONS * 2).map(|_| slots.take([10, 0, 0, 2].into())).collect();
+            (0..MAX_CONNECTIONS * 2).map(|_| slots.take([10, 0, 0, 2].into(), MAX_CONNECTIONS)).collect();
         let is_open = |slot: &mut Slot| slot.ended.try_recv() == Err(oneshot::error::TryRecvError::Empty);
         assert!(is_open(&mut check));
         assert!(!is_open(&mut flood[MAX_CONNECTIONS]) && is_open(&mut flood[MAX_CONNECTIONS + 1]));

@@ -1,0 +1,151 @@
+//! The routes for backups, and for the groups that are restored or cloned.
+
+use std::cmp::Reverse;
+
+use axum::extract::{RawQuery, State as Extract};
+use axum::http::Method;
+use axum::response::Response;
+use serde::{Deserialize, Serialize};
+use serde_json::json as value;
+use utoipa::ToSchema;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+use super::State;
+use super::caller::Caller;
+use super::changes::log_change;
+use super::extract::{self, Body, InNamespace, Named, Trial, Wanted};
+use crate::manager::change::{CHANGE, Change};
+use crate::manager::draft::Draft;
+use crate::manager::view::Backup;
+use crate::manager::{cluster, now};
+use crate::web::{Parameters, Problem, json};
+
+pub(super) fn router() -> OpenApiRouter<State> {
+    OpenApiRouter::new().routes(routes!(backups)).routes(routes!(back_up)).routes(routes!(draft))
+}
+
+/// Backups, the newest first
+#[derive(Serialize, ToSchema)]
+struct Backups {
+    now: i64,
+    backups: Vec<Backup>,
+    /// Why some may be missing.
+    problem: Option<String>,
+}
+
+/// The RedisBackups in the namespaces in which the caller may list groups, also those of deleted groups
+#[utoipa::path(get, path = "/api/v1/backups", params(Wanted), responses((status = 200, description = "The backups", body = Backups), Problem))]
+async fn backups(
+    Extract(state): Extract<State>,
+    caller: Caller,
+    wanted: Wanted,
+) -> Result<Response, Problem> {
+    let scope = caller.scope(&state, &wanted).await?;
+    let (mut backups, mut problem) = (Vec::new(), None);
+    for list in caller.lists(scope.paths(&cluster::backups())).await {
+        match list {
+            Ok((objects, _)) => {
+                backups.extend(objects.iter().map(Backup::new).filter(|one| wanted.has_group(&one.group)))
+            }
+            Err(error) if error.is("forbidden") || error.is("not-installed") => problem = Some(error.detail),
+            Err(error) => return Err(error),
+        }
+    }
+    backups.sort_by_key(|one| Reverse(one.created));
+    Ok(json(&Backups { now: now(), backups, problem }))
+}
+
+/// A request for a backup. It has no fields
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+struct NewBackup {}
+
+/// Take a backup now
+#[utoipa::path(
+    post,
+    path = "/api/v1/namespaces/{namespace}/groups/{name}/backups",
+    params(Named, Trial),
+    request_body = NewBackup,
+    responses((status = 200, description = "The new RedisBackup", body = Backup), Problem)
+)]
+async fn back_up(
+    Extract(state): Extract<State>,
+    caller: Caller,
+    Named { namespace, name }: Named,
+    Trial { dry_run }: Trial,
+    Body(NewBackup {}): Body<NewBackup>,
+) -> Result<Response, Problem> {
+    let group = caller.group(&namespace, &name).await?;
+    if group.object["spec"]["backup"].is_null() {
+        return Err(cluster::refused("This group has no store for backups. Set one first."));
+    }
+    let kind = cluster::backups();
+    let mut metadata = value!({"generateName": format!("{name}-")});
+    if let Some(change) = Change::text(caller.user.as_deref(), "backup", 1) {
+        metadata["annotations"] = value!({CHANGE: change});
+    }
+    let object = value!({"apiVersion": kind.api_version, "kind": kind.kind, "metadata": metadata, "spec": {"group": name}});
+    let created = cluster::write(
+        &caller.client,
+        Method::POST,
+        &cluster::path(&kind, Some(&namespace)),
+        &object,
+        dry_run,
+    )
+    .await?;
+    if !dry_run {
+        log_change(&state, &caller, "backup", &group);
+    }
+    Ok(json(&Backup::new(&created)))
+}
+
+/// The spec of a new group that restores a backup or clones a group
+///
+/// It needs exactly one of the parameters, and changes nothing.
+#[utoipa::path(
+    get,
+    path = "/api/v1/namespaces/{namespace}/drafts",
+    params(
+        InNamespace,
+        ("backup" = Option<String>, Query, description = "The name of a RedisBackup", pattern = "^([a-z0-9][a-z0-9.-]{0,252})?$"),
+        ("group" = Option<String>, Query, description = "The name of a RedisGroup", pattern = "^([a-z0-9][a-z0-9.-]{0,252})?$"),
+    ),
+    responses((status = 200, description = "The spec", body = Draft), Problem)
+)]
+async fn draft(
+    caller: Caller,
+    InNamespace { namespace }: InNamespace,
+    RawQuery(query): RawQuery,
+) -> Result<Response, Problem> {
+    let parameters = Parameters::of(query);
+    match (extract::name(&parameters, "backup")?, extract::name(&parameters, "group")?) {
+        (Some(name), None) => {
+            let backup = cluster::get(&caller.client, &cluster::backups(), &namespace, &name).await?;
+            let snapshot = &backup["status"]["snapshot"];
+            if backup["status"]["phase"] != "Complete" {
+                return Err(cluster::refused(&format!(
+                    "The backup '{name}' is not complete, so it can't be restored."
+                )));
+            }
+            let original =
+                match caller.group(&namespace, backup["spec"]["group"].as_str().unwrap_or_default()).await {
+                    Err(problem) if problem.is("not-found") => None,
+                    // A later group with the same name may be quite different.
+                    found => Some(found?).filter(|group| snapshot["owner"] == group.typed.uid()),
+                };
+            Ok(json(&Draft::new(value!({"backup": name}), original.as_ref(), snapshot["server"].as_str())))
+        }
+        (None, Some(name)) => {
+            let original = caller.group(&namespace, &name).await?;
+            if original.typed.spec.shards.is_some() {
+                return Err(cluster::refused(
+                    "A Redis Cluster can't be cloned directly. Back it up, and restore that backup.",
+                ));
+            }
+            let server = original.typed.status.instances.iter().find_map(|one| one.version.as_deref());
+            Ok(json(&Draft::new(value!({"group": name}), Some(&original), server)))
+        }
+        _ => Err(Problem::not_found("A draft needs exactly one of the parameters 'backup' and 'group'.")),
+    }
+}

@@ -1,0 +1,139 @@
+//! How applications connect to a group. The examples take the password from the environment, so they never contain it.
+
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use crate::operator::types::RedisGroup;
+use crate::types::explanation::shell_word;
+
+/// How to connect, from a Pod of the group's namespace
+#[derive(Serialize, ToSchema)]
+pub(super) struct Connect {
+    host: String,
+    port: u16,
+    tls: bool,
+    is_cluster: bool,
+    /// The Secret with the password. Null if none is needed.
+    secret: Option<String>,
+    /// For reads that may be a little old.
+    replica_host: Option<String>,
+    /// For clients that support Sentinel.
+    sentinel: Option<String>,
+    examples: Vec<Example>,
+}
+
+/// Code for one client
+#[derive(Serialize, ToSchema)]
+struct Example {
+    client: &'static str,
+    text: String,
+}
+
+/// The Secret and its key with the password of the default user. `None` if there is no password.
+pub(super) fn password_place(group: &RedisGroup) -> Option<(String, &str)> {
+    let (auth, usual) = (&group.spec.auth, format!("{}-auth", group.name()));
+    // The user's own Secret can have the usual name. The operator then leaves it as it is.
+    let key = auth.secret_key.as_deref().filter(|_| auth.secret_name.as_ref() == Some(&usual));
+    auth.enabled.then(|| (usual, key.unwrap_or("password")))
+}
+
+impl Connect {
+    pub(super) fn to(group: &RedisGroup) -> Self {
+        let (name, namespace, is_cluster) = (group.name(), group.namespace(), group.spec.shards.is_some());
+        let mut connect = Self {
+            host: format!("{name}.{namespace}.svc"),
+            port: group.spec.port(),
+            tls: group.spec.is_encrypted(),
+            is_cluster,
+            secret: password_place(group).map(|(secret, _)| secret),
+            replica_host: (!is_cluster).then(|| format!("{name}-replicas.{namespace}.svc")),
+            sentinel: (!is_cluster).then(|| format!("vedette.{namespace}.svc:26379")),
+            examples: Vec::new(),
+        };
+        connect.examples = connect.examples(group);
+        connect
+    }
+
+    fn examples(&self, group: &RedisGroup) -> Vec<Example> {
+        let Self { host, port, tls, is_cluster, .. } = self;
+        let when = |holds: bool, text: &'static str| if holds { text } else { "" };
+        let (password, certificate) =
+            (self.secret.is_some(), *tls && group.spec.requires_client_certificates());
+        let mut all = Vec::new();
+        let mut add = |client: &'static str, text: String| all.push(Example { client, text });
+        let mut login = String::new();
+        if let Some((secret, key)) = password_place(group) {
+            let quoted = serde_json::Value::from(key);
+            add(
+                "Pod",
+                format!(
+                    "env:\n  - name: REDIS_PASSWORD\n    valueFrom: {{secretKeyRef: {{name: {secret}, key: {quoted}}}}}"
+                ),
+            );
+            login = "REDISCLI_AUTH=\"$REDIS_PASSWORD\" ".to_owned();
+        }
+        let options = [
+            when(*is_cluster, " -c"),
+            when(*tls, " --tls --cacert ca.crt"),
+            when(certificate, " --cert tls.crt --key tls.key"),
+        ];
+        add("redis-cli", format!("{login}redis-cli -h {} -p {port}{}", shell_word(host), options.concat()));
+        let options = [
+            when(password, ", password=os.environ[\"REDIS_PASSWORD\"]"),
+            when(*tls, ", ssl=True, ssl_ca_certs=\"ca.crt\""),
+            when(certificate, ", ssl_certfile=\"tls.crt\", ssl_keyfile=\"tls.key\""),
+        ];
+        let class = when(*is_cluster, "Cluster");
+        add(
+            "Python (redis-py)",
+            format!("client = redis.Redis{class}(host=\"{host}\", port={port}{})", options.concat()),
+        );
+        let files = [
+            "ca: readFileSync(\"ca.crt\")",
+            when(certificate, ", cert: readFileSync(\"tls.crt\"), key: readFileSync(\"tls.key\")"),
+        ];
+        let options = [
+            password.then(|| "password: process.env.REDIS_PASSWORD".to_owned()),
+            tls.then(|| format!("tls: {{{}}}", files.concat())),
+        ];
+        let options = options.into_iter().flatten().collect::<Vec<_>>().join(", ");
+        add(
+            "Node.js (ioredis)",
+            if *is_cluster {
+                format!(
+                    "const client = new Redis.Cluster([{{host: \"{host}\", port: {port}}}], {{redisOptions: {{{options}}}}});"
+                )
+            } else {
+                format!("const client = new Redis({port}, \"{host}\", {{{options}}});")
+            },
+        );
+        let address = if *is_cluster {
+            format!("Addrs: []string{{\"{host}:{port}\"}}")
+        } else {
+            format!("Addr: \"{host}:{port}\"")
+        };
+        let options = [
+            when(password, ", Password: os.Getenv(\"REDIS_PASSWORD\")"),
+            when(*tls, ", TLSConfig: tlsConfig"),
+        ];
+        add(
+            "Go (go-redis)",
+            format!(
+                "client := redis.New{class}Client(&redis.{class}Options{{{address}{}}})",
+                options.concat()
+            ),
+        );
+        let options = [
+            when(password, ".withPassword(System.getenv(\"REDIS_PASSWORD\").toCharArray())"),
+            when(*tls, ".withSsl(true)"),
+        ];
+        add(
+            "Java (Lettuce)",
+            format!(
+                "var client = Redis{class}Client.create(\n    RedisURI.Builder.redis(\"{host}\", {port}){}.build());",
+                options.concat()
+            ),
+        );
+        all
+    }
+}

@@ -1,0 +1,88 @@
+//! The spec of a new group that gets its data from a backup or from another group.
+
+use serde::Serialize;
+use serde_json::{Map, Value, json};
+use utoipa::ToSchema;
+
+use super::view::Group;
+
+/// Fields that belong to the original alone, and why a person might miss them.
+const LEFT_OUT: [(&str, &str); 5] = [
+    ("backup", "The new group has no backups until you set them."),
+    (
+        "service",
+        "The settings of the Services are left out: their addresses and DNS names belong to the original.",
+    ),
+    ("publishPods", "The new group publishes no Pods."),
+    ("paused", ""),
+    ("source", ""),
+];
+
+/// The start for a new group
+#[derive(Debug, Serialize, ToSchema)]
+pub(super) struct Draft {
+    #[schema(value_type = Object)]
+    spec: Map<String, Value>,
+    /// What to check before it is created.
+    notes: Vec<String>,
+}
+
+impl Draft {
+    /// `original` is the group that had the data, if it still exists. `server` has written them, such as `Redis 8.0.2`.
+    pub(super) fn new(source: Value, original: Option<&Group>, server: Option<&str>) -> Self {
+        let mut spec =
+            original.and_then(|group| group.object["spec"].as_object().cloned()).unwrap_or_default();
+        let mut notes = Vec::new();
+        for (field, note) in LEFT_OUT {
+            let is_set = spec
+                .remove(field)
+                .is_some_and(|value| value != json!({}) && value != json!({"type": "ClusterIP"}));
+            notes.extend((is_set && !note.is_empty()).then(|| note.to_owned()));
+        }
+        spec.retain(|field, value| field != "replicas" || *value != 0);
+        match original.map(|group| &group.typed.spec) {
+            None => notes.push(
+                "The group that had these data is gone. Give the new one enough memory, and the settings that the data need. \
+                 A backup of a Redis Cluster needs at least as many shards."
+                    .to_owned(),
+            ),
+            Some(known) => {
+                if known.tls.as_ref().is_some_and(|tls| tls.secret_name.is_some()) {
+                    notes.push("It uses the certificate of the original, which may lack the name of the new group.".to_owned());
+                }
+                if known.auth.enabled && known.auth.secret_name.is_none() {
+                    notes.push("It gets a password of its own.".to_owned());
+                }
+            }
+        }
+        if let Some(server) = server.filter(|server| !server.is_empty()) {
+            // The usual image is Valkey's, which can't read the data of a newer Redis.
+            if let Some(version) = server.strip_prefix("Redis ").filter(|_| !spec.contains_key("image")) {
+                spec.insert("image".to_owned(), format!("redis:{version}").into());
+            }
+            notes.push(format!("The data are from {server}. The new server must be able to read them."));
+        }
+        spec.insert("source".to_owned(), source);
+        Self { spec, notes }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_draft_keeps_what_the_data_need_and_drops_what_would_collide() {
+        let spec = json!({
+            "replicas": 0, "shards": 4, "config": {"databases": 32}, "paused": true, "ofALaterVersion": 1,
+            "service": {"type": "LoadBalancer"}, "backup": {"destination": {"claimName": "store"}}, "source": {"group": "older"},
+        });
+        let original = Group::new(json!({"metadata": {}, "spec": spec}));
+        let draft = Draft::new(json!({"backup": "b"}), Some(&original), Some("Valkey 9.0.1"));
+        let expected = json!({"shards": 4, "config": {"databases": 32}, "ofALaterVersion": 1, "source": {"backup": "b"}});
+        assert_eq!((json!(draft.spec), draft.notes.len()), (expected, 4));
+
+        let draft = Draft::new(json!({"backup": "b"}), None, Some("Redis 8.0.2"));
+        assert_eq!(json!(draft.spec), json!({"image": "redis:8.0.2", "source": {"backup": "b"}}));
+    }
+}

@@ -1,0 +1,164 @@
+//! The memory and the operations of the groups, which the active operator measures and keeps for an hour.
+
+use std::time::Duration;
+
+use axum::http::{Method, StatusCode};
+use futures_util::future::join_all;
+use hyper_util::client::legacy::Client as HttpClient;
+use hyper_util::rt::TokioExecutor;
+use k8s_openapi::api::core::v1::Pod;
+use kube::Client;
+use kube::api::ApiResource;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use tokio::time::timeout;
+use tower::ServiceExt as _;
+use utoipa::ToSchema;
+
+use super::cluster;
+use crate::dns;
+
+const OPERATORS: &str = "app.kubernetes.io/name=vedette-operator";
+const PORT: u16 = 9355;
+/// Most Pods of operators that are asked.
+const MOST_PODS: usize = 32;
+const LIMIT: Duration = Duration::from_secs(4);
+const LONGEST_ANSWER: usize = 16 << 20;
+
+/// One measurement, summed over the primaries of a group
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub(super) struct Sample {
+    at: i64,
+    /// Used memory, in bytes.
+    memory: u64,
+    /// `maxmemory`, in bytes. Null without a limit.
+    limit: Option<u64>,
+    /// Commands in a second. Null if unknown.
+    operations: Option<f64>,
+}
+
+/// The newest measurement of a group
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub(super) struct Latest {
+    pub(super) namespace: String,
+    pub(super) name: String,
+    uid: String,
+    #[serde(flatten)]
+    sample: Sample,
+}
+
+/// The way to the operator.
+pub(super) struct Operators {
+    /// Without it, they are reached through the API server.
+    address: Option<(String, u16)>,
+    direct: Client,
+}
+
+impl Operators {
+    pub(super) fn new(address: Option<(String, u16)>) -> Self {
+        let http = HttpClient::builder(TokioExecutor::new()).build(dns::http_connector());
+        let http = http
+            .map_response(|response| response.map(|body| http_body_util::Limited::new(body, LONGEST_ANSWER)));
+        Self { address, direct: Client::new(http, "") }
+    }
+
+    /// Of all groups, whoever asks. `namespace` is a further place in which an operator may run.
+    pub(super) async fn latest(
+        &self,
+        caller: &Client,
+        namespace: Option<&str>,
+    ) -> Result<Vec<Latest>, String> {
+        #[derive(Deserialize)]
+        struct Answer {
+            groups: Vec<Latest>,
+        }
+        let answers: Vec<Answer> = self.ask(caller, namespace, "/usage").await?;
+        Ok(answers.into_iter().flat_map(|answer| answer.groups).collect())
+    }
+
+    /// The last hour of one group.
+    pub(super) async fn hour(
+        &self,
+        caller: &Client,
+        [namespace, name, uid]: [&str; 3],
+    ) -> Result<Vec<Sample>, String> {
+        #[derive(Deserialize)]
+        struct Answer {
+            uid: String,
+            samples: Vec<Sample>,
+        }
+        let answers: Vec<Answer> =
+            self.ask(caller, Some(namespace), &format!("/usage/{namespace}/{name}")).await?;
+        Ok(answers
+            .into_iter()
+            .find(|answer| answer.uid == uid)
+            .map(|answer| answer.samples)
+            .unwrap_or_default())
+    }
+
+    /// The answers of the active operators. There are several if each has one namespace.
+    async fn ask<T: DeserializeOwned>(
+        &self,
+        caller: &Client,
+        namespace: Option<&str>,
+        path: &str,
+    ) -> Result<Vec<T>, String> {
+        let unknown = |why: &str| format!("Memory and operations are unknown: {}", cluster::sentence(why));
+        let (client, places) = match &self.address {
+            Some((host, port)) => {
+                let found =
+                    timeout(LIMIT, dns::lookup(host, *port)).await.unwrap_or_else(|late| Err(late.into()));
+                let found =
+                    found.map_err(|error| unknown(&format!("no operator is ready at '{host}': {error}")))?;
+                (&self.direct, found.iter().map(|address| format!("http://{address}")).collect())
+            }
+            None => (caller, proxies(caller, namespace).await.map_err(|why| unknown(&why))?),
+        };
+        let one = |place: &String| {
+            let request = cluster::request(Method::GET, &format!("{place}{path}"), None);
+            async move { timeout(LIMIT, client.request::<T>(request.ok()?)).await.ok() }
+        };
+        let (mut answers, mut is_active) = (Vec::new(), false);
+        let mut why = "no active operator answers, so the states may be old, too";
+        for reply in join_all(places.iter().take(MOST_PODS).map(one)).await.into_iter().flatten() {
+            match reply {
+                Ok(answer) => answers.push(answer),
+                Err(kube::Error::Api(status)) if status.code == StatusCode::NOT_FOUND && path != "/usage" => {
+                    is_active = true
+                }
+                Err(kube::Error::Api(status)) if status.code == StatusCode::NOT_FOUND => {
+                    why = "the operator is too old to measure them"
+                }
+                Err(kube::Error::Api(status)) if status.code == StatusCode::FORBIDDEN => {
+                    why = "you may not get pods/proxy in the operator's namespace";
+                }
+                Err(_) => {}
+            }
+        }
+        if is_active || !answers.is_empty() { Ok(answers) } else { Err(unknown(why)) }
+    }
+}
+
+/// The paths at which the API server passes requests on to the operators' Pods.
+async fn proxies(caller: &Client, namespace: Option<&str>) -> Result<Vec<String>, String> {
+    let pods = ApiResource::erase::<Pod>(&());
+    let mut why = "you may not list the operator's Pods".to_owned();
+    for place in std::iter::once(None).chain(namespace.map(Some)) {
+        match cluster::list(caller, &cluster::path(&pods, place), &[("labelSelector", OPERATORS)]).await {
+            Ok((found, _)) if found.is_empty() && place.is_none() => {
+                return Err("this cluster has no Pod of the operator".to_owned());
+            }
+            Ok((found, _)) if !found.is_empty() => {
+                let path = |pod: &serde_json::Value| {
+                    let [namespace, name] =
+                        ["namespace", "name"].map(|field| pod["metadata"][field].as_str());
+                    Some(format!("{}/{}:{PORT}/proxy", cluster::path(&pods, namespace), name?))
+                };
+                return Ok(found.iter().filter_map(path).collect());
+            }
+            Err(problem) if !problem.is("forbidden") => why = problem.detail,
+            Ok(_) | Err(_) => {}
+        }
+    }
+    Err(why)
+}

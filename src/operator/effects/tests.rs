@@ -1,0 +1,113 @@
+use serde_json::{Value, json};
+
+use super::*;
+
+/// A group that is ready. Its primary is `cache-2`.
+fn group(spec: &Value) -> RedisGroup {
+    let ready = json!({"type": "Ready", "status": "True", "reason": "Ready", "message": "", "lastTransitionTime": ""});
+    let status = json!({"observedGeneration": 1, "conditions": [ready], "instances": [{"name": "cache-2", "role": "Primary"}]});
+    serde_json::from_value(
+        json!({"metadata": {"name": "cache", "generation": 1}, "spec": spec, "status": status}),
+    )
+    .unwrap()
+}
+
+/// The sentences. Those of a loss begin with `!`.
+fn told(effects: Vec<Effect>) -> String {
+    let line =
+        |effect: Effect| format!("{}{}\n", if effect.tone == Tone::Failure { "!" } else { "" }, effect.text);
+    effects.into_iter().map(line).collect()
+}
+
+#[test]
+fn each_edit_names_its_consequence() {
+    let (disk, limit) = (json!({"size": "1Gi"}), |size: &str| json!({"limits": {"memory": size}}));
+    let backup = |keep: u8| json!({"destination": {"claimName": "store"}, "keep": keep});
+    let cases = [
+        (json!({}), json!({"replicas": 3}), "Nothing changes.", "restart"),
+        (json!({}), json!({"replicas": 5}), "It adds 2 replicas.", "!"),
+        (json!({}), json!({"replicas": 2}), "role moves away from cache-2", "!"),
+        (json!({"replicas": 4}), json!({"replicas": 3}), "It removes 1 instance,", "role"),
+        (json!({}), json!({"replicas": 1}), "the data are lost when an instance stops", "!"),
+        (
+            json!({"storage": disk}),
+            json!({"storage": disk, "replicas": 0}),
+            "!All instances stop",
+            "No instance restarts",
+        ),
+        (
+            json!({}),
+            json!({"image": "redis:8"}),
+            "It replaces 3 instances, one at a time, with 1 switchover.",
+            "No instance restarts",
+        ),
+        (
+            json!({"shards": 3}),
+            json!({"shards": 3, "image": "redis:8"}),
+            "9 instances, one at a time, with 3 switchovers",
+            "!",
+        ),
+        (
+            json!({"storage": disk, "replicas": 1}),
+            json!({"storage": disk, "replicas": 1, "image": "x"}),
+            "Clients wait",
+            "switchover",
+        ),
+        (json!({"shards": 5}), json!({"shards": 3}), "It removes 2 shards", "volumes"),
+        (json!({"resources": limit("2Gi")}), json!({"resources": limit("1Gi")}), "may then use 767 MiB", "!"),
+        (
+            json!({"resources": limit("1Gi")}),
+            json!({"resources": limit("2Gi")}),
+            "It replaces 3",
+            "may then use",
+        ),
+        (json!({}), json!({"config": {"maxclients": 9}}), "while they run", "It replaces"),
+        (json!({"config": {"maxclients": 9}}), json!({}), "It replaces 3", "while they run"),
+        (json!({"storage": disk}), json!({"storage": {"size": "2Gi"}}), "can't shrink again", "It replaces"),
+        (
+            json!({"storage": disk}),
+            json!({"storage": disk, "config": {"appendonly": false, "save": ""}}),
+            "!The servers stop saving",
+            "It replaces",
+        ),
+        (json!({"users": [{"name": "app"}]}), json!({}), "!The user 'app' is removed", "It replaces"),
+        (
+            json!({}),
+            json!({"tls": {"secretName": "own"}}),
+            "!Clients lose their access",
+            "No instance restarts",
+        ),
+        (json!({}), json!({"tls": {"secretName": "own", "plain": true}}), "It replaces 3", "!"),
+        (
+            json!({"backup": backup(7)}),
+            json!({"backup": backup(2)}),
+            "!The next backup deletes all but the newest 2 snapshots",
+            "It replaces",
+        ),
+        (json!({"paused": true}), json!({"paused": true, "replicas": 5}), "waits until it is resumed", "!"),
+        (
+            json!({"paused": true}),
+            json!({}),
+            "all changes that were made during the pause",
+            "No instance restarts",
+        ),
+    ];
+    for (old, new, present, absent) in cases {
+        let text = told(of_edit(&group(&old), &group(&new).spec));
+        assert!(text.contains(present) && !text.contains(absent), "{old} to {new}:\n{text}");
+    }
+}
+
+#[test]
+fn a_deletion_promises_the_volumes_only_if_that_is_applied() {
+    let storage = |policy: &str| json!({"size": "1Gi", "onDelete": policy});
+    for (spec, expected) in [
+        (json!({}), "!All data are lost"),
+        (json!({"storage": storage("Delete")}), "!The volumes are deleted"),
+        (json!({"storage": storage("Retain")}), "\nThe volumes are kept. A new group"),
+        (json!({"storage": storage("Retain"), "paused": true}), "may not have applied it"),
+    ] {
+        let text = told(of_deletion(&group(&spec)));
+        assert!(text.contains(expected), "{spec}:\n{text}");
+    }
+}

@@ -1,0 +1,3 @@
+//! The manager: its API, its page and its records.
+
+mod api;
