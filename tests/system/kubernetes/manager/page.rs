@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use crate::k8s::manager::{Manager, editor, person, viewer};
 use crate::k8s::site::{BACKUP_DEFINITION, DEFINITION, NAMESPACE, Site};
-use crate::k8s::{ControlPlane, manifests};
+use crate::k8s::{Admin, ControlPlane, manifests};
 use crate::support::{Port, eventually, external, poll};
 
 const API: &str = "vedette.dev/v1alpha1";
@@ -83,16 +83,16 @@ impl<'a> Stage<'a> {
                 poll("the group is created", || admin.try_apply(group(namespace, name, object)));
             }
             (["spec", name], _) => {
-                let found = admin.run(|client| async move { groups(client).get_opt(name).await.unwrap() });
+                let found = with_group(admin, name, |api, name| async move { api.get_opt(&name).await });
                 return found.map_or(Value::Null, |mut group| group.data["spec"].take());
             }
-            (["patch", name], _) => admin.run(|client| async move {
+            (["patch", name], _) => {
                 let patch = Patch::Merge(json!({"spec": object}));
-                groups(client).patch(name, &PatchParams::default(), &patch).await.unwrap();
-            }),
-            (["delete", name], _) => admin.run(|client| async move {
-                groups(client).delete(name, &DeleteParams::default()).await.unwrap();
-            }),
+                with_group(admin, name, |api, name| async move { api.patch(&name, &PatchParams::default(), &patch).await });
+            }
+            (["delete", name], _) => {
+                with_group(admin, name, |api, name| async move { api.delete(&name, &DeleteParams::default()).await.map(drop) });
+            }
             (["stall", name, message], _) => report(self.plane, name, Some(message)),
             (["ready", name], Some(site)) => site.wait_until_ready(name),
             (["password", name], Some(site)) => return site.password(name).into(),
@@ -119,9 +119,10 @@ impl<'a> Stage<'a> {
     }
 
     fn revoke(&self, user: &str) {
+        let user = user.to_owned();
         self.plane.admin().run(|client| async move {
             let accounts = Api::<ServiceAccount>::namespaced(client, NAMESPACE);
-            accounts.delete(user, &DeleteParams::default()).await.unwrap();
+            accounts.delete(&user, &DeleteParams::default()).await.unwrap();
         });
         eventually("the API server refuses the token", || self.manager.get(&self.token, "session").0 == 401);
     }
@@ -131,9 +132,14 @@ fn group(namespace: &str, name: &str, spec: &Value) -> Value {
     json!({"apiVersion": API, "kind": "RedisGroup", "metadata": {"name": name, "namespace": namespace}, "spec": spec})
 }
 
-fn groups(client: kube::Client) -> Api<DynamicObject> {
+/// Sends a request for one group as the administrator.
+fn with_group<T, F>(admin: &Admin, name: &str, request: impl FnOnce(Api<DynamicObject>, String) -> F) -> T
+where
+    T: Send + 'static,
+    F: Future<Output = kube::Result<T>> + Send + 'static,
+{
     let kind = GroupVersionKind::gvk("vedette.dev", "v1alpha1", "RedisGroup");
-    Api::namespaced_with(client, NAMESPACE, &ApiResource::from_gvk(&kind))
+    admin.run(|client| request(Api::namespaced_with(client, NAMESPACE, &ApiResource::from_gvk(&kind)), name.to_owned())).unwrap()
 }
 
 /// Writes the status that an operator would: that of a ready group, or of one that is stalled for this reason.
@@ -150,10 +156,8 @@ fn report(plane: &ControlPlane, name: &str, stalled: Option<&str>) {
     let instance = |(index, role): (usize, &str)| json!({"name": format!("{name}-{index}"), "role": role, "node": "one", "version": "Valkey 9.0.1"});
     let instances: Vec<Value> = ["Primary", "Replica", "Replica"].into_iter().enumerate().map(instance).collect();
     let status = json!({"observedGeneration": 1, "ready": "3/3", "conditions": conditions, "instances": instances});
-    plane.admin().run(|client| async move {
-        let patch = Patch::Merge(json!({"status": status}));
-        groups(client).patch_status(name, &PatchParams::default(), &patch).await.unwrap();
-    });
+    let patch = Patch::Merge(json!({"status": status}));
+    with_group(plane.admin(), name, |api, name| async move { api.patch_status(&name, &PatchParams::default(), &patch).await });
 }
 
 /// With `PICTURE=docs/manager.png` in the environment, the page of a group is saved there for the guide.
