@@ -223,12 +223,8 @@ pub(super) fn of_status(status: &Status) -> Problem {
             });
             let errors: Vec<FieldError> =
                 causes.map(|cause| field_error(&cause.field, &cause.message)).collect();
-            let all = errors.iter().map(|error| error.detail.as_str()).collect::<Vec<_>>().join(" ");
-            let mut problem = invalid(&format!(
-                "The API server refuses: {}",
-                if all.is_empty() { &message } else { cut(&all, LONGEST_MESSAGE) }
-            ));
-            problem.errors = errors;
+            let mut problem = if errors.is_empty() { invalid(&message) } else { in_fields(errors) };
+            problem.detail.insert_str(0, "The API server refuses: ");
             problem
         }
         code => unavailable(&format!("The API server answers with status {code}: {message}")),
@@ -241,13 +237,21 @@ fn field_error(field: &str, message: &str) -> FieldError {
         .strip_prefix("Invalid value: \"object\": ")
         .or_else(|| message.strip_prefix("Invalid value: "));
     let own = rule.filter(|rule| rule.starts_with(|letter: char| letter.is_ascii_alphabetic()));
-    let field = if field == "metadata.name" || own.is_some_and(|rule| rule.starts_with("metadata.name ")) {
-        "name"
-    } else {
-        field
+    let is_name = field == "metadata.name" || own.is_some_and(|rule| rule.starts_with("metadata.name "));
+    let field = match field.trim_start_matches('.') {
+        _ if is_name => "name",
+        "" | "<nil>" => "spec",
+        field => field,
     };
-    let field = if field == "<nil>" { "spec" } else { field };
-    let detail = own.map_or_else(|| format!("{field}: {message}"), str::to_owned);
+    // Those of its schema are like "17: spec.replicas in body should be less than or equal to 16".
+    let of_schema = rule.and_then(|rule| rule.split_once(&format!(": {field} in body ")));
+    let detail = match (own, of_schema) {
+        (_, Some((value, demand))) if demand.starts_with("should") => {
+            format!("{field} {demand}, but is {value}")
+        }
+        (Some(own), _) => own.to_owned(),
+        (None, _) => format!("{field}: {message}"),
+    };
     FieldError { field: field.to_owned(), detail: sentence(&detail) }
 }
 
@@ -262,8 +266,13 @@ fn invalid(detail: &str) -> Problem {
 }
 
 pub(super) fn in_field(field: &str, detail: &str) -> Problem {
-    let mut problem = invalid(detail);
-    problem.errors.push(FieldError { field: field.to_owned(), detail: detail.to_owned() });
+    in_fields(vec![FieldError { field: field.to_owned(), detail: detail.to_owned() }])
+}
+
+pub(super) fn in_fields(errors: Vec<FieldError>) -> Problem {
+    let all = errors.iter().map(|error| error.detail.as_str()).collect::<Vec<_>>().join(" ");
+    let mut problem = invalid(cut(&all, LONGEST_MESSAGE));
+    problem.errors = errors;
     problem
 }
 

@@ -394,7 +394,7 @@ impl Group {
 }
 
 /// How long after its creation the operator may first report on a group, in milliseconds.
-const FIRST_LOOK: i64 = 2000;
+const FIRST_LOOK: i64 = 5000;
 
 /// One RedisBackup
 #[derive(Serialize, ToSchema)]

@@ -347,10 +347,8 @@ pub(crate) fn of_replacement(group: &RedisGroup, pod: &str, is_primary: bool) ->
             "A replica becomes the primary, and then {pod} gets a new Pod. No acknowledged write is lost."
         )),
     };
-    let waits = is_primary && spec.update.primary == PrimaryUpdate::Manual;
-    let manual = waits.then(|| warning("update.primary is Manual, so this waits until you switch over."));
     let volume = spec.storage.as_ref().map(|_| plain("It keeps its volume."));
-    std::iter::once(first).chain(volume).chain(manual).chain(delay(group)).collect()
+    std::iter::once(first).chain(volume).chain(delay(group)).collect()
 }
 
 pub(crate) fn of_new_password(group: &RedisGroup) -> Vec<Effect> {

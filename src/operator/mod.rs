@@ -8,10 +8,11 @@
 //! - `render`: the Kubernetes objects of a group
 //! - `plan`: a pure function from what exists to the next writes
 //! - `controller`: reads, watches and writes
-//! - `effects`: what a change will cause, in words
+//! - `effects`, `mistakes`: what a change will cause, and why it can't work, before it is made
 
 mod controller;
 pub(crate) mod effects;
+pub(crate) mod mistakes;
 mod plan;
 mod render;
 mod settings;

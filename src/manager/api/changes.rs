@@ -22,10 +22,11 @@ use crate::manager::change::{CHANGE, Change};
 use crate::manager::view::{Group, Row};
 use crate::manager::{cluster, yaml};
 use crate::operator::effects::{self, Effect};
-use crate::operator::types::{Instance, NEW_PASSWORD, REPLACE, SWITCHOVER};
+use crate::operator::mistakes::mistakes;
+use crate::operator::types::{GroupSpec, Instance, NEW_PASSWORD, REPLACE, SWITCHOVER};
 use crate::types::action::Level;
 use crate::types::explanation::Tone;
-use crate::web::{Problem, json};
+use crate::web::{FieldError, Problem, json};
 
 /// How often a change is tried while the operator writes the status in between.
 const ATTEMPTS: usize = 8;
@@ -87,6 +88,15 @@ fn readable(group: Group) -> Result<Group, Problem> {
     }
 }
 
+/// Refuses what the API server accepts, but what can't work. An old mistake doesn't keep a person from another change.
+fn check(old: &GroupSpec, new: &GroupSpec) -> Result<(), Problem> {
+    let known = mistakes(old);
+    let new = mistakes(new).into_iter().filter(|mistake| !known.contains(mistake));
+    let errors: Vec<FieldError> =
+        new.map(|(field, text)| FieldError { field, detail: cluster::sentence(&text) }).collect();
+    if errors.is_empty() { Ok(()) } else { Err(cluster::in_fields(errors)) }
+}
+
 /// A new group
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
@@ -122,8 +132,13 @@ async fn create(
         object["metadata"]["annotations"] = value!({CHANGE: change});
     }
     let path = cluster::path(&cluster::groups(), Some(&namespace));
-    let group = Group::new(cluster::write(&caller.client, Method::POST, &path, &object, dry_run).await?);
+    let write = async |dry_run| {
+        cluster::write(&caller.client, Method::POST, &path, &object, dry_run).await.map(Group::new)
+    };
+    let mut group = write(true).await?;
+    check(&GroupSpec::default(), &group.typed.spec)?;
     if !dry_run {
+        group = write(false).await?;
         log_change(&state, &caller, "create", &group);
     }
     let consequences = group
@@ -265,6 +280,7 @@ impl Attempt<'_> {
                 Some(readable(Group::new(self.write(Method::PATCH, &patch, true).await?))?)
             }
         };
+        tried.iter().try_for_each(|new| check(&group.spec, &new.typed.spec))?;
         let pod = self.request.instance.as_deref().unwrap_or_default();
         let consequences = match (action, &tried) {
             (Action::Delete, _) | (_, None) => effects::of_deletion(group),

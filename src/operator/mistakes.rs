@@ -1,0 +1,82 @@
+//! Values of a spec that the API server accepts, but with which no Pod or CronJob works.
+
+use super::render;
+use super::types::{GroupSpec, Quantity};
+
+/// No server starts with less. Such a value has mostly lost its unit, or has `m` in place of `Mi`.
+const LEAST_BYTES: u64 = 8 << 20;
+
+/// The path of each wrong field, and what is wrong with it.
+pub(crate) fn mistakes(spec: &GroupSpec) -> Vec<(String, String)> {
+    let (requests, limits) = (&spec.resources.requests, &spec.resources.limits);
+    let mut amounts: Vec<(String, &Quantity)> = Vec::new();
+    for (part, all) in [("requests", requests), ("limits", limits)] {
+        amounts.extend(all.iter().map(|(name, amount)| (format!("spec.resources.{part}.{name}"), amount)));
+    }
+    amounts.extend(spec.storage.iter().map(|storage| ("spec.storage.size".to_owned(), &storage.size)));
+    let mut all = Vec::new();
+    for (field, amount) in amounts {
+        let is_size = field.ends_with(".limits.memory") || field.ends_with(".size");
+        let example = if field.ends_with(".cpu") { "500m or 2" } else { "512Mi or 2Gi" };
+        match amount.units() {
+            None => all.push((field, format!("'{}' is no amount: write it like {example}", amount.0))),
+            Some(bytes) if is_size && bytes < LEAST_BYTES => {
+                all.push((field, format!("'{}' is only {bytes} bytes: write it like {example}", amount.0)));
+            }
+            Some(_) => {}
+        }
+    }
+    if let Some((request, limit)) = requests.get("memory").zip(limits.get("memory"))
+        && request.units().zip(limit.units()).is_some_and(|(request, limit)| request > limit)
+    {
+        let text =
+            format!("The limit {} is less than resources.requests.memory, which is {}", limit.0, request.0);
+        all.push(("spec.resources.limits.memory".to_owned(), text));
+    }
+    for (name, value) in &spec.config {
+        all.extend(
+            render::mistake(spec, name, value)
+                .map(|why| (format!("spec.config.{name}"), format!("'{name}': {why}"))),
+        );
+    }
+    if let Some(schedule) = spec.backup.as_ref().and_then(|backup| backup.schedule.as_ref())
+        && !schedule.starts_with('@')
+        && schedule.split_whitespace().count() != 5
+    {
+        all.push((
+            "spec.backup.schedule".to_owned(),
+            format!("'{schedule}' is no schedule: it needs five fields, like '0 3 * * *'"),
+        ));
+    }
+    all
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_usual_slips_are_found_with_their_field() {
+        let memory = |text: &str| json!({"resources": {"limits": {"memory": text, "cpu": "500m"}}});
+        let schedule =
+            |text: &str| json!({"backup": {"destination": {"claimName": "store"}, "schedule": text}});
+        for (spec, field) in [
+            (memory("1Gi"), ""),
+            (memory("1GB"), "spec.resources.limits.memory"),
+            (memory("512m"), "spec.resources.limits.memory"),
+            (json!({"storage": {"size": 8}}), "spec.storage.size"),
+            (
+                json!({"resources": {"requests": {"memory": "2Gi"}, "limits": {"memory": "1Gi"}}}),
+                "spec.resources.limits.memory",
+            ),
+            (json!({"config": {"rename-command": "CONFIG x"}}), "spec.config.rename-command"),
+            (schedule("@daily"), ""),
+            (schedule("0 0 3 * * *"), "spec.backup.schedule"),
+        ] {
+            let found = mistakes(&serde_json::from_value(spec.clone()).unwrap());
+            assert_eq!(found.into_iter().map(|(field, _)| field).collect::<String>(), field, "{spec}");
+        }
+    }
+}
