@@ -1,3 +1,4 @@
 //! The manager: its API, its page and its records.
 
 mod api;
+mod laptop;
