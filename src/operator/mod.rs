@@ -53,7 +53,7 @@ pub struct OperatorArgs {
     /// Write the log as JSON.
     #[arg(long)]
     pub json: bool,
-    /// Serve /live, /ready and /metrics at this address.
+    /// Serve /live, /ready, /metrics and /usage at this address.
     #[arg(long, value_name = "ADDR:PORT")]
     pub admin: Option<String>,
     /// DNS domain of the Kubernetes cluster, for the names in certificates.

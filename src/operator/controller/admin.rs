@@ -1,23 +1,29 @@
-//! The port for probes and for Prometheus: `/live`, `/ready` and `/metrics`.
+//! The port for probes and for Prometheus: `/live`, `/ready` and `/metrics`. The manager reads `/usage`.
 //!
 //! A thread of its own serves it, so it can tell when the operator's event loop hangs.
 
 use std::collections::BTreeSet;
+use std::future::Ready;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use axum::Router;
+use axum::extract::Path;
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
+use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
-use kube::runtime::reflector::Store;
+use kube::runtime::reflector::{ObjectRef, Store};
 use prometheus::{
     Histogram, HistogramOpts, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry, TextEncoder,
 };
+use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
 use super::exported::{ClusterSample, Exported};
+use super::usage::Usage;
+use super::watches::GroupKey;
 use crate::operator::plan::BACKED_UP;
 use crate::operator::types::RedisGroup;
 
@@ -39,6 +45,7 @@ struct State {
     reconciles: IntCounterVec,
     durations: Histogram,
     clusters: Exported,
+    usage: Usage,
 }
 
 impl Admin {
@@ -57,6 +64,7 @@ impl Admin {
             reconciles,
             durations: Histogram::with_opts(durations)?,
             clusters: Exported::default(),
+            usage: Usage::default(),
         })))
     }
 
@@ -88,15 +96,43 @@ impl Admin {
         self.0.clusters.insert(namespace, group, sample, Instant::now());
     }
 
+    pub(super) fn usage(&self) -> &Usage {
+        &self.0.usage
+    }
+
+    /// Takes the samples for `/usage`. Never returns.
+    pub(super) async fn sample(self, groups: Store<RedisGroup>) {
+        self.0.usage.run(&groups).await;
+    }
+
+    /// The reply with what `read` finds, given the groups and the milliseconds since 1970.
+    fn show(&self, read: impl FnOnce(&Store<RedisGroup>, i64) -> Option<Value>) -> Ready<Response> {
+        let found = self.0.groups.get().map(|groups| read(groups, jiff::Timestamp::now().as_millisecond()));
+        std::future::ready(match found {
+            Some(Some(body)) => ([(CONTENT_TYPE, "application/json")], body.to_string()).into_response(),
+            Some(None) => (StatusCode::NOT_FOUND, "There is no such RedisGroup\n").into_response(),
+            None => (StatusCode::SERVICE_UNAVAILABLE, "This operator is on standby\n").into_response(),
+        })
+    }
+
     pub(in crate::operator) fn routes(&self) -> Router {
         let verdict = |holds: bool| {
             if holds { (StatusCode::OK, "yes\n") } else { (StatusCode::SERVICE_UNAVAILABLE, "no\n") }
         };
-        let [live, ready, metrics] = [(); 3].map(|()| self.clone());
+        let [live, ready, metrics, all, one] = [(); 5].map(|()| self.clone());
         let is_live =
             move || live.0.beat_at.lock().unwrap_or_else(PoisonError::into_inner).elapsed() < LONGEST_SILENCE;
         let text = move || metrics.text().map_err(|_| StatusCode::INTERNAL_SERVER_ERROR);
+        let newest = move || all.show(|groups, now| Some(all.usage().newest(now, |key| key.exists(groups))));
+        let history = move |Path((namespace, name)): Path<(String, String)>| {
+            one.show(|groups, now| {
+                let group = groups.get(&ObjectRef::new(&name).within(&namespace))?;
+                Some(one.usage().history(now, &GroupKey::of(&group)))
+            })
+        };
         Router::new()
+            .route("/usage", get(newest))
+            .route("/usage/{namespace}/{name}", get(history))
             .route("/live", get(move || std::future::ready(verdict(is_live()))))
             .route(
                 "/ready",

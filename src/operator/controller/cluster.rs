@@ -1,6 +1,7 @@
 //! Sends the commands that form, repair and change a Redis Cluster, and passes on what its instances report as metrics.
 
 use futures_util::future::join_all;
+use k8s_openapi::api::core::v1::Pod;
 
 use super::Operator;
 use super::exported::{ClusterSample, Sample};
@@ -56,17 +57,8 @@ impl Operator {
         let texts =
             join_all(answering.map(|(pod, client)| async move { (pod.as_str(), texts(client).await) })).await;
         let instances = seen.pods.iter().filter_map(|pod| {
-            let name = pod.metadata.name.clone()?;
-            let (info, cluster_info) =
-                texts.iter().find(|(own, _)| *own == name).and_then(|(_, texts)| texts.clone()).unzip();
-            let address = with_port(pod.status.as_ref()?.pod_ip.as_ref()?, group.spec.port());
-            Some(Sample {
-                pod: name,
-                shard: shard_of(&pod.metadata)?,
-                address,
-                info,
-                cluster_info: cluster_info.unwrap_or_default(),
-            })
+            let own = texts.iter().find(|(own, _)| Some(*own) == pod.metadata.name.as_deref());
+            sample(pod, group.spec.port(), own.and_then(|(_, texts)| texts.clone()))
         });
         let sample = ClusterSample {
             instances: instances.collect(),
@@ -82,9 +74,36 @@ impl Operator {
     }
 }
 
+/// A Pod without an address counts too: its shard lacks a replica.
+fn sample(pod: &Pod, port: u16, texts: Option<(String, String)>) -> Option<Sample> {
+    let (info, cluster_info) = texts.unzip();
+    let address = pod.status.as_ref().and_then(|status| status.pod_ip.as_ref());
+    Some(Sample {
+        pod: pod.metadata.name.clone()?,
+        shard: shard_of(&pod.metadata)?,
+        address: address.map(|address| with_port(address, port)).unwrap_or_default(),
+        info,
+        cluster_info: cluster_info.unwrap_or_default(),
+    })
+}
+
 /// The replies to INFO and CLUSTER INFO. A server that loads its data refuses the second.
 async fn texts(client: &mut Client) -> Option<(String, String)> {
     let info = client.ask(&["INFO", "everything"]).await.ok()?.text()?.to_owned();
     let cluster = client.ask(&["CLUSTER", "INFO"]).await.ok();
     Some((info, cluster.as_ref().and_then(|reply| reply.text()).unwrap_or_default().to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_pending_pod_is_an_instance_of_its_shard() {
+        let pod = json!({"metadata": {"name": "cache-1-1", "labels": {"vedette.dev/shard": "1"}}, "status": {"phase": "Pending"}});
+        let sample = sample(&serde_json::from_value(pod).unwrap(), 6379, None).unwrap();
+        assert_eq!((sample.shard, sample.address.as_str(), sample.info), (1, "", None));
+    }
 }

@@ -5,27 +5,34 @@ use kube::runtime::events::{Event, EventType, Recorder, Reporter};
 use tokio::time::timeout;
 
 use super::{LIMIT, Operator};
-use crate::operator::plan::BACKED_UP;
-use crate::operator::types::{GroupStatus, RedisGroup};
+use crate::operator::plan::{BACKED_UP, PUBLISHED};
+use crate::operator::types::{GroupStatus, RedisGroup, Request, RequestState};
 use crate::types::action::Level;
 use crate::types::text::cut;
 
 /// Longest note that the API server accepts, in bytes.
 const LONGEST_NOTE: usize = 1024;
 /// The conditions whose changes are reported.
-const REPORTED: [&str; 6] = ["Ready", "Spread", "PasswordClean", BACKED_UP, "Restored", "DataKept"];
+const REPORTED: [&str; 7] =
+    ["Ready", "Spread", "PasswordClean", BACKED_UP, "Restored", "DataKept", PUBLISHED];
 /// Reasons that need a person's attention, although they may end by themselves.
 const WARNINGS: [&str; 5] = ["NodeLost", "InstanceUnreachable", "Crowded", "LineFeed", "RestartedEmpty"];
 
 impl Operator {
-    /// Creates an Event for each condition whose reason has changed.
+    /// Creates an Event for each condition whose reason has changed, and for each request whose state has.
     pub(super) async fn notify(&self, group: &RedisGroup, new: &GroupStatus) {
+        for request in new.requests.iter().filter(|request| !group.status.requests.contains(request)) {
+            let Request { annotation, value, state, message, .. } = request;
+            let (reason, note) = (format!("Request{state:?}"), format!("{annotation}={value}: {message}"));
+            self.publish(group, &reason, &note, *state == RequestState::Refused).await;
+        }
         for condition in &new.conditions {
             let is_known =
                 group.status.condition(&condition.kind).is_some_and(|known| known.reason == condition.reason);
             if REPORTED.contains(&condition.kind.as_str()) && !is_known {
                 let is_stalled = condition.kind == "Ready" && new.condition("Stalled").is_some()
-                    || condition.kind == BACKED_UP && condition.status == "False";
+                    || [BACKED_UP, PUBLISHED].contains(&condition.kind.as_str())
+                        && condition.status == "False";
                 let is_warning = is_stalled || WARNINGS.contains(&condition.reason.as_str());
                 self.publish(group, &condition.reason, &condition.message, is_warning).await;
             }

@@ -10,9 +10,11 @@ mod copies;
 mod events;
 mod exported;
 mod leader;
+mod publisher;
 mod read;
 mod reconcile;
 mod servers;
+mod usage;
 mod watches;
 
 use std::sync::Arc;
@@ -27,6 +29,7 @@ use tokio::time::Instant;
 
 pub(super) use self::admin::Admin;
 pub(super) use self::leader::Candidate;
+use self::publisher::Publishers;
 use self::watches::Watched;
 use super::plan::id;
 use super::render::MANAGER;
@@ -56,6 +59,7 @@ struct Operator {
     identity: String,
     watched: Watched,
     admin: Admin,
+    publishers: Publishers,
 }
 
 /// Runs the operator until it receives SIGTERM or SIGINT (true), or has lost its Lease (false). An empty
@@ -80,7 +84,10 @@ pub(super) async fn run(
         let (watched, due) = watches::begin(&client, namespace, &log);
         admin.set_active(watched.groups.clone());
         let config = Config::default().debounce(BATCH_DELAY).concurrency(CONCURRENT_RECONCILES);
-        let controller = Controller::for_stream(stream::pending(), watched.groups.clone()).reconcile_on(due);
+        let (publishers, published) = Publishers::new(client.clone(), watched.clone());
+        let controller = Controller::for_stream(stream::pending(), watched.groups.clone())
+            .reconcile_on(stream::select(due, published));
+        tokio::task::spawn_local(admin.clone().sample(watched.groups.clone()));
         let documents = Documents::new(access.clone(), MANAGER);
         let (log, identity) = (log.clone(), candidate.identity.clone());
         let operator = Arc::new(Operator {
@@ -92,6 +99,7 @@ pub(super) async fn run(
             identity,
             watched,
             admin,
+            publishers,
         });
         let after_error = |group: Arc<RedisGroup>, error: &Error, operator: Arc<Operator>| {
             Action::requeue(operator.after_error(&group, error))

@@ -13,7 +13,8 @@ use super::{LIMIT, Operator};
 use crate::daemon::random;
 use crate::kubernetes::{Error, Failure, ObjectId};
 use crate::operator::plan::{
-    NewPasswords, Observed, adopted, further_ids, id, ids, inquiries, other_operator, postpone, survey,
+    NewPasswords, Observed, adopted, further_ids, id, ids, inquiries, other_operator, postpone, publication,
+    survey,
 };
 use crate::operator::render::{fleet, selector};
 use crate::operator::types::RedisGroup;
@@ -94,6 +95,7 @@ impl Operator {
             seen.servers.are_asked = true;
         }
         survey(&group, &mut seen);
+        seen.published = publication(&group, &seen).and_then(|own| self.publishers.outcome(&group, &own));
         Ok(Some((group, seen)))
     }
 

@@ -10,7 +10,8 @@ use super::servers::Connections;
 use super::{LIMIT, Operator, group_id};
 use crate::kubernetes::{Error, FIELD_MANAGER, Failure, Leases, ObjectId};
 use crate::operator::plan::{
-    Observed, Plan, Step, TRIED, commands, has_two_budgets, is_certificate, plan, refused,
+    FOR_SWITCHOVER, GENERATED_FOR, Observed, Plan, Step, TRIED, commands, contact, has_two_budgets,
+    is_certificate, plan, publication, refused,
 };
 use crate::operator::render::backups::RECORDED;
 use crate::operator::types::{GroupStatus, RedisGroup};
@@ -36,6 +37,9 @@ impl Operator {
         else {
             return Ok(None);
         };
+        let contact = contact(&group, &seen);
+        self.admin.usage().follow(&group, &contact);
+        self.publishers.follow(&group, publication(&group, &seen), contact);
         let retry = self.write_backups(&group, &seen, &backup_steps, &mut status).await;
         self.export(&group, &seen, &mut servers).await;
         let is_done = self.change_cluster(&group, &seen, &cluster_commands, &mut servers, &mut status).await;
@@ -138,6 +142,12 @@ impl Operator {
                 self.write(secret, self.documents.patch(secret, &patch, LIMIT)).await?;
                 format!("copied the password to the {}", described(secret))
             }
+            Step::NewPassword { secret, version, password, trace } => {
+                let metadata = json!({"resourceVersion": version, "annotations": {GENERATED_FOR: trace}});
+                let patch = json!({"metadata": metadata, "stringData": {"password": password}});
+                self.write(secret, self.documents.patch(secret, &patch, LIMIT)).await?;
+                format!("wrote a new password to the {}", described(secret))
+            }
             Step::SetOwners(lease) => {
                 Leases::new(self.access.clone(), group.namespace()).replace(lease, LIMIT).await?;
                 "added owners to its Lease".to_owned()
@@ -147,10 +157,17 @@ impl Operator {
                 self.write(set, self.documents.patch(set, &patch, LIMIT)).await?;
                 format!("noted the placement of the Pods on the {}", described(set))
             }
-            Step::Leave(pod) => {
-                let patch = json!({"metadata": {"annotations": {LEAVING: "yes"}}});
+            Step::Leave(pod) | Step::BeginSwitchover(pod) => {
+                let value = if matches!(step, Step::Leave(_)) { "yes" } else { FOR_SWITCHOVER };
+                let patch = json!({"metadata": {"annotations": {LEAVING: value}}});
                 self.documents.patch(pod, &patch, LIMIT).await?;
                 format!("requested a switchover away from the {}", described(pod))
+            }
+            Step::EndSwitchover(pod) => {
+                self.documents
+                    .patch(pod, &json!({"metadata": {"annotations": {LEAVING: null}}}), LIMIT)
+                    .await?;
+                format!("ended the switchover away from the {}", described(pod))
             }
             Step::Evict(pod, uid) => {
                 self.documents.evict(pod, uid, None, LIMIT).await?;
@@ -228,7 +245,10 @@ fn after_refusal(
     error: Error,
 ) -> Result<(GroupStatus, Duration), Error> {
     if matches!(step, Step::Evict(..)) && error.failure == Failure::Throttled {
-        add_to_reason(&mut status, &format!(" as soon as a PodDisruptionBudget allows it ({error})"));
+        // The text of a stalled group is about something else, and ends with what the user must do.
+        if status.condition("Stalled").is_none() {
+            add_to_reason(&mut status, &format!(" as soon as a PodDisruptionBudget allows it ({error})"));
+        }
         return Ok((status, error.retry_after.unwrap_or(RETRY)));
     }
     let is_unknown = error.failure == Failure::NotFound && is_certificate(step);
@@ -237,4 +257,34 @@ fn after_refusal(
     }
     // For example a wrong field in spec.template, or volumes that can't grow.
     Ok((refused(group, seen, status, step, &error.to_string()), NOT_READY_INTERVAL))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kubernetes::{Call, Verb};
+    use crate::operator::types::Condition;
+
+    #[test]
+    fn a_disruption_budget_is_not_added_to_the_text_of_a_stalled_group() {
+        for (kind, is_added) in [("Reconciling", true), ("Stalled", false)] {
+            let conditions =
+                ["Ready", kind].map(|kind| Condition { kind: kind.to_owned(), ..Condition::default() });
+            let status = GroupStatus { conditions: conditions.into(), ..GroupStatus::default() };
+            let call = Call { verb: Verb::Create, resource: "pods".to_owned(), name: "cache-0".to_owned() };
+            let error = Error {
+                call,
+                failure: Failure::Throttled,
+                code: None,
+                retry_after: None,
+                message: String::new(),
+            };
+            let step = Step::Evict(ObjectId::of(&Value::Null), String::new());
+            let (status, _) =
+                after_refusal(&RedisGroup::default(), &Observed::default(), status, &step, error).unwrap();
+            assert!(
+                status.conditions.iter().all(|one| one.message.contains("PodDisruptionBudget") == is_added)
+            );
+        }
+    }
 }

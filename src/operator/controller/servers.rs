@@ -57,10 +57,25 @@ fn failure(error: Error) -> Failure {
     }
 }
 
-async fn ask_one(inquiry: &Inquiry) -> (Client, Answer) {
+/// A client without TLS that has not connected yet.
+fn client(inquiry: &Inquiry) -> Client {
     let mut client = Client::new(&inquiry.address, inquiry.port, LIMIT);
     client.user.clone_from(&inquiry.user);
     client.passwords = inquiry.passwords.iter().cloned().map(Into::into).collect();
+    client
+}
+
+/// A client for other requests than those of a reconcile.
+pub(super) async fn connect(inquiry: &Inquiry) -> Result<Client, Error> {
+    let mut client = client(inquiry);
+    if let Some(certificates) = &inquiry.certificates {
+        connect_with_tls(&mut client, certificates).await?;
+    }
+    Ok(client)
+}
+
+async fn ask_one(inquiry: &Inquiry) -> (Client, Answer) {
+    let mut client = client(inquiry);
     let answer = match report(&mut client, inquiry).await {
         Ok(report) => Answer { report: Some(report), ..Answer::default() },
         Err(error) => {

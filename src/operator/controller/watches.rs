@@ -43,6 +43,34 @@ const WITHOUT_RECORDS: &str = "The operator can't list RedisBackups yet. If this
 type Groups = Vec<Arc<RedisGroup>>;
 type Due = BoxStream<'static, Groups>;
 
+/// Identifies a group. A later one with the same name has another key.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct GroupKey {
+    pub(super) namespace: String,
+    pub(super) name: String,
+    pub(super) uid: String,
+}
+
+impl GroupKey {
+    pub(super) fn of(group: &RedisGroup) -> Self {
+        Self {
+            namespace: group.namespace().to_owned(),
+            name: group.name().to_owned(),
+            uid: group.uid().to_owned(),
+        }
+    }
+
+    pub(super) fn reference(&self) -> ObjectRef<RedisGroup> {
+        ObjectRef::new(&self.name).within(&self.namespace)
+    }
+
+    /// Whether the group exists, and isn't being deleted.
+    pub(super) fn exists(&self, groups: &Store<RedisGroup>) -> bool {
+        let group = groups.get(&self.reference());
+        group.is_some_and(|group| group.uid() == self.uid && group.metadata.deletion_timestamp.is_none())
+    }
+}
+
 /// The groups and the nodes, as the watches have shown them.
 #[derive(Clone)]
 pub(super) struct Watched {
@@ -68,6 +96,10 @@ impl Watched {
 
     pub(super) fn nodes(&self) -> Vec<Arc<Node>> {
         self.nodes.state()
+    }
+
+    pub(super) fn node(&self, name: &str) -> Option<Arc<Node>> {
+        self.nodes.get(&ObjectRef::new(name))
     }
 
     pub(super) fn has_cron_job(&self, group: &RedisGroup) -> bool {

@@ -46,6 +46,8 @@ pub(crate) struct Instances {
     pub(crate) is_observed: bool,
     /// Whether the user starts the switchover of an update.
     pub(crate) is_manual: bool,
+    /// Whether the user has requested a switchover away from the primary.
+    pub(crate) is_switchover_requested: bool,
     /// The existing Pods.
     pub(crate) pods: Vec<Pod>,
     /// The primary to which the Service leads.
@@ -65,6 +67,8 @@ pub(crate) enum Next {
     Evict(i32),
     /// Move the role away from the primary with this ordinal, which is removed next.
     HandOver(i32),
+    /// Move the role away from the primary with this ordinal, which stays.
+    SwitchOver(i32),
 }
 
 /// What is waited for.
@@ -143,10 +147,14 @@ impl Instances {
         if shrinks && replica.is_none() {
             return Next::HandOver(last);
         }
+        let requested =
+            (self.is_switchover_requested && self.replicas > 1).then_some(Next::SwitchOver(primary));
         match replica.or_else(|| self.outdated().next()) {
-            Some(pod) if pod.ordinal == primary && self.is_manual => Next::Wait(Waiting::Switchover(primary)),
+            Some(pod) if pod.ordinal == primary && self.is_manual => {
+                requested.unwrap_or(Next::Wait(Waiting::Switchover(primary)))
+            }
             Some(pod) => Next::Evict(pod.ordinal),
-            None => Next::Rest,
+            None => requested.unwrap_or(Next::Rest),
         }
     }
 
@@ -157,7 +165,7 @@ impl Instances {
                 self.pods.iter().any(|pod| pod.ordinal == ordinal && !self.is_away_already(pod))
             }
             Next::Scale(count) => count < self.replicas,
-            Next::HandOver(_) => true,
+            Next::HandOver(_) | Next::SwitchOver(_) => true,
             Next::Rest | Next::Wait(_) => false,
         }
     }

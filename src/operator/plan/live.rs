@@ -9,7 +9,8 @@ use super::model::{Observed, Problem};
 use super::servers::{Command, Failure, Report};
 use super::{adoption, data, formats, moving, outside, passwords, pods, shards};
 use crate::operator::render::{
-    self, APPENDONLY, AUTH_CLIENTS, BACKUP_USER, MAX_LAG, MAXMEMORY, MIN_REPLICAS, OPERATOR_USER, directives,
+    self, APPENDONLY, AUTH_CLIENTS, BACKUP_USER, MAX_LAG, MAXMEMORY, MIN_REPLICAS, OPERATOR_USER,
+    PUBLISHER_USER, directives,
 };
 use crate::operator::types::{PLAIN_PORT, RedisGroup, TLS_PORT};
 
@@ -140,8 +141,10 @@ fn for_own(
     in_order.sort_by_key(|(name, _)| *name != OPERATOR_USER);
     commands.extend(in_order.into_iter().map(|(name, rules)| Command::SetUser(name.clone(), rules.clone())));
     let known = report.users.iter().filter_map(|line| line.split(' ').nth(1));
-    let surplus = known
-        .filter(|name| !users.contains_key(*name) && (!name.starts_with("vedette") || *name == BACKUP_USER));
+    let surplus = known.filter(|name| {
+        !users.contains_key(*name)
+            && (!name.starts_with("vedette") || [BACKUP_USER, PUBLISHER_USER].contains(name))
+    });
     commands.extend(surplus.map(|name| Command::DeleteUser(name.to_owned())));
     let differs = settings.into_iter().filter(|(name, value)| report.setting(name) != Some(value));
     commands.extend(differs.map(|(name, value)| Command::Set(name, value)));

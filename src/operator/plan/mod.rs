@@ -8,6 +8,7 @@ mod backups;
 mod causes;
 mod certificates;
 mod cluster_status;
+mod contact;
 mod data;
 mod fleet;
 mod formats;
@@ -23,8 +24,10 @@ mod ownership;
 mod passwords;
 mod pods;
 mod primaries;
+mod publishing;
 mod records;
 mod recovery;
+mod requests;
 mod rivals;
 mod servers;
 mod set;
@@ -43,6 +46,7 @@ use std::time::Duration;
 pub(super) use self::adoption::adopted;
 pub(super) use self::backups::{BACKED_UP, cron_job_id};
 pub(super) use self::certificates::Certificates;
+pub(super) use self::contact::{Contact, Server, contact};
 pub(super) use self::fleet::{changes_fleet, keeper};
 use self::group::Outcome;
 use self::instances::{Instances, Next, Waiting};
@@ -51,6 +55,11 @@ pub(super) use self::live::{Inquiry, inquiries};
 use self::model::Problem;
 pub(super) use self::model::{NewPasswords, Observed, Plan, Step, id};
 pub(super) use self::objects::is_managed;
+pub(super) use self::pods::FOR_SWITCHOVER;
+pub(super) use self::publishing::{
+    Fields, Obstacle, PUBLISHED, Publication, further_fields, own_fields, publication,
+};
+pub(super) use self::requests::GENERATED_FOR;
 pub(super) use self::rivals::other_operator;
 pub(super) use self::servers::{Answer, Command, Failure, Report};
 use self::set::Set;
@@ -129,7 +138,8 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
         .map_or_else(|| plan_objects(group, seen, settings, &counted), Err)
         .unwrap_or_else(Outcome::from);
     if frees_instances && steps.is_empty() {
-        steps = set::steps_of_all(seen, sets, &next);
+        steps.extend(requests::new_password(group, seen));
+        steps.extend(set::steps_of_all(seen, sets, &next));
     }
     if !steps.is_empty() && next.iter().all(|next| *next == Next::Rest) {
         next.fill(Next::Wait(Waiting::Controller));
@@ -142,11 +152,14 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
     let of_cluster =
         seen.cluster.as_ref().map(|cluster| shards::due_in(cluster, !cluster_commands.is_empty()));
     let of_backups = seen.backups.need_polling().then_some(JOB_INTERVAL);
-    let again = of_sets.chain(again).chain(of_cluster).chain(of_backups).min();
+    let requests = requests::entries(group, seen, &all);
+    let of_requests = (requests != group.status.requests).then_some(requests::FOLLOW_UP);
+    let again = of_sets.chain(again).chain(of_cluster).chain(of_backups).chain(of_requests).min();
     let of_instances =
         sets.iter().zip(&instances).zip(&next).map(|((set, instances), next)| (set, instances, *next));
     let problem = status::first_problem(group, seen, problem, &of_instances.collect::<Vec<_>>());
-    let status = status::status(group, seen, &all, problem);
+    let problem = requests::explain(group, &requests, problem);
+    let status = status::status(group, seen, &all, problem, requests);
     Plan { steps, backup_steps: backups::steps(group, seen, settings), cluster_commands, status, again }
 }
 

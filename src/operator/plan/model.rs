@@ -12,6 +12,7 @@ use k8s_openapi::api::events::v1::Event;
 use serde_json::Value;
 
 use super::backups::Backups;
+use super::publishing::Obstacle;
 use super::servers::Servers;
 use super::{causes, objects, shards};
 use crate::kubernetes::{Error, ObjectId};
@@ -57,6 +58,8 @@ pub(in crate::operator) struct Observed {
     pub(in crate::operator) backups: Backups,
     /// What the servers have replied.
     pub(in crate::operator) servers: Servers,
+    /// How the last writes for `spec.publishPods` have ended. `None` before the first.
+    pub(in crate::operator) published: Option<Result<(), Obstacle>>,
     /// The present time.
     pub(in crate::operator) now: Timestamp,
     /// Passwords for the users that have none yet.
@@ -175,12 +178,18 @@ pub(in crate::operator) enum Step {
     Apply(Value),
     /// Write this password to a Secret.
     SetPassword(ObjectId, String),
+    /// Write a generated password and the trace of its request to a Secret, if that still has this resourceVersion.
+    NewPassword { secret: ObjectId, version: Option<String>, password: String, trace: String },
     /// Replace the group's Lease by this one, which has other owners.
     SetOwners(Box<Lease>),
     /// Record on this StatefulSet for which placement a Pod was evicted, or remove that record.
     NoteSpreading(ObjectId, Option<String>),
     /// Annotate this Pod as leaving, so that the fleet switches over to another one.
     Leave(ObjectId),
+    /// Annotate this Pod so that it hands over its role, but stays.
+    BeginSwitchover(ObjectId),
+    /// Remove that annotation.
+    EndSwitchover(ObjectId),
     /// Evict the Pod with this id and uid.
     Evict(ObjectId, String),
     /// Delete the Pod with this id and uid, without waiting for its node.

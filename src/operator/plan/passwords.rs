@@ -164,6 +164,10 @@ pub(super) fn live_users(
     if group.spec.backup.is_some() {
         users.insert(render::BACKUP_USER.to_owned(), format!("reset {}", passwords.backup_rules()));
     }
+    if let Some(publish) = &group.spec.publish_pods {
+        let rules = passwords.publisher_rules(&publish.prefix);
+        users.insert(render::PUBLISHER_USER.to_owned(), format!("reset {rules}"));
+    }
     for (user, password) in group.spec.users.iter().zip(&passwords.users) {
         let login = Login::of_user(group, seen, user);
         let [record, _] = render::record_keys(&user.name);

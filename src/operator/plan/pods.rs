@@ -12,6 +12,9 @@ use crate::types::objects::LEAVING;
 /// The name of the server's container in the Pods that the operator defines.
 pub(super) const SERVER: &str = "redis";
 
+/// The value of [`LEAVING`] on a Pod that only hands over its role. The operator removes it afterwards.
+pub(in crate::operator) const FOR_SWITCHOVER: &str = "role-only";
+
 pub(super) fn name(pod: &Pod) -> &str {
     pod.metadata.name.as_deref().unwrap_or_default()
 }
@@ -50,6 +53,15 @@ pub(super) const fn is_leaving(pod: &Pod) -> bool {
 
 /// The fleet never promotes such a Pod, so it must be replaced even if the update is taken back.
 pub(super) fn is_asked_to_leave(pod: &Pod) -> bool {
+    pod.metadata
+        .annotations
+        .as_ref()
+        .and_then(|all| all.get(LEAVING))
+        .is_some_and(|value| value != FOR_SWITCHOVER)
+}
+
+/// Whether it is asked to leave, or only to give up the role of the primary.
+pub(super) fn hands_over(pod: &Pod) -> bool {
     pod.metadata.annotations.as_ref().is_some_and(|all| all.contains_key(LEAVING))
 }
 

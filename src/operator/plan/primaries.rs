@@ -24,7 +24,7 @@ pub(super) fn places<'s>(shards: &'s [Set<'_>]) -> Option<Vec<Place<'s>>> {
     let of_shard = |shard: &'s Set<'_>| {
         let (mut primaries, mut others) = (Vec::new(), Vec::new());
         for pod in &shard.seen.pods {
-            let works = pods::is_ready(pod) && !pods::is_asked_to_leave(pod);
+            let works = pods::is_ready(pod) && !pods::hands_over(pod);
             let report = shard.seen.servers.report(pods::name(pod)).filter(|_| works)?;
             if report.is_linked {
                 others.push(pods::node(pod));

@@ -53,7 +53,7 @@ fn abandon(group: &RedisGroup, pod: &Pod) -> Step {
 fn hand_over(group: &RedisGroup, seen: &Observed, primary: &Pod) -> Option<Step> {
     let can_take_over = |pod: &Pod| {
         let is_linked = seen.servers.report(pods::name(pod)).is_some_and(|report| report.is_linked);
-        is_linked && pods::is_ready(pod) && !pods::is_asked_to_leave(pod)
+        is_linked && pods::is_ready(pod) && !pods::hands_over(pod)
     };
     let is_due = end_of_wait_for_endpoint(primary).is_some_and(|end| end < seen.now);
     (is_due && seen.pods.iter().any(can_take_over)).then(|| Step::Leave(pods::identify(group, primary).0))

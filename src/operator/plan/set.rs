@@ -8,8 +8,8 @@ use k8s_openapi::api::core::v1::Pod;
 
 use super::instances::{self, Instances, Next, Waiting};
 use super::model::{Observed, Step};
-use super::{adoption, data, pods, recovery, shards, source, spread, volumes};
-use crate::operator::types::{PrimaryUpdate, RedisGroup};
+use super::{adoption, data, pods, recovery, requests, shards, source, spread, volumes};
+use crate::operator::types::{PrimaryUpdate, REPLACE, RedisGroup, SWITCHOVER};
 
 /// Poll interval while an instance isn't in sync, writes its file or has an old certificate.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -56,12 +56,13 @@ fn instances(group: &RedisGroup, seen: &Observed) -> Instances {
         .as_ref()
         .zip(seen.cluster.as_ref())
         .and_then(|((number, _), all)| all.shards.get(*number));
+    let must_go = |pod: &Pod| pods::is_asked_to_leave(pod) || requests::is_open_for(group, REPLACE, pod);
     let describe = |pod: &Pod| {
         let own_revision =
             pod.metadata.labels.as_ref().and_then(|labels| labels.get("controller-revision-hash"));
         Some(instances::Pod {
             ordinal: pods::ordinal(group, pods::name(pod))?,
-            is_updated: !pods::is_asked_to_leave(pod) && revision.is_some() && own_revision == revision,
+            is_updated: !must_go(pod) && revision.is_some() && own_revision == revision,
             is_ready: pods::is_ready(pod),
             is_in_sync: seen.servers.is_in_sync(pods::name(pod))
                 && shard.is_none_or(|shard| shard.in_sync.contains(pods::name(pod))),
@@ -90,7 +91,12 @@ fn instances(group: &RedisGroup, seen: &Observed) -> Instances {
             && set.and_then(|set| set.metadata.generation)
                 == status.and_then(|status| status.observed_generation),
         is_manual: group.spec.update.primary == PrimaryUpdate::Manual
-            && !seen.primary_pod().is_some_and(|pod| source::is_first(group, pod)),
+            && !seen.primary_pod().is_some_and(|pod| {
+                source::is_first(group, pod) || requests::is_open_for(group, REPLACE, pod)
+            }),
+        is_switchover_requested: seen
+            .primary_pod()
+            .is_some_and(|pod| requests::is_open_for(group, SWITCHOVER, pod)),
         pods: found,
         primary: seen.primary().and_then(|name| pods::ordinal(group, name)),
     }
@@ -109,13 +115,18 @@ pub(super) fn steps_of_all(seen: &Observed, sets: &[Set<'_>], next: &[Next]) -> 
 }
 
 fn steps(group: &RedisGroup, seen: &Observed, next: Next) -> Vec<Step> {
-    let repairs = recovery::of_instances(group, seen);
+    let repairs = [requests::releases(group, seen), recovery::of_instances(group, seen)].concat();
     if !repairs.is_empty() {
         return repairs;
     }
     match next {
         Next::Evict(ordinal) | Next::HandOver(ordinal) => {
             replacement(group, seen, ordinal).into_iter().collect()
+        }
+        Next::SwitchOver(_) => {
+            let primary =
+                seen.primary_pod().filter(|pod| !pods::hands_over(pod) && wait_for_proxy(seen).is_none());
+            primary.map(|pod| Step::BeginSwitchover(pods::identify(group, pod).0)).into_iter().collect()
         }
         Next::Rest => {
             let growth = volumes::growth(group, own(group, seen), &seen.claims);
@@ -154,7 +165,7 @@ pub(super) fn due_in(seen: &Observed, next: Next) -> Option<Duration> {
     let poll = match next {
         Next::Wait(Waiting::Link(_) | Waiting::Files) => Some(POLL_INTERVAL),
         Next::Wait(Waiting::Writes) => Some(DRAIN_INTERVAL),
-        Next::Evict(_) | Next::HandOver(_) => wait_for_proxy(seen),
+        Next::Evict(_) | Next::HandOver(_) | Next::SwitchOver(_) => wait_for_proxy(seen),
         Next::Wait(_) | Next::Rest | Next::Scale(_) => None,
     };
     poll.into_iter().chain(recovery::due_in(seen)).min()

@@ -158,7 +158,7 @@ fn instances_of(shard: &Set<'_>, number: usize, is_dropped: bool) -> Vec<redis_c
         host: pod.map(pods::node).unwrap_or_default().to_owned(),
         presence: presence(group, seen, pod),
         is_leaving: is_dropped || pod.is_some_and(pods::is_leaving),
-        hands_over: pod.is_some_and(pods::is_asked_to_leave),
+        hands_over: pod.is_some_and(pods::hands_over),
         name,
     };
     let names = (0..count).map(|ordinal| format!("{}-{ordinal}", group.set_name()));

@@ -1,7 +1,7 @@
 //! The status of a group, with a reason whenever it isn't ready.
 
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{Node, Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
 use super::instances::{Instances, Next, Waiting};
@@ -9,10 +9,11 @@ use super::model::{Observed, Problem, id};
 use super::set::Set;
 use super::source::{self, RESTORED, Stage};
 use super::{
-    backups, causes, cluster_status, data, outside, passwords, pods, primaries, shards, spread, volumes,
+    backups, causes, cluster_status, data, outside, passwords, pods, primaries, publishing, requests, shards,
+    spread, volumes,
 };
 use crate::operator::render::GROUP_LABEL;
-use crate::operator::types::{Binding, Condition, GroupStatus, Instance, RedisGroup};
+use crate::operator::types::{Binding, Condition, GroupStatus, Instance, RedisGroup, Request};
 use crate::types::objects::LEAVING;
 
 /// The label of a node that names its zone.
@@ -78,6 +79,7 @@ pub(super) fn status(
     seen: &Observed,
     sets: &[Set<'_>],
     problem: Option<Problem>,
+    requests: Vec<Request>,
 ) -> GroupStatus {
     let ready = seen.pods.iter().filter(|pod| works(pod, seen)).count();
     let binding = id(group, "v1", "Secret", &format!("{}-auth", group.name()));
@@ -105,6 +107,7 @@ pub(super) fn status(
             .and_then(|cluster| cluster.to_move.try_into().ok())
             .filter(|count| *count > 0),
         last_backup: backups::last(group, seen),
+        requests,
         conditions: conditions(group, seen, sets, problem),
     }
 }
@@ -114,6 +117,10 @@ pub(super) fn status(
 fn works(pod: &Pod, seen: &Observed) -> bool {
     pods::is_ready(pod)
         && !(seen.servers.is_silent(pods::name(pod)) && seen.servers.reports().next().is_some())
+}
+
+pub(super) fn zone(node: &Node) -> Option<String> {
+    node.metadata.labels.as_ref()?.get(ZONE).cloned()
 }
 
 fn instance(group: &RedisGroup, pod: &Pod, seen: &Observed) -> Instance {
@@ -129,7 +136,7 @@ fn instance(group: &RedisGroup, pod: &Pod, seen: &Observed) -> Instance {
         name: name.to_owned(),
         role: role.to_owned(),
         node: pods::node(pod).to_owned(),
-        zone: seen.node_of(pod).and_then(|node| node.metadata.labels.as_ref()?.get(ZONE).cloned()),
+        zone: seen.node_of(pod).and_then(zone),
         version: seen.servers.report(name).map(|report| report.product.clone()),
         // A replica acknowledges once a second, so 1 would come and go.
         lag: lag.and_then(|lag| i64::try_from(if *lag < 2 { 0 } else { *lag }).ok()),
@@ -180,6 +187,9 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
                 pod(ordinal)
             );
             ("Scaling", message)
+        }
+        Next::SwitchOver(_) => {
+            ("SwitchingOver", format!("The primary hands over its role. If this takes long, see {log}"))
         }
         Next::Wait(Waiting::Writes) => (
             "Scaling",
@@ -340,6 +350,15 @@ pub(super) fn conditions(
     );
     let restored = source::progress(group, seen).filter(|progress| progress.stage == Stage::Done);
     all.extend(restored.map(|progress| condition(RESTORED, "True", RESTORED, &progress.note)));
+    all.extend(
+        requests::refusal(group)
+            .map(|message| condition("RequestAccepted", "False", "RequestRefused", &message)),
+    );
+    let published = publishing::condition(group, seen);
+    all.extend(
+        published
+            .map(|[status, reason, message]| condition(publishing::PUBLISHED, &status, &reason, &message)),
+    );
     let backed_up = backups::condition(group, seen);
     all.extend(
         backed_up.map(|(status, reason, message)| condition(backups::BACKED_UP, status, reason, &message)),

@@ -28,8 +28,8 @@ pub(super) use self::network::milliseconds;
 pub(super) use self::pods::{ADOPTED, INSTANCES, SERVER_IMAGE, SOURCE, TEMPLATE, TRUSTED, WRITER};
 pub(super) use self::restore::{Origin, RESTORE};
 pub(super) use self::secrets::{
-    BACKUP, BACKUP_USER, IDENTITY, OPERATOR, OPERATOR_USER, Password, Passwords, SOURCE_CA, password_hash,
-    record_keys, text, user_secret,
+    BACKUP, BACKUP_USER, IDENTITY, OPERATOR, OPERATOR_USER, PUBLISHER_USER, Password, Passwords, SOURCE_CA,
+    password_hash, publisher_password, record_keys, text, user_secret,
 };
 pub(super) use self::server::{
     APPENDONLY, AUTH_CLIENTS, MAX_LAG, MAXMEMORY, MIN_REPLICAS, maxmemory, mistake, recorded, settings,

@@ -19,6 +19,11 @@ pub(in crate::operator) const IDENTITY: &str = "identity";
 pub(in crate::operator) const BACKUP_USER: &str = "vedette-backup";
 /// The key with the password of that user.
 pub(in crate::operator) const BACKUP: &str = "backup";
+/// The ACL user by which the operator writes the hashes of `spec.publishPods`.
+pub(in crate::operator) const PUBLISHER_USER: &str = "vedette-pods";
+/// Its rights.
+const PUBLISHER_RIGHTS: &str =
+    "resetchannels -@all +eval +type +hget +hkeys +hset +hdel +del +expire +dbsize +info +ping";
 /// The key with the CA certificates of the group and of `spec.source.address`.
 pub(in crate::operator) const SOURCE_CA: &str = "source-ca.crt";
 /// The rights of the operator on the instances.
@@ -95,6 +100,15 @@ impl Passwords {
         self.with_cluster_rights(rules, CLUSTER_BACKUP_RIGHTS)
     }
 
+    /// The ACL rules of the user `vedette-pods`. The definition admits no prefix with a space or a wildcard.
+    pub(in crate::operator) fn publisher_rules(&self, prefix: &str) -> String {
+        let hash = password_hash(&publisher_password(&self.operator));
+        self.with_cluster_rights(
+            format!("on #{hash} ~{prefix}* {PUBLISHER_RIGHTS}"),
+            "+cluster|nodes +asking",
+        )
+    }
+
     /// The rules of an additional user, as ACL SETUSER takes them.
     pub(in crate::operator) fn user_rules(&self, rules: &str, password: &Password) -> String {
         // A line feed would begin another user.
@@ -117,6 +131,11 @@ impl Passwords {
 /// A password's hash in the form that ACL SETUSER takes after `#`.
 pub(in crate::operator) fn password_hash(password: &str) -> String {
     hex(&Sha256::digest(password.as_bytes()))
+}
+
+/// The password of the user `vedette-pods`, from that of the operator.
+pub(in crate::operator) fn publisher_password(operator: &str) -> String {
+    password_hash(&format!("{PUBLISHER_USER} {operator}"))
 }
 
 /// The rights of the user `vedette`: those that the fleet needs, and those of a replica.
@@ -182,6 +201,9 @@ pub(super) fn users(group: &RedisGroup, inputs: &Inputs<'_>) -> Wanted {
     ];
     let users =
         additional().map(|(user, password)| (&*user.name, passwords.user_rules(&user.rules, password)));
+    let publisher =
+        group.spec.publish_pods.iter().map(|own| (PUBLISHER_USER, passwords.publisher_rules(&own.prefix)));
+    let users = publisher.chain(users);
     let users = fixed.into_iter().chain(backup.map(|_| (BACKUP_USER, passwords.backup_rules()))).chain(users);
     let files = [
         ("users.acl", users.map(|(name, rules)| format!("user {name} {rules}\n")).collect()),

@@ -87,6 +87,8 @@ guides! {
     nat_and_docker: "docs/nat-and-docker.md",
     operations: "docs/operations.md",
     operator_backups: "docs/operator-backups.md",
+    operator_published_pods: "docs/operator-published-pods.md",
+    operator_requests: "docs/operator-requests.md",
     state: "docs/state.md",
 }
 

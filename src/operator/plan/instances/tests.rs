@@ -101,7 +101,7 @@ impl Instances {
     fn carry_out(&mut self, next: Next) -> Result<(), TestCaseError> {
         match next {
             Next::Rest | Next::Wait(_) => {}
-            Next::HandOver(ordinal) => {
+            Next::HandOver(ordinal) | Next::SwitchOver(ordinal) => {
                 let mut others = self.pods.iter().filter(|pod| pod.ordinal != ordinal && pod.is_in_sync);
                 self.primary = Some(others.next().unwrap().ordinal);
             }
@@ -180,6 +180,7 @@ fn ready(count: i32) -> Instances {
         count_to_start: None,
         is_observed: true,
         is_manual: false,
+        is_switchover_requested: false,
         pods: (0..count).map(pod).collect(),
         primary: Some(1),
     }

@@ -15,11 +15,12 @@ use crate::kubernetes::ObjectId;
 use crate::operator::plan::model::lease_id;
 use crate::operator::plan::objects::is_managed;
 use crate::operator::plan::{
-    Answer, NewPasswords, Observed, Plan, Step, commands, further_ids, id, ids, inquiries, plan, postpone,
+    Answer, FOR_SWITCHOVER, GENERATED_FOR, NewPasswords, Observed, Plan, Step, commands, further_ids, id,
+    ids, inquiries, plan, postpone,
 };
 use crate::operator::render::MANAGER;
 use crate::operator::settings::Settings;
-use crate::operator::types::{Quantity, RedisGroup};
+use crate::operator::types::{Quantity, REPLACE, RedisGroup};
 use crate::types::objects::{LEAVING, POD_KEY};
 
 /// The size that a StatefulSet requests for each volume.
@@ -55,7 +56,10 @@ impl State {
 
 pub(super) struct Pod {
     pub(super) state: State,
+    pub(super) uid: String,
     pub(super) is_asked_to_leave: bool,
+    /// Whether it is only asked for its role.
+    pub(super) stays: bool,
     /// The template from which it was created.
     pub(super) template: Value,
     /// The digest of this template.
@@ -81,6 +85,8 @@ pub(super) struct Cluster {
     pub(super) claims: BTreeMap<usize, Claim>,
     /// Counts the plans, so that each gets other random passwords.
     plans: u64,
+    /// Counts the Pods, so that each gets another uid.
+    pub(super) created: u64,
     /// The number of writes that a primary has acknowledged.
     pub(super) acknowledged: u64,
     /// Whether no Pod fails. The fleet then has time to compare all servers before it chooses one.
@@ -114,6 +120,7 @@ impl Cluster {
             pods: BTreeMap::new(),
             claims: BTreeMap::new(),
             plans: 0,
+            created: 0,
             acknowledged: 0,
             is_calm: false,
         }
@@ -151,9 +158,16 @@ impl Cluster {
     /// The Pods whose template isn't that of the StatefulSet, or that were asked to leave.
     pub(super) fn outdated(&self) -> Vec<usize> {
         let template = self.set().map(|set| &set["spec"]["template"]);
+        let is_requested = |pod: &Pod| {
+            self.group
+                .open_requests()
+                .any(|open| open.annotation == REPLACE && open.pod_uid.as_ref() == Some(&pod.uid))
+        };
         self.pods
             .iter()
-            .filter(|(_, pod)| pod.is_asked_to_leave || Some(&pod.template) != template)
+            .filter(|(_, pod)| {
+                pod.is_asked_to_leave && !pod.stays || is_requested(pod) || Some(&pod.template) != template
+            })
             .map(|(ordinal, _)| *ordinal)
             .collect()
     }
@@ -324,7 +338,16 @@ impl Cluster {
             Step::DeleteClaim(claim, _) => self.claims.get_mut(&ordinal(claim)).unwrap().is_deleted = true,
             Step::Grow(claim, size) => self.claims.get_mut(&ordinal(claim)).unwrap().size = json!(size),
             Step::Replace(set, _) => drop(self.objects.remove(set).unwrap()),
-            Step::Leave(pod) => self.pods.get_mut(&ordinal(pod)).unwrap().is_asked_to_leave = true,
+            Step::Leave(id) | Step::BeginSwitchover(id) | Step::EndSwitchover(id) => {
+                let pod = self.pods.get_mut(&ordinal(id)).unwrap();
+                pod.is_asked_to_leave = !matches!(step, Step::EndSwitchover(_));
+                pod.stays = !matches!(step, Step::Leave(_));
+            }
+            Step::NewPassword { secret, password, trace, .. } => {
+                let secret = self.objects.get_mut(secret).unwrap();
+                secret["data"]["password"] = json!(ByteString(password.clone().into()));
+                secret["metadata"]["annotations"][GENERATED_FOR] = trace.as_str().into();
+            }
             Step::SetOwners(lease) => drop(self.objects.insert(lease_id(&self.group), json!(lease))),
             _ => panic!("the model has no cause for this step: {step:?}"),
         }
@@ -341,6 +364,9 @@ impl Cluster {
                 object[parent][field] = known[parent][field].clone();
             }
         }
+        if let Some(trace) = known["metadata"]["annotations"].get(GENERATED_FOR) {
+            object["metadata"]["annotations"][GENERATED_FOR] = trace.clone();
+        }
         if object["kind"] == "StatefulSet" {
             object["status"] = known["status"].clone();
         }
@@ -355,10 +381,11 @@ impl Cluster {
         let mut object = pod.template.clone();
         let metadata = &mut object["metadata"];
         metadata["name"] = format!("cache-{ordinal}").into();
-        metadata["uid"] = "u".into();
+        metadata["uid"] = pod.uid.as_str().into();
+        metadata["creationTimestamp"] = "1969-01-01T00:00:00Z".into();
         metadata["labels"]["controller-revision-hash"] = pod.revision.as_str().into();
         if pod.is_asked_to_leave {
-            metadata["annotations"][LEAVING] = "yes".into();
+            metadata["annotations"][LEAVING] = if pod.stays { FOR_SWITCHOVER } else { "yes" }.into();
         }
         if pod.state.is_deleted() {
             // The present time is the beginning of 1970.

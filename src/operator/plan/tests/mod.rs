@@ -10,6 +10,7 @@ mod hazards;
 mod namespace;
 mod node;
 mod problems;
+mod requests;
 mod server;
 mod shards;
 mod sources;
@@ -21,7 +22,8 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use self::cluster::{Cluster, State};
-use super::Step;
+use super::{Plan, Step};
+use crate::operator::types::{NEW_PASSWORD, REPLACE, SWITCHOVER};
 
 /// A group must be at rest after this many turns without a disturbance.
 const MAX_TURNS: usize = 500;
@@ -35,6 +37,8 @@ pub(super) fn typed<K: DeserializeOwned>(object: &Value) -> K {
 enum Event {
     /// The user sets this field of the spec.
     Edit(&'static str, Value),
+    /// The user makes a request for a Pod.
+    Request(&'static str, Index),
     /// The user doubles the size of the volumes.
     GrowVolumes,
     /// The user deletes an object of the operator.
@@ -70,6 +74,7 @@ fn event() -> impl Strategy<Value = Event> {
     let failures = vec![State::Pending, State::Starting, State::Unlinked, State::Leaving, State::OnLostNode];
     prop_oneof![
         3 => edit(),
+        2 => (proptest::sample::select(vec![SWITCHOVER, REPLACE, NEW_PASSWORD]), any::<Index>()).prop_map(|(name, pod)| Event::Request(name, pod)),
         1 => any::<Index>().prop_map(Event::DeleteObject),
         1 => any::<Index>().prop_map(Event::OverwriteObject),
         2 => (any::<Index>(), proptest::sample::select(failures)).prop_map(|(pod, state)| Event::Fail(pod, state)),
@@ -82,6 +87,11 @@ fn event() -> impl Strategy<Value = Event> {
 fn happen(cluster: &mut Cluster, event: Event) {
     match event {
         Event::Edit(field, value) => cluster.edit(field, value),
+        Event::Request(annotation, pod) => {
+            let value = cluster::choose(pod, &cluster.pods)
+                .map(|(ordinal, pod)| format!("cache-{ordinal}/{}", pod.uid));
+            requests::annotate(&mut cluster.group, annotation, &value.unwrap_or_default());
+        }
         Event::GrowVolumes => cluster.grow_volumes(),
         Event::DeleteObject(object) => cluster.delete_object(object),
         Event::OverwriteObject(object) => cluster.overwrite_object(object),
@@ -92,14 +102,19 @@ fn happen(cluster: &mut Cluster, event: Event) {
     }
 }
 
-/// Makes a plan, and carries out its first steps. Returns whether it had any.
+/// Makes a plan, and carries out its first steps. The status is the last write. Returns whether it had a step, or has
+/// changed a request.
 fn reconcile(cluster: &mut Cluster, mut writes: usize) -> bool {
-    let steps = cluster.plan_within(&mut writes).steps;
+    let Plan { steps, status, .. } = cluster.plan_within(&mut writes);
     for step in steps.iter().take(writes) {
         assert_safe(cluster, step);
         cluster.carry_out(step);
     }
-    !steps.is_empty()
+    let has_changed = !steps.is_empty() || status.requests != cluster.group.status.requests;
+    if steps.is_empty() || writes > steps.len() {
+        cluster.group.status = status;
+    }
+    has_changed
 }
 
 fn assert_safe(cluster: &Cluster, step: &Step) {
@@ -137,6 +152,10 @@ fn assert_safe(cluster: &Cluster, step: &Step) {
                 assert!(others_are_in_sync(wanted, wanted), "a second instance is away: {cluster}");
                 assert_ne!(cluster.primary(), Some(wanted), "the primary is removed: {cluster}");
             }
+        }
+        Step::BeginSwitchover(pod) => {
+            assert_eq!(cluster.primary(), Some(cluster::ordinal(pod)));
+            assert!(others_are_in_sync(cluster.replicas(), usize::MAX), "an instance is away: {cluster}");
         }
         Step::Abandon(pod, _) => {
             assert_ready_primary();
@@ -185,6 +204,7 @@ proptest! {
         prop_assert_eq!(&status.condition("Ready").unwrap().reason, "Ready", "{}", cluster);
         prop_assert_eq!(status.replicas, cluster.group.spec.replicas);
         prop_assert_eq!(cluster.outdated(), [0; 0]);
+        prop_assert!(cluster.pods.values().all(|pod| !pod.is_asked_to_leave));
         cluster.assert_all_follows_the_spec();
     }
 }

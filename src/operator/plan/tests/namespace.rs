@@ -16,8 +16,8 @@ use super::cluster::{choose, settings};
 use super::typed;
 use crate::kubernetes::ObjectId;
 use crate::operator::plan::{
-    Answer, Command, NewPasswords, Observed, Plan, Report, Step, commands, further_ids, ids, inquiries, plan,
-    survey,
+    Answer, Command, FOR_SWITCHOVER, NewPasswords, Observed, Plan, Report, Step, commands, further_ids, ids,
+    inquiries, plan, survey,
 };
 use crate::operator::render::{MANAGER, digest};
 use crate::operator::types::{BUS_PORT, PLAIN_PORT, RedisGroup};
@@ -32,7 +32,9 @@ const MAX_TURNS: usize = 400;
 pub(super) struct Pod {
     pub(super) template: Value,
     pub(super) is_leaving: bool,
-    is_asked_to_leave: bool,
+    pub(super) uid: String,
+    /// The value of its annotation.
+    pub(super) leaving: Option<&'static str>,
     settings: BTreeMap<String, String>,
 }
 
@@ -51,9 +53,11 @@ pub(super) struct Namespace {
     pub(super) servers: Model,
     /// Pods of this shard and higher ones are refused, as by a quota.
     pub(super) first_refused: usize,
+    /// Counts the Pods, so that each gets another uid.
+    created: u64,
 }
 
-fn any_index() -> Index {
+pub(super) fn any_index() -> Index {
     any::<Index>().new_tree(&mut TestRunner::deterministic()).unwrap().current()
 }
 
@@ -88,6 +92,7 @@ impl Namespace {
             claims: BTreeSet::new(),
             servers,
             first_refused: usize::MAX,
+            created: 0,
         }
     }
 
@@ -95,10 +100,10 @@ impl Namespace {
         let (pod, me) = (&self.pods[&server.name], server.server.me());
         let mut object = pod.template.clone();
         let metadata = &mut object["metadata"];
-        (metadata["name"], metadata["uid"]) = (server.name.as_str().into(), "u".into());
+        (metadata["name"], metadata["uid"]) = (server.name.as_str().into(), pod.uid.as_str().into());
         metadata["labels"]["controller-revision-hash"] = digest(&pod.template).into();
-        if pod.is_asked_to_leave {
-            metadata["annotations"][LEAVING] = "yes".into();
+        if let Some(value) = pod.leaving {
+            metadata["annotations"][LEAVING] = value.into();
         }
         metadata["deletionTimestamp"] = json!(pod.is_leaving.then_some("1971-01-01T00:00:00Z"));
         let is_ready = if me.is_primary { !me.slots.is_empty() } else { server.server.was_linked };
@@ -183,7 +188,11 @@ impl Namespace {
                 self.objects.insert(id, object);
             }
             Step::Evict(pod, _) => self.pods.get_mut(&pod.name).unwrap().is_leaving = true,
-            Step::Leave(pod) => self.pods.get_mut(&pod.name).unwrap().is_asked_to_leave = true,
+            Step::Leave(pod) => self.pods.get_mut(&pod.name).unwrap().leaving = Some("yes"),
+            Step::BeginSwitchover(pod) => {
+                self.pods.get_mut(&pod.name).unwrap().leaving = Some(FOR_SWITCHOVER)
+            }
+            Step::EndSwitchover(pod) => self.pods.get_mut(&pod.name).unwrap().leaving = None,
             Step::Delete(id, _) => drop(self.objects.remove(id).unwrap()),
             _ => panic!("the model has no cause for this step: {step:?}"),
         }
@@ -241,9 +250,9 @@ impl Namespace {
                 });
                 self.servers.start(self.servers.pods.len() - 1);
                 self.claims.extend(has_volumes.then(|| name.clone()));
-                let settings = BTreeMap::new();
-                self.pods
-                    .insert(name, Pod { template, is_leaving: false, is_asked_to_leave: false, settings });
+                self.created += 1;
+                let (uid, settings) = (format!("{:036}", self.created), BTreeMap::new());
+                self.pods.insert(name, Pod { template, is_leaving: false, uid, leaving: None, settings });
             }
             Task::DeletePod(name) => self.pods.get_mut(&name).unwrap().is_leaving = true,
             Task::RemovePod(name) => {

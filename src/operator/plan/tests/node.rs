@@ -58,7 +58,7 @@ impl Cluster {
     /// The user deletes the group and applies it again. What has another owner stays.
     pub(super) fn create_again(&mut self) {
         let uid = format!("{}+", self.group.uid());
-        self.group.metadata.uid = Some(uid);
+        (self.group.metadata.uid, self.group.status) = (Some(uid), Default::default());
         self.objects.retain(|_, object| match &mut object["metadata"]["ownerReferences"] {
             Value::Array(owners) => {
                 owners.retain(|owner| owner["kind"] != "RedisGroup");
@@ -168,8 +168,17 @@ impl Cluster {
                     self.claims.entry(ordinal).or_insert(claim);
                 }
                 let revision = digest(&template);
-                let pod =
-                    Pod { state: State::Pending, is_asked_to_leave: false, revision, template, server: None };
+                self.created += 1;
+                let uid = format!("{:036}", self.created);
+                let pod = Pod {
+                    state: State::Pending,
+                    uid,
+                    is_asked_to_leave: false,
+                    stays: false,
+                    revision,
+                    template,
+                    server: None,
+                };
                 self.pods.insert(ordinal, pod);
             }
             Task::StartServer(ordinal) => {

@@ -5,9 +5,12 @@ use proptest::sample::Index;
 use proptest::test_runner::RngSeed;
 use serde_json::{Value, json};
 
+use super::cluster::choose;
 use super::namespace::Namespace;
+use super::requests::annotate;
 use super::typed;
 use crate::operator::plan::{Step, out_of_memory};
+use crate::operator::types::{REPLACE, SWITCHOVER};
 use crate::protocol::cluster::SLOTS;
 use crate::redis_cluster::tests::commands::STAGES;
 
@@ -17,6 +20,8 @@ enum Event {
     /// The user deletes a group with volumes, and applies it again.
     CreateAgain(Index),
     Write(u16),
+    /// The user makes a request for a Pod.
+    Request(&'static str, Index),
     /// So many whole turns, and one in which the operator is killed after so many writes and requests of a move.
     Turns(usize, usize, usize, Index),
 }
@@ -31,6 +36,7 @@ fn event() -> impl Strategy<Value = Event> {
         2 => field("image", vec![json!("valkey:8"), json!("valkey:9")]),
         1 => any::<Index>().prop_map(Event::CreateAgain),
         2 => (0..SLOTS).prop_map(Event::Write),
+        3 => (proptest::sample::select(vec![SWITCHOVER, REPLACE]), any::<Index>()).prop_map(|(name, pod)| Event::Request(name, pod)),
         9 => (0..12_usize, 0..4_usize, 1..=STAGES, any::<Index>()).prop_map(|(turns, writes, stages, task)| Event::Turns(turns, writes, stages, task)),
     ]
 }
@@ -46,6 +52,10 @@ fn happen(namespace: &mut Namespace, event: Event) {
             namespace.objects.retain(|_, object| lasts(object));
             namespace.group.status = typed(&json!({}));
             while namespace.advance(task) {}
+        }
+        Event::Request(annotation, pod) => {
+            let value = choose(pod, &namespace.pods).map(|(name, pod)| format!("{name}/{}", pod.uid));
+            annotate(&mut namespace.group, annotation, &value.unwrap_or_default());
         }
         Event::Write(slot) => namespace.servers.write(slot),
         Event::Turns(turns, writes, stages, task) => {

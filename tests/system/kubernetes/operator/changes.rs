@@ -110,7 +110,7 @@ fn set_password(site: &Site, password: &str) {
     site.patch("v1", "Secret", "cache-auth", json!({"stringData": {"password": password}}));
 }
 
-fn log_in(site: &Site, pod: &str, user: &str, password: &str) -> Result<(), String> {
+pub(super) fn log_in(site: &Site, pod: &str, user: &str, password: &str) -> Result<(), String> {
     let reply = site.kubelet.connect(pod).unwrap().call(&["AUTH", user, password]).text();
     if reply == "OK" { Ok(()) } else { Err(reply) }
 }

@@ -49,6 +49,9 @@ fn bad_input_is_refused_with_a_sentence_that_says_what_to_do() {
     refused("bad", json!({"service": {"type": "Other"}}), "ClusterIP");
     refused("bad", json!({"users": [{"name": "default"}]}), "these names are reserved");
     refused("bad", json!({"tls": {"plain": true}}), "tls needs exactly one of secretName and issuer");
+    for prefix in ["", "*", "pod: +@all", "pod:\n"] {
+        refused("bad", json!({"publishPods": {"prefix": prefix}}), "spec.publishPods.prefix");
+    }
     refused("vedette", json!({}), "metadata.name cannot be vedette");
     refused("a.b", json!({}), "cannot contain a dot");
     refused(&"x".repeat(41), json!({}), "at most 40 characters");

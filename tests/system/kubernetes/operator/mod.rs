@@ -13,5 +13,7 @@ mod many;
 mod memory;
 mod moving;
 mod outside;
+mod published;
+mod requests;
 mod shards;
 mod surroundings;

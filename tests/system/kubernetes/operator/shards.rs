@@ -6,6 +6,8 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use super::backups::{back_up, certificate, wait_for};
+use super::published::expect_field;
+use super::requests;
 use crate::k8s::manifests;
 use crate::k8s::shards::expect_keys;
 use crate::k8s::site::{BACKUP_DEFINITION, Site};
@@ -144,6 +146,46 @@ fn a_lost_shard_waits_for_the_user(site: &Site) {
 }
 
 #[test]
+fn a_cluster_carries_out_requests_and_publishes_its_pods() {
+    let site = Site::new(8);
+    let spec = json!({"shards": 3, "replicas": 2, "config": {"maxmemory": 50_000_000}, "publishPods": {"prefix": "pod:"}});
+    site.apply("cache", steady(spec)).unwrap();
+    site.wait_until_sound("cache");
+    requests::the_operator_has_samples(&site, Some(150_000_000));
+    let old = site.primaries("cache");
+    requests::a_switchover_keeps_the_pods(&site, &old[0]);
+    requests::one_pod_is_replaced(&site, &old[1]);
+    requests::the_password_changes_once(&site);
+    let new = site.primaries("cache");
+    for (pod, _) in site.pods("cache") {
+        let role = if new.contains(&pod) { "primary" } else { "replica" };
+        expect_field(&site, &format!("pod:{pod}"), "role", Some(role));
+    }
+    wait_for(&site, "cache", "PodsPublished", "Published");
+    assert!(site.status("cache")["shards"][0]["slotRanges"].as_str().unwrap().starts_with("0-546"));
+    a_hash_follows_its_moving_slot(&site, &new);
+}
+
+/// During a pause, the slot stays open.
+fn a_hash_follows_its_moving_slot(site: &Site, primaries: &[String]) {
+    const KEY: &str = "pod:cache-0-0";
+    change(site, &json!({"paused": true}));
+    site.wait_for_reason("cache", "Paused");
+    let (source, target): (Vec<_>, Vec<_>) =
+        primaries.iter().partition(|pod| ask(site, pod, &["EXISTS", KEY]) == "1");
+    let slot = ask(site, source[0], &["CLUSTER", "KEYSLOT", KEY]);
+    for (pod, state, other) in [(target[0], "IMPORTING", source[0]), (source[0], "MIGRATING", target[0])] {
+        let id = ask(site, other, &["CLUSTER", "MYID"]);
+        assert_eq!(ask(site, pod, &["CLUSTER", "SETSLOT", &slot, state, &id]), "OK");
+    }
+    ask(site, source[0], &["DEL", KEY]);
+    change(site, &json!({"publishPods": {"selector": {}}}));
+    eventually("the target has the hash", || {
+        ask(site, target[0], &["CLUSTER", "COUNTKEYSINSLOT", &slot]) == "1"
+    });
+}
+
+#[test]
 fn a_cluster_with_volumes_and_tls_comes_back_at_new_addresses_and_is_restored() {
     let site = Site::new(16);
     site.operator.stop_during(|| {
@@ -173,6 +215,17 @@ fn a_cluster_with_volumes_and_tls_comes_back_at_new_addresses_and_is_restored() 
     drop(writers);
 
     a_replica_with_a_lost_volume_joins_again(&site);
+    // With TLS, and with redirections that name hosts.
+    change(&site, &json!({"publishPods": {"prefix": "pod:"}}));
+    wait_for(&site, "cache", "PodsPublished", "Published");
+    expect_field(&site, "pod:cache-2-1", "ready", Some("true"));
+    requests::the_operator_has_samples(&site, None);
+    change(&site, &json!({"publishPods": null}));
+    site.wait_until_ready("cache");
+    for (pod, _) in site.pods("cache") {
+        let key = format!("pod:{pod}");
+        site.primaries("cache").iter().for_each(|primary| drop(ask(&site, primary, &["DEL", &key])));
+    }
     let backup = back_up(&site, "whole", "cache");
     assert_eq!(backup["phase"], "Complete", "{backup}");
     a_stopped_cluster_starts_with_fewer_replicas(&site, &written);

@@ -1,0 +1,6 @@
+# shellcheck shell=bash
+kubectl apply --server-side -k deploy/helm/vedette-operator/definition
+kubectl wait --for=condition=established crd/redisgroups.vedette.dev
+kubectl apply -f deploy/kubernetes/cache.yaml
+run publishPods
+[ "$(kubectl get rdg/cache -o jsonpath='{.spec.publishPods.selector.matchLabels.app}')" = shop ]
