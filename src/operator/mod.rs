@@ -8,10 +8,11 @@
 //! - `render`: the Kubernetes objects of a group
 //! - `plan`: a pure function from what exists to the next writes
 //! - `controller`: reads, watches and writes
-//! - `effects`: what a change will cause, in words
+//! - `effects`, `mistakes`: what a change will cause, and why it can't work, before it is made
 
 mod controller;
 pub(crate) mod effects;
+pub(crate) mod mistakes;
 mod plan;
 mod render;
 mod settings;
@@ -55,7 +56,7 @@ pub struct OperatorArgs {
     /// Write the log as JSON.
     #[arg(long)]
     pub json: bool,
-    /// Serve /live, /ready and /metrics at this address.
+    /// Serve /live, /ready, /metrics and /usage at this address.
     #[arg(long, value_name = "ADDR:PORT")]
     pub admin: Option<String>,
     /// DNS domain of the Kubernetes cluster, for the names in certificates.

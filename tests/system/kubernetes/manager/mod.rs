@@ -1,4 +1,5 @@
 //! The manager: its API, its page and its records.
 
 mod api;
+mod laptop;
 mod page;
