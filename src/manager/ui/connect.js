@@ -33,7 +33,8 @@ export default function (signal, redraw) {
       button(isShown ? "Hide the password" : "Show the password", isShown ? hide : () => show(row), denied(rights, "password"), { "data-key": "password" }),
       button("New password …", () => newPassword(group, hide), whyNotChange || own),
     ] : [];
-    const choice = (one) => h("button", { type: "button", "aria-pressed": String(one === example), onclick: () => { client = one.client; redraw(); } }, one.client);
+    const choice = (one) => h("button", { type: "button", "aria-pressed": String(one === example), title: one.client, onclick: () => { client = one.client; redraw(); } },
+      one.client.replace(/ \(.*/, ""));
     return section("Connect", connect.is_cluster && "with a client for Redis Cluster",
       facts([
         ["Address", [`${connect.host}:${connect.port}`, connect.tls && ", with TLS"]],

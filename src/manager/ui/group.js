@@ -16,13 +16,19 @@ import { keyOf, poll, successive, watch } from "./store.js";
 
 const SEVERITY = { plain: 0, acting: 1, warning: 2, failure: 3 };
 
+/** The fleet speaks of addresses, and the rest of the page of Pods. */
+const podOf = (fleet, address) => fleet.pods?.[address] ?? address;
+const withPods = (fleet, parts) => parts?.map((part) => (typeof part === "string" ? part.replace(/[\w.:[\]-]+:\d+/g, (address) => podOf(fleet, address)) : part));
+
 /** The fleet notices a failure sooner. Only the operator knows of a change that runs or is stalled. */
 function threeAnswers(group, fleet) {
   const own = group.answers.map(({ tone, headline, detail }) => ({ tone, title: [headline], detail: [detail] }));
-  if (!fleet) return answers(QUESTIONS, own);
+  // To the fleet, a group that is created or stopped has lost its primary.
+  if (!fleet || ["Creating", "Stopped"].includes(group.row.state)) return answers(QUESTIONS, own);
   return answers(QUESTIONS, [fleet.can_write, fleet.doing, fleet.advice].map((theirs, index) => {
     const lead = SEVERITY[theirs.tone] - SEVERITY[own[index].tone];
-    return lead > 0 || (lead === 0 && group.row.state === "Ready") ? theirs : own[index];
+    if (lead < 0 || (lead === 0 && group.row.state !== "Ready")) return own[index];
+    return { tone: theirs.tone, title: withPods(fleet, theirs.title), detail: withPods(fleet, theirs.detail) };
   }));
 }
 
@@ -107,7 +113,7 @@ export default function (main, signal, id) {
       button("Delete …", () => actions.remove(group, () => { location.hash = "#/"; }), ending || denied(rights.value, "delete")),
     ];
     const picture = row.shards !== null ? section("Slots", count(row.shards, "shard"), slotMap(group))
-      : section("Topology", null, details ? topology(details, { own: "this view", nameOf: (address) => podOf(group, address) })
+      : section("Topology", null, details ? topology(details, { own: "this view", nameOf: (address) => podOf(details, address) })
         : [plainTopology(group), row.state !== "Creating" && note(fleet.problem?.message ?? fleet.value?.problem)]);
     morph(title, buttons);
     morph(page,
@@ -129,6 +135,3 @@ export default function (main, signal, id) {
   watch(signal, (keys) => keys.has(keyOf(id)) && source.reload());
   draw();
 }
-
-/** The Pod in an address such as cache-0.cache-pods.shop.svc:6379, or else the address. */
-const podOf = (group, address) => group.instances.find(({ name }) => address.startsWith(`${name}.`))?.name ?? address;
