@@ -66,4 +66,6 @@ mod redis_cluster;
 #[cfg(feature = "daemon")]
 pub mod server;
 #[cfg(feature = "daemon")]
+mod sql;
+#[cfg(feature = "daemon")]
 pub mod telemetry;

@@ -1,21 +1,16 @@
 //! The table of past failovers, in SQLite, PostgreSQL, MySQL or MariaDB. docs/history.md describes it for people.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::path::Path;
 use std::time::Duration;
 
 use tokio::runtime::Runtime;
 use tokio::time::timeout;
 
-use super::Error;
-use super::connection::Connection;
-use super::connection::Parameter::{Number, Text};
-use crate::config::{DatabaseUrl, HistoryPlace};
+use crate::sql::Parameter::{Number, Text};
+use crate::sql::{self, CONNECT_TIMEOUT, Connection, Error, Mode, Place};
 use crate::types::history::FailoverRecord;
 use crate::types::text::cut;
 
-/// Timeout for a new connection.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for reading or saving records.
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// Rows older than this many milliseconds are removed: 400 days.
@@ -33,8 +28,6 @@ const CREATE: &str = "CREATE TABLE IF NOT EXISTS vedette_failover (
     result VARCHAR(255) NOT NULL,
     detail TEXT NOT NULL,
     PRIMARY KEY (started_at, group_name, epoch, daemon))";
-/// Without it, two names would be the same in MySQL if only their case differs.
-const MYSQL_TABLE: &str = " CHARACTER SET utf8mb4 COLLATE utf8mb4_bin";
 /// Fails if the table doesn't exist.
 const PROBE: &str = "SELECT detail FROM vedette_failover WHERE started_at < 0";
 /// The latest rows. All daemons of a fleet can have one for the same failover.
@@ -46,46 +39,33 @@ const ADD: &str = "INSERT INTO vedette_failover (started_at, group_name, epoch, 
 const REMOVE_OLD: &str = "DELETE FROM vedette_failover WHERE started_at < $1";
 
 pub(super) struct Database {
-    place: HistoryPlace,
+    place: Place,
     /// The id of this daemon.
     me: String,
     runtime: Runtime,
 }
 
 impl Database {
-    pub(super) fn new(place: HistoryPlace, me: String) -> std::io::Result<Self> {
-        sqlx::any::install_default_drivers();
+    pub(super) fn new(place: Place, me: String) -> std::io::Result<Self> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         Ok(Self { place, me, runtime })
     }
 
     /// The place for messages, without a password.
     pub(super) fn shown(&self) -> String {
-        match &self.place {
-            HistoryPlace::Sqlite(path) => path.display().to_string(),
-            HistoryPlace::Server(url) => url.to_string(),
-            // The file can be missing or wrong. Then its path says more.
-            HistoryPlace::UrlFile(path) => {
-                read_url(path).map_or_else(|_| path.display().to_string(), |url| url.to_string())
-            }
-        }
+        sql::shown(&self.place)
     }
 
     /// As [`Self::shown`], but reads no file, so that the event loop can call it.
     pub(super) fn named(&self) -> String {
-        match &self.place {
-            HistoryPlace::Sqlite(path) | HistoryPlace::UrlFile(path) => path.display().to_string(),
-            HistoryPlace::Server(url) => url.to_string(),
-        }
+        sql::named(&self.place)
     }
 
     /// Reads the last failovers, the oldest first. Of several daemons that saw one, the row with the most phases
     /// counts: it is from the daemon that led. The second value is the number of rows that can't be read, because they
     /// are damaged or a newer version wrote them. Blocks.
     pub(super) fn load(&self) -> Result<(Vec<FailoverRecord>, usize), Error> {
-        if let HistoryPlace::Sqlite(path) = &self.place
-            && !path.try_exists()?
-        {
+        if sql::is_missing(&self.place)? {
             return Ok((Vec::new(), 0));
         }
         let rows = self.run(async |connection| Ok(connection.run(LOAD).await?))?;
@@ -131,13 +111,13 @@ impl Database {
                     Number(signed(record.epoch)),
                     Text(&self.me),
                 ];
-                connection.write(REMOVE, &key).await?;
+                connection.query(REMOVE, &key).await?;
                 let detail = serde_json::to_string(&record)?;
                 let values = [Text(record.result.as_deref().unwrap_or_default()), Text(&detail)];
-                connection.write(ADD, &[&key[..], &values].concat()).await?;
+                connection.query(ADD, &[&key[..], &values].concat()).await?;
             }
             if let Some(latest) = records.iter().map(|record| record.started_at).max() {
-                connection.write(REMOVE_OLD, &[Number(signed(latest.saturating_sub(KEPT_FOR)))]).await?;
+                connection.query(REMOVE_OLD, &[Number(signed(latest.saturating_sub(KEPT_FOR)))]).await?;
             }
             connection.run("COMMIT").await?;
             Ok(())
@@ -148,10 +128,8 @@ impl Database {
     /// firewall would close it in between.
     fn run<T>(&self, work: impl AsyncFnOnce(&mut Connection) -> Result<T, Error>) -> Result<T, Error> {
         self.runtime.block_on(async {
-            let connection = timeout(CONNECT_TIMEOUT, self.connect()).await;
-            let mut connection = connection.map_err(|_| Error::Timeout(CONNECT_TIMEOUT))??;
-            let done = timeout(TIMEOUT, work(&mut connection)).await;
-            let done = done.map_err(|_| Error::Timeout(TIMEOUT))??;
+            let mut connection = sql::within(CONNECT_TIMEOUT, self.connect()).await?;
+            let done = sql::within(TIMEOUT, work(&mut connection)).await?;
             // What was done stays done if the server doesn't answer to this.
             let _ = timeout(CONNECT_TIMEOUT, connection.close()).await;
             Ok(done)
@@ -160,17 +138,8 @@ impl Database {
 
     /// Connects, and creates the table if it doesn't exist.
     async fn connect(&self) -> Result<Connection, Error> {
-        let mut connection = match &self.place {
-            HistoryPlace::Sqlite(path) => Connection::sqlite(path).await?,
-            HistoryPlace::Server(url) => Connection::server(url.with_password()).await?,
-            HistoryPlace::UrlFile(path) => Connection::server(read_url(path)?.with_password()).await?,
-        };
-        if connection.run(PROBE).await.is_err() {
-            let options = if connection.is_mysql() { MYSQL_TABLE } else { "" };
-            let created = connection.run(&format!("{CREATE}{options}")).await;
-            // Another daemon may have created the table at the same time.
-            connection.run(PROBE).await.map_err(|error| created.err().unwrap_or(error))?;
-        }
+        let mut connection = sql::connect(&self.place, Mode::Write).await?;
+        connection.create_if_missing(PROBE, CREATE).await?;
         Ok(connection)
     }
 }
@@ -178,9 +147,4 @@ impl Database {
 /// SQL has no unsigned numbers.
 fn signed(number: u64) -> i64 {
     i64::try_from(number).unwrap_or(i64::MAX)
-}
-
-/// The file is read for each connection, so that a new password is used.
-fn read_url(path: &Path) -> Result<DatabaseUrl, Error> {
-    DatabaseUrl::parse(&crate::files::secret::read_url(path)?).map_err(Error::Url)
 }

@@ -3,7 +3,6 @@
 //! A thread of its own does all the work. The event loop only puts records into a bounded queue, and never waits:
 //! if the database is slow, full or gone, the records wait, and the log says so.
 
-mod connection;
 mod database;
 
 use std::collections::VecDeque;
@@ -14,6 +13,7 @@ use tokio::sync::mpsc;
 
 use self::database::Database;
 use crate::config::HistoryPlace;
+use crate::sql::Error;
 use crate::types::history::FailoverRecord;
 
 /// Records that may wait for the database. Then the oldest is dropped.
@@ -28,21 +28,6 @@ const BATCH_DELAY: Duration = Duration::from_millis(500);
 /// The pause after the first error. Each further one is twice as long.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
-
-/// Why the database can't be used.
-#[derive(Debug, thiserror::Error)]
-enum Error {
-    #[error("{0}")]
-    Database(#[from] sqlx::Error),
-    #[error("no answer within {} s", .0.as_secs())]
-    Timeout(Duration),
-    #[error("{0}")]
-    File(#[from] std::io::Error),
-    #[error("the URL is wrong: {0}")]
-    Url(String),
-    #[error("a record can't be written: {0}")]
-    Record(#[from] serde_json::Error),
-}
 
 /// What the thread reports.
 #[derive(Debug)]

@@ -7,18 +7,27 @@ use std::net::IpAddr;
 use std::path::Path;
 use std::{env, fs, io};
 
+use serde_json::Value;
 use sqlx::any::AnyConnectOptions;
 use sqlx::postgres::PgConnectOptions;
+use sqlx::query::Query;
 use sqlx::sqlite::SqliteConnectOptions;
 use sqlx::{
-    AnyConnection, AssertSqlSafe, ConnectOptions, Connection as _, Encode, Executor, IntoArguments,
-    PgConnection, Row, Type,
+    AnyConnection, AssertSqlSafe, Column as _, ColumnIndex, ConnectOptions, Connection as _, Decode, Encode,
+    Executor, PgConnection, Row as _, Type,
 };
 use url::Url;
 
+use super::Mode;
 use crate::dns::{self, Backend};
 
-pub(super) enum Connection {
+/// Without it, two names would be the same in MySQL if only their case differs.
+const MYSQL_TABLE: &str = " CHARACTER SET utf8mb4 COLLATE utf8mb4_bin";
+
+/// The values of a row by the names of their columns: numbers, texts and nulls.
+pub(crate) type Row = serde_json::Map<String, Value>;
+
+pub(crate) enum Connection {
     /// sqlx's driver for any database can't leave out the setting `extra_float_digits`, which PgBouncer refuses.
     Postgres(Box<PgConnection>),
     Other(AnyConnection),
@@ -26,16 +35,24 @@ pub(super) enum Connection {
 
 /// The value of a statement's parameter.
 #[derive(Clone, Copy)]
-pub(super) enum Parameter<'a> {
+pub(crate) enum Parameter<'a> {
     Number(i64),
     Text(&'a str),
 }
 
 impl Connection {
-    /// Opens the file, and creates it if it doesn't exist.
-    pub(super) async fn sqlite(path: &Path) -> sqlx::Result<Self> {
+    pub(super) async fn sqlite(path: &Path, mode: Mode) -> sqlx::Result<Self> {
         let options = SqliteConnectOptions::new().filename(std::path::absolute(path)?);
-        Self::other(&options.create_if_missing(true).to_url_lossy()).await
+        let options = match mode {
+            Mode::Write => options.create_if_missing(true),
+            Mode::Read => {
+                // Even a reader would create the write-ahead log. Without a log, no writer has the file open.
+                let mut log = fs::canonicalize(path)?.into_os_string();
+                log.push("-wal");
+                options.read_only(true).immutable(!Path::new(&log).try_exists()?)
+            }
+        };
+        Self::other(&options.to_url_lossy()).await
     }
 
     /// Connects to the first address of the server that accepts a connection. sqlx gets the address, because it
@@ -72,12 +89,23 @@ impl Connection {
         Ok(Self::Other(AnyConnectOptions::from_url(url)?.disable_statement_logging().connect().await?))
     }
 
-    pub(super) fn is_mysql(&self) -> bool {
+    pub(crate) fn is_mysql(&self) -> bool {
         matches!(self, Self::Other(connection) if connection.backend_name() == "MySQL")
     }
 
+    /// Runs `create` if the statement `probe` fails. A user who may not create tables can use existing ones.
+    pub(crate) async fn create_if_missing(&mut self, probe: &str, create: &str) -> sqlx::Result<()> {
+        if self.run(probe).await.is_err() {
+            let options = if self.is_mysql() { MYSQL_TABLE } else { "" };
+            let created = self.run(&format!("{create}{options}")).await;
+            // Another process may have created the table at the same time.
+            self.run(probe).await.map_err(|error| created.err().unwrap_or(error))?;
+        }
+        Ok(())
+    }
+
     /// Runs a statement without parameters, and returns the first column of its rows.
-    pub(super) async fn run(&mut self, statement: &str) -> sqlx::Result<Vec<String>> {
+    pub(crate) async fn run(&mut self, statement: &str) -> sqlx::Result<Vec<String>> {
         let statement = AssertSqlSafe(statement.to_owned());
         match self {
             Self::Postgres(connection) => {
@@ -91,7 +119,7 @@ impl Connection {
 
     /// Runs a statement with the parameters `$1`, `$2` and so on, in this order. A transaction must be open:
     /// preparing and executing are two requests, which must reach the same session.
-    pub(super) async fn write(&mut self, statement: &str, parameters: &[Parameter<'_>]) -> sqlx::Result<()> {
+    pub(crate) async fn query(&mut self, statement: &str, parameters: &[Parameter<'_>]) -> sqlx::Result<Vec<Row>> {
         let mut statement = statement.to_owned();
         if self.is_mysql() {
             // MySQL's parameters have no numbers.
@@ -100,12 +128,16 @@ impl Connection {
             }
         }
         match self {
-            Self::Postgres(connection) => write(&mut **connection, statement, parameters).await,
-            Self::Other(connection) => write(connection, statement, parameters).await,
+            Self::Postgres(connection) => {
+                connection.fetch_all(bound(statement, parameters)).await?.iter().map(values).collect()
+            }
+            Self::Other(connection) => {
+                connection.fetch_all(bound(statement, parameters)).await?.iter().map(values).collect()
+            }
         }
     }
 
-    pub(super) async fn close(self) -> sqlx::Result<()> {
+    pub(crate) async fn close(self) -> sqlx::Result<()> {
         match self {
             Self::Postgres(connection) => connection.close().await,
             Self::Other(connection) => connection.close().await,
@@ -113,13 +145,9 @@ impl Connection {
     }
 }
 
-async fn write<'c, D>(
-    connection: impl Executor<'c, Database = D>,
-    statement: String,
-    parameters: &[Parameter<'_>],
-) -> sqlx::Result<()>
+fn bound<D>(statement: String, parameters: &[Parameter<'_>]) -> Query<'static, D, D::Arguments>
 where
-    D: sqlx::Database<Arguments: IntoArguments<D>>,
+    D: sqlx::Database,
     i64: for<'q> Encode<'q, D> + Type<D>,
     String: for<'q> Encode<'q, D> + Type<D>,
 {
@@ -130,7 +158,20 @@ where
             Parameter::Text(text) => query.bind(text.to_owned()),
         };
     }
-    query.execute(connection).await.map(drop)
+    query
+}
+
+fn values<R: sqlx::Row>(row: &R) -> sqlx::Result<Row>
+where
+    usize: ColumnIndex<R>,
+    i64: for<'r> Decode<'r, R::Database> + Type<R::Database>,
+    String: for<'r> Decode<'r, R::Database> + Type<R::Database>,
+{
+    let value = |index: usize| {
+        let text = row.try_get::<Option<String>, _>(index).map(Value::from);
+        text.or_else(|_| row.try_get::<Option<i64>, _>(index).map(Value::from))
+    };
+    row.columns().iter().map(|column| Ok((column.name().to_owned(), value(column.ordinal())?))).collect()
 }
 
 fn mysql_url(url: &Url, host: &str, ip: IpAddr) -> Url {
