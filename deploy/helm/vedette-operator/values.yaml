@@ -42,3 +42,36 @@ resources:
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
+
+# A page on which people create, scale, back up and restore groups. Each request needs the caller's Kubernetes token, and
+# has only that user's rights.
+manager:
+  enabled: false
+  # Who changed what, and which instances and backups existed.
+  records:
+    enabled: true
+    # An SQLite file on a new PersistentVolumeClaim. "helm uninstall" keeps the claim.
+    size: 1Gi
+    # Empty: the default class.
+    storageClassName: ""
+    # Instead: an SQLite file on this claim.
+    existingClaim: ""
+    # Instead: PostgreSQL or MySQL. This Secret has the URL in the key "url". All its keys are files in
+    # /etc/vedette-records, so the URL can name a CA certificate there.
+    urlSecret: ""
+  ingress:
+    # Empty: no Ingress.
+    host: ""
+    # The page is served below this path, also by the Service.
+    path: /
+    className: ""
+    annotations: {}
+    # As spec.tls of an Ingress. Each request has a token, so use TLS here or in a gateway before the Ingress.
+    tls: []
+  # Of each of the two containers.
+  resources:
+    requests:
+      cpu: 10m
+      memory: 32Mi
+    limits:
+      memory: 256Mi
