@@ -12,6 +12,7 @@ mod support;
 
 mod backup;
 mod clients;
+mod databases;
 mod drills;
 mod field;
 mod fleets;
