@@ -54,6 +54,8 @@ pub mod kubernetes;
 #[cfg(feature = "daemon")]
 pub mod link;
 #[cfg(feature = "daemon")]
+pub mod manager;
+#[cfg(feature = "daemon")]
 pub mod metrics;
 #[cfg(feature = "daemon")]
 pub mod notify;
@@ -69,3 +71,5 @@ pub mod server;
 mod sql;
 #[cfg(feature = "daemon")]
 pub mod telemetry;
+#[cfg(feature = "daemon")]
+mod web;
