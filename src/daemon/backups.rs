@@ -195,6 +195,8 @@ mod tests {
             snapshot: Some(snapshot),
             previous_keys: None,
             oldest: None,
+            sha256: None,
+            deleted: Vec::new(),
         }
     }
 

@@ -5,6 +5,8 @@ use serde::{Deserialize, Serialize};
 
 /// Limit for a report as JSON, in bytes. Kubernetes cuts a longer termination message.
 pub(crate) const LARGEST_REPORT: usize = 4096;
+/// Names of deleted snapshots in a report.
+pub(crate) const MOST_DELETED: usize = 32;
 
 /// The result of one command. Readers ignore fields that they don't know.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,6 +29,12 @@ pub(crate) struct Report {
     pub(crate) previous_keys: Option<u64>,
     /// The name of the oldest snapshot that the store has now. Names sort by time.
     pub(crate) oldest: Option<String>,
+    /// The SHA-256 of the snapshot's bytes in the store. A snapshot of a Redis Cluster has one for each shard instead.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) sha256: Option<String>,
+    /// The snapshots that it has deleted: the newest [`MOST_DELETED`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) deleted: Vec<String>,
 }
 
 /// The commands that report.

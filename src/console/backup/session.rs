@@ -53,6 +53,8 @@ impl<'a> Session<'a> {
             snapshot: None,
             previous_keys: None,
             oldest: None,
+            sha256: None,
+            deleted: Vec::new(),
         };
         let bar = Arc::new(Bar::new());
         Self {
@@ -81,6 +83,8 @@ impl<'a> Session<'a> {
             catalog.snapshots[..index].iter().filter(|one| one.manifest.owner == snapshot.manifest.owner);
         self.report.previous_keys = earlier.next_back().map(|previous| previous.manifest.server.keys());
         self.report.snapshot = Some(snapshot.summary());
+        let manifest = &snapshot.manifest;
+        self.report.sha256 = manifest.shards.is_empty().then(|| manifest.stored.sha256.clone());
         self.note_oldest(catalog);
     }
 

@@ -12,7 +12,7 @@ use crate::backup::take::Labels;
 use crate::backup::{self, verify};
 use crate::console::table::Terminal;
 use crate::console::{Exit, Failure};
-use crate::types::backup::{Operation, Verdict};
+use crate::types::backup::{MOST_DELETED, Operation, Verdict};
 use crate::types::explanation::{grouped, size};
 
 pub(super) async fn take(args: &TakeArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
@@ -76,7 +76,9 @@ async fn take_and_prune(args: &TakeArgs, session: &mut Session<'_>) -> Result<()
         let retention = Retention { keep, owner: labels.owner, taken: Some(&manifest.name) };
         let pruned = prune(&mut catalog, retention, false).await;
         session.note_oldest(&catalog);
-        let deleted = pruned?.deleted.len() as u64;
+        let names = pruned?.deleted;
+        let deleted = names.len() as u64;
+        session.report.deleted = names.into_iter().rev().take(MOST_DELETED).collect();
         session
             .sentences
             .extend((deleted > 0).then(|| format!("Deleted {}.", counted(deleted, "older snapshot"))));

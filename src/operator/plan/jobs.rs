@@ -132,6 +132,8 @@ fn stored(job: &Job, pod: &Pod) -> Option<Stored> {
         },
         encrypted: snapshot.encrypted,
         oldest: report.oldest,
+        sha256: report.sha256,
+        deleted: report.deleted,
         ..serde_json::from_str(annotation(job, STORES)?).ok()?
     })
 }

@@ -268,6 +268,13 @@ pub(crate) struct Stored {
     pub(crate) keep: i32,
     /// Name of the oldest snapshot that the store had afterwards.
     pub(crate) oldest: Option<String>,
+    /// SHA-256 of its bytes in the store. Missing with shards: the manifest in the store has one for each shard.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) sha256: Option<String>,
+    /// Names of the older snapshots that this backup has deleted; at most the newest 32.
+    #[cfg_attr(test, schemars(length(max = 32), extend("x-kubernetes-list-type" = "atomic")))]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) deleted: Vec<String>,
 }
 
 impl Resource for RedisBackup {

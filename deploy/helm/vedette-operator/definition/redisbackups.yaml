@@ -140,6 +140,15 @@ spec:
                     description: Its size in the store.
                     format: int64
                     type: integer
+                  deleted:
+                    description: >-
+                      Names of the older snapshots that this backup has deleted; at most the newest
+                      32.
+                    items:
+                      type: string
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-type: atomic
                   destination:
                     description: The store, as in backup.destination of a RedisGroup.
                     properties:
@@ -187,6 +196,9 @@ spec:
                     type: string
                   server:
                     description: Product and version of the server that wrote it.
+                    type: string
+                  sha256:
+                    description: "SHA-256 of its bytes in the store. Missing with shards: the manifest in the store has one for each shard."
                     type: string
                   time:
                     description: The moment of its data.

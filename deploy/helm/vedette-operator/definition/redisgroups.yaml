@@ -423,6 +423,67 @@ spec:
                     - Any
                     type: string
                 type: object
+              publishPods:
+                description: >-
+                  Keeps one hash for each selected Pod of the namespace in the group, with its
+                  status, node, zone and address. Adding, changing or removing it restarts no
+                  instance.
+                properties:
+                  prefix:
+                    description: >-
+                      Beginning of each key, such as pod:. The name of the Pod follows it. It can
+                      contain letters, digits and the characters _.:/{}-.
+                    maxLength: 64
+                    minLength: 1
+                    pattern: ^[A-Za-z0-9_.:/{}-]+$
+                    type: string
+                  selector:
+                    description: >-
+                      Label selector for the Pods of the namespace. An empty one selects all. Without
+                      this field, the group's own Pods are published.
+                    properties:
+                      matchExpressions:
+                        description: Further requirements. A Pod must meet all.
+                        items:
+                          description: A requirement for one label.
+                          properties:
+                            key:
+                              description: Name of the label.
+                              maxLength: 317
+                              minLength: 1
+                              type: string
+                            operator:
+                              description: In, NotIn, Exists or DoesNotExist.
+                              enum:
+                              - In
+                              - NotIn
+                              - Exists
+                              - DoesNotExist
+                              type: string
+                            values:
+                              description: The values for In and NotIn.
+                              items:
+                                type: string
+                              maxItems: 64
+                              type: array
+                              x-kubernetes-list-type: atomic
+                          required:
+                          - key
+                          - operator
+                          type: object
+                        maxItems: 16
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      matchLabels:
+                        additionalProperties:
+                          type: string
+                        description: Labels that a Pod must have.
+                        maxProperties: 16
+                        type: object
+                    type: object
+                required:
+                - prefix
+                type: object
               replicas:
                 default: 3
                 description: "Number of instances, including the primary. With shards, the number in each shard. 0 stops all instances and keeps the volumes; it requires storage. Default: 3."
@@ -905,7 +966,7 @@ spec:
                 - name
                 type: object
               conditions:
-                description: "Available: the Service leads to a primary that accepts writes; with spec.shards, each slot has one. Ready: the observed state matches the spec. Reconciling and Stalled: present only while Ready is not true. Spread: present only while the loss of one node would take all instances, a majority of the vedettes, or half of the primaries. PasswordClean: present only while a password ends with a line feed. BackedUp: the last backup is stored and verified; present only with spec.backup. Restored: present once the data of spec.source have arrived. DataKept: present for an hour after a shard has restarted without its data."
+                description: "Available: the Service leads to a primary that accepts writes; with spec.shards, each slot has one. Ready: the observed state matches the spec. Reconciling and Stalled: present only while Ready is not true. Spread: present only while the loss of one node would take all instances, a majority of the vedettes, or half of the primaries. PasswordClean: present only while a password ends with a line feed. BackedUp: the last backup is stored and verified; present only with spec.backup. Restored: present once the data of spec.source have arrived. DataKept: present for an hour after a shard has restarted without its data. RequestAccepted: present only while an annotation has a request that was refused. PodsPublished: the hashes are up to date; present only with spec.publishPods."
                 items:
                   description: One condition, in the form of metav1.Condition.
                   properties:
@@ -1023,6 +1084,42 @@ spec:
                   has the most.
                 format: int32
                 type: integer
+              requests:
+                description: >-
+                  The last 32 requests that were made by annotations, the oldest first. A request
+                  in this list is never repeated.
+                items:
+                  description: One request.
+                  properties:
+                    annotation:
+                      description: Name of the annotation.
+                      type: string
+                    message:
+                      description: Reason for the state, in a sentence.
+                      type: string
+                    podUid:
+                      description: Uid of the Pod that it concerns.
+                      type: string
+                    state:
+                      description: "Open until the request ends. Done: it was carried out. Refused: it is impossible. Ignored: there was nothing to do. Withdrawn: the annotation was removed while it was open."
+                      enum:
+                      - Open
+                      - Done
+                      - Refused
+                      - Ignored
+                      - Withdrawn
+                      type: string
+                    time:
+                      description: Time at which the state last changed.
+                      format: date-time
+                      type: string
+                    value:
+                      description: Its value.
+                      type: string
+                  type: object
+                maxItems: 32
+                type: array
+                x-kubernetes-list-type: atomic
               selector:
                 description: Label selector of the Pods, for autoscalers.
                 type: string
@@ -1038,6 +1135,12 @@ spec:
                       type: string
                     primary:
                       description: Name of the Pod that is its primary. Missing if that is unknown.
+                      type: string
+                    slotRanges:
+                      description: >-
+                        These slots as ranges, for example 0-5460,6000. Missing if it has none, or if
+                        the text would be too long.
+                      maxLength: 1024
                       type: string
                     slots:
                       description: Number of its slots, as far as the instances report them.

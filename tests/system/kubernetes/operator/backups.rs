@@ -117,6 +117,8 @@ fn a_group_is_backed_up_restored_and_cloned() {
         "{good}"
     );
 
+    assert_eq!(good["snapshot"]["sha256"].as_str().map(str::len), Some(64), "{good}");
+
     site.kubelet.hold_restores(true);
     let from_backup = json!({"replicas": 2, "source": {"backup": "good"}, "update": {"primary": "Manual"}});
     site.apply("slow", with_debug(from_backup)).unwrap();
@@ -173,9 +175,10 @@ fn old_snapshots_and_their_records_go(site: &Site) {
     eventually("the CronJob and its Jobs are gone", || {
         site.names("batch/v1", "CronJob").is_empty() && site.names("batch/v1", "Job").is_empty()
     });
-    for name in ["one", "two"] {
-        assert_eq!(back_up(site, name, "cache")["phase"], "Complete");
-    }
+    let [one, two] = ["one", "two"].map(|name| back_up(site, name, "cache"));
+    assert!(one["phase"] == "Complete" && two["phase"] == "Complete", "{one} {two}");
+    let deleted = two["snapshot"]["deleted"][0].as_str().unwrap();
+    assert!(!stored(site, "cache").iter().any(|name| name == deleted), "{two}");
     poll("the records are those of the stored snapshots", || {
         let all = site.list(API, "RedisBackup", "");
         let names = all.iter().filter_map(|one| one.data["status"]["snapshot"]["name"].as_str());
