@@ -11,7 +11,7 @@ use crate::config::{Sources, grammar};
 use crate::console;
 use crate::demo::DemoArgs;
 use crate::init::InitArgs;
-use crate::manager::{ManagerArgs, UiArgs};
+use crate::manager::{ManagerArgs, RecordArgs, UiArgs};
 use crate::operator::OperatorArgs;
 use crate::protocol::identity::Identity;
 
@@ -45,7 +45,7 @@ pub enum Invocation {
 #[command(
     override_usage = "vedette FILE [--DIRECTIVE VALUE...]... [-]\n       vedette status|watch|explain|doctor|history|switchover|reset [OPTIONS]\n       \
                             vedette backup take|list|verify|prune [OPTIONS]\n       vedette restore [OPTIONS]\n       \
-                            vedette init|demo|boot|ready|leave|operator|ui|manager|repair|man|completions [OPTIONS]\n       \
+                            vedette init|demo|boot|ready|leave|operator|ui|manager|record|repair|man|completions [OPTIONS]\n       \
                             vedette -v|--version\n       vedette -h|--help"
 )]
 #[command(after_help = "Every directive of the configuration file can also be given as an option, such as\n\
@@ -127,6 +127,11 @@ pub enum Tool {
     ///
     /// It has no rights of its own. Each request must carry the Kubernetes token of its user.
     Manager(Box<ManagerArgs>),
+    /// Write the groups, instances, backups and changes of a Kubernetes cluster into an SQL database
+    ///
+    /// It only reads from the API server. The manager shows these records, also after their objects are deleted. While
+    /// the database is down, changes wait in memory.
+    Record(Box<RecordArgs>),
     /// Lower the epochs in a configuration file if they are so high that no failover is possible any more
     ///
     /// Stop all daemons that monitor the same groups, repair the file of each one, and start them again. This
@@ -167,7 +172,7 @@ fn parse_tool(args: &[OsString]) -> Result<Option<Tool>, clap::Error> {
 }
 
 impl Tool {
-    const NAMES: [&str; 11] = [
+    const NAMES: [&str; 12] = [
         "init",
         "demo",
         "boot",
@@ -176,6 +181,7 @@ impl Tool {
         "operator",
         "ui",
         "manager",
+        "record",
         "repair",
         "man",
         "completions",

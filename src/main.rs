@@ -129,6 +129,11 @@ fn run_tool(tool: &Tool) -> ExitCode {
                 return fail("manager", &error);
             }
         }
+        Tool::Record(args) => {
+            if let Err(error) = manager::record(args) {
+                return fail("record", &error);
+            }
+        }
         Tool::Repair { file } => match repair_file(file) {
             Ok(count) => text = format!("'{}': {count} epochs were lowered\n", file.display()).into_bytes(),
             Err(error) => {

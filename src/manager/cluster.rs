@@ -19,7 +19,7 @@ use crate::types::text::cut;
 use crate::web::{FieldError, Problem};
 
 /// The field manager of the manager's writes.
-const FIELD_MANAGER: &str = "vedette-manager";
+pub(super) const FIELD_MANAGER: &str = "vedette-manager";
 /// Timeout of each request. An admission webhook may take ten seconds.
 const LIMIT: Duration = Duration::from_secs(15);
 /// Objects in one reply, and in one list.

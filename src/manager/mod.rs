@@ -6,6 +6,7 @@
 //! - `cluster`: requests to the API server, and their errors as sentences
 //! - `view`, `connect`, `draft`, `yaml`: pure functions from objects to what the page shows
 //! - `fleet`, `usage`: what the daemons and the operator have observed
+//! - `records`: what has happened, in SQL
 //! - `ui`: the page
 
 mod api;
@@ -16,6 +17,7 @@ mod connect;
 mod draft;
 mod fleet;
 mod identity;
+mod records;
 mod ui;
 mod usage;
 mod view;
@@ -32,6 +34,8 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use self::api::Shared;
 use self::identity::{Identity, Own};
+use self::records::DatabaseArgs;
+pub use self::records::{RecordArgs, run as record};
 use crate::daemon::random;
 use crate::kubernetes::{self, Choice};
 use crate::telemetry::{LogConfig, LogFormat, Telemetry};
@@ -90,6 +94,8 @@ struct Common {
     /// API server, if the user may reach the operator's Pods]
     #[arg(long, value_name = "HOST:PORT", value_parser = address)]
     operator: Option<(String, u16)>,
+    #[command(flatten)]
+    database: DatabaseArgs,
 }
 
 fn namespace(text: &str) -> Result<String, String> {

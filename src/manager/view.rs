@@ -133,11 +133,11 @@ struct Shard {
     slot_ranges: Option<String>,
 }
 
-fn milliseconds(time: &str) -> Option<i64> {
+pub(super) fn milliseconds(time: &str) -> Option<i64> {
     time.parse::<jiff::Timestamp>().ok().map(jiff::Timestamp::as_millisecond)
 }
 
-fn created(metadata: &ObjectMeta) -> Option<i64> {
+pub(super) fn created(metadata: &ObjectMeta) -> Option<i64> {
     metadata.creation_timestamp.as_ref().map(|time| time.0.as_millisecond())
 }
 

@@ -25,7 +25,11 @@ use k8s_openapi::api::core::v1::Pod;
 use serde_json::Value;
 use tokio::task::LocalSet;
 
+pub(crate) use self::controller::refresh_credentials;
 use self::controller::{Admin, Candidate};
+pub(crate) use self::plan::RESTORED;
+pub(crate) use self::render::GROUP_LABEL;
+pub(crate) use self::render::backups::OF_JOB;
 use self::settings::Settings;
 use crate::daemon::random;
 use crate::http::Bound;

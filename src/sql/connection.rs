@@ -93,6 +93,18 @@ impl Connection {
         matches!(self, Self::Other(connection) if connection.backend_name() == "MySQL")
     }
 
+    /// Begins a transaction. The server ends it if this client is silent for a minute: the locks of a client whose
+    /// machine is lost would otherwise stay for hours.
+    pub(crate) async fn begin_with_timeout(&mut self) -> sqlx::Result<()> {
+        self.run("BEGIN").await?;
+        if matches!(self, Self::Postgres(_)) {
+            self.run("SET LOCAL idle_in_transaction_session_timeout = '60s'").await?;
+        } else if self.is_mysql() {
+            self.run("SET SESSION wait_timeout = 60").await?;
+        }
+        Ok(())
+    }
+
     /// Runs `create` if the statement `probe` fails. A user who may not create tables can use existing ones.
     pub(crate) async fn create_if_missing(&mut self, probe: &str, create: &str) -> sqlx::Result<()> {
         if self.run(probe).await.is_err() {
@@ -119,7 +131,11 @@ impl Connection {
 
     /// Runs a statement with the parameters `$1`, `$2` and so on, in this order. A transaction must be open:
     /// preparing and executing are two requests, which must reach the same session.
-    pub(crate) async fn query(&mut self, statement: &str, parameters: &[Parameter<'_>]) -> sqlx::Result<Vec<Row>> {
+    pub(crate) async fn query(
+        &mut self,
+        statement: &str,
+        parameters: &[Parameter<'_>],
+    ) -> sqlx::Result<Vec<Row>> {
         let mut statement = statement.to_owned();
         if self.is_mysql() {
             // MySQL's parameters have no numbers.

@@ -16,7 +16,7 @@ const FOLDERS: &[&[&str]] = &[
     &["metrics"],
     &["acl"],
     &["config"],
-    &["link", "web"],
+    &["link", "sql", "web"],
     &["process", "notify", "history"],
     &["server"],
     &["daemon"],

@@ -137,8 +137,10 @@ impl Database {
     }
 
     pub(crate) fn stop(&mut self) {
+        // After SIGTERM, PostgreSQL would wait for its clients.
+        let signal = if self.kind == Kind::Postgres { Signal::INT } else { Signal::TERM };
         if let Some(mut server) = self.server.take() {
-            server.signal(Signal::TERM);
+            server.signal(signal);
             server.wait();
         }
     }
@@ -157,7 +159,9 @@ impl Database {
     pub(crate) fn query(&self, statement: &str) -> sqlx::Result<Vec<String>> {
         let url = match self.place("?sslmode=disable") {
             HistoryPlace::Server(url) => url.with_password().to_string(),
-            HistoryPlace::Sqlite(path) | HistoryPlace::UrlFile(path) => format!("sqlite://{}", path.display()),
+            HistoryPlace::Sqlite(path) | HistoryPlace::UrlFile(path) => {
+                format!("sqlite://{}", path.display())
+            }
         };
         sqlx::any::install_default_drivers();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();

@@ -21,7 +21,7 @@ use crate::manager::view::Group;
 use crate::web::Problem;
 
 /// Requests for one caller that run at the same time.
-const AT_ONCE: usize = 16;
+pub(super) const AT_ONCE: usize = 16;
 /// Most namespaces in which the rights of a caller are checked, and most that are shown. Each needs a watch.
 const MOST_CANDIDATES: usize = 1000;
 const MOST_NAMESPACES: usize = 100;
@@ -105,7 +105,13 @@ impl Caller {
             return Ok(Scope::Only(names));
         }
         let mut seen = BTreeSet::new();
-        let mut candidates = [wanted.namespaces.clone(), self.known_namespaces(state).await?].concat();
+        // A database that fails must not hide the groups. The timeline reports it.
+        let recorded = match &state.records {
+            Some(records) => records.namespaces().await.unwrap_or_default(),
+            None => Vec::new(),
+        };
+        let mut candidates =
+            [wanted.namespaces.clone(), self.known_namespaces(state).await?, recorded].concat();
         candidates.retain(|name| seen.insert(name.clone()));
         candidates.truncate(MOST_CANDIDATES);
         let check = |name: String| async {

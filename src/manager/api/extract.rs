@@ -13,7 +13,7 @@ use crate::web::{Parameters, Problem};
 const LONGEST_BODY: usize = 256 << 10;
 const MOST_NAMESPACES: usize = 100;
 
-fn parameters(parts: &Parts) -> Parameters {
+pub(super) fn parameters(parts: &Parts) -> Parameters {
     Parameters::of(parts.uri.query().map(str::to_owned))
 }
 

@@ -1,5 +1,6 @@
 //! The API: `/api/v1`. The page uses nothing else.
 
+mod activity;
 mod backups;
 mod caller;
 mod changes;
@@ -26,6 +27,7 @@ use utoipa_axum::routes;
 
 use self::caller::{Caller, Scopes};
 use super::identity::Identity;
+use super::records::Records;
 use super::usage::Operators;
 use super::{Common, cluster, now, ui};
 use crate::telemetry::Telemetry;
@@ -40,6 +42,7 @@ pub(super) struct Shared {
     /// Where to look for the groups of a caller who may not list all.
     namespaces: Vec<String>,
     operators: Operators,
+    records: Option<Records>,
     scopes: Scopes,
     streams: Arc<Semaphore>,
     log: Telemetry,
@@ -53,6 +56,7 @@ impl Shared {
             identity,
             namespaces: args.namespaces.clone(),
             operators: Operators::new(args.operator.clone()),
+            records: args.database.open().map_err(anyhow::Error::msg)?,
             scopes: Scopes::default(),
             streams: Arc::new(Semaphore::new(MOST_STREAMS)),
             log,
@@ -80,6 +84,7 @@ pub(super) fn router(shared: Shared, prefix: &str) -> Router {
         .merge(groups::router())
         .merge(changes::router())
         .merge(backups::router())
+        .merge(activity::router())
         .routes(routes!(stream::events))
         .split_for_parts();
     let token = SecurityScheme::Http(Http::new(HttpAuthScheme::Bearer));
@@ -150,7 +155,7 @@ async fn session(Extract(state): Extract<State>, caller: Caller) -> Response {
         namespace: caller.usual_namespaces(&state).into_iter().next().unwrap_or_else(|| "default".to_owned()),
         user: caller.user,
         context: state.identity.context().map(str::to_owned),
-        has_records: false,
+        has_records: state.records.is_some(),
         version: env!("CARGO_PKG_VERSION"),
         now: now(),
     })

@@ -125,7 +125,8 @@ fn group_id(group: &RedisGroup) -> ObjectId {
     id(group, &format!("{API_GROUP}/{VERSION}"), KIND, group.name())
 }
 
-async fn refresh_credentials(access: Access, log: Telemetry) {
+/// Never returns.
+pub(crate) async fn refresh_credentials(access: Access, log: Telemetry) {
     let mut logged = String::new();
     loop {
         tokio::time::sleep(CREDENTIALS_INTERVAL).await;

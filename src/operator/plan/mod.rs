@@ -55,6 +55,7 @@ pub(super) use self::rivals::other_operator;
 pub(super) use self::servers::{Answer, Command, Failure, Report};
 use self::set::Set;
 pub(super) use self::shards::number as shard_of;
+pub(crate) use self::source::RESTORED;
 pub(super) use self::spread::{TRIED, is_ready as is_ready_node};
 use super::render::{self, Inputs, Password};
 use super::settings::Settings;

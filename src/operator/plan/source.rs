@@ -18,7 +18,7 @@ use crate::operator::types::{Phase, RedisGroup, Source, SourceObject};
 use crate::protocol::cluster::SLOTS;
 
 /// The condition that says where the data came from.
-pub(super) const RESTORED: &str = "Restored";
+pub(crate) const RESTORED: &str = "Restored";
 
 /// How far the first data are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

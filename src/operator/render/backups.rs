@@ -20,7 +20,7 @@ pub(in crate::operator) const JOB_FOR: &str = "vedette.dev/job-for";
 /// The annotation of a Job that has got its RedisBackup, so that a deleted one isn't created again.
 pub(in crate::operator) const RECORDED: &str = "vedette.dev/recorded";
 /// The annotation of a RedisBackup that only records a Job of this name, and requests no backup.
-pub(in crate::operator) const OF_JOB: &str = "vedette.dev/job";
+pub(crate) const OF_JOB: &str = "vedette.dev/job";
 /// The name of the container that takes the backup.
 pub(in crate::operator) const TAKE: &str = "backup";
 /// How long a Job may last beyond the timeout of its command, in seconds. Its Pod must be scheduled and get its images.

@@ -42,7 +42,7 @@ use super::types::{API_GROUP, KIND, RedisGroup, VERSION};
 use crate::protocol::hex::hex;
 
 /// The label of each object of a group, with the group's name. It also selects the Pods.
-pub(super) const GROUP_LABEL: &str = "vedette.dev/redisgroup";
+pub(crate) const GROUP_LABEL: &str = "vedette.dev/redisgroup";
 /// The label of each object that the operator created, and its value.
 pub(super) const MANAGED_BY: (&str, &str) = ("app.kubernetes.io/managed-by", MANAGER);
 /// The field manager of the operator's applies.

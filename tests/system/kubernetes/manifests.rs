@@ -46,7 +46,12 @@ fn try_helm(release: &str, values: &[&str]) -> Result<Vec<Value>, String> {
     render("vedette", release, NAMESPACE, values)
 }
 
-fn render(chart: &str, release: &str, namespace: &str, values: &[&str]) -> Result<Vec<Value>, String> {
+pub(super) fn render(
+    chart: &str,
+    release: &str,
+    namespace: &str,
+    values: &[&str],
+) -> Result<Vec<Value>, String> {
     let chart = path("deploy/helm").join(chart);
     let text = output_of(tool("helm").args(["template", release, "-n", namespace]).arg(chart).args(values))?;
     // Helm leaves empty documents where a template renders nothing.

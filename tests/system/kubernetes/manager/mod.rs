@@ -1,3 +1,6 @@
 //! The manager: its API, its page and its records.
 
 mod api;
+mod chart;
+mod recorded;
+mod records;
