@@ -83,6 +83,7 @@ guides! {
     kubernetes_outside: "docs/kubernetes-outside.md",
     kubernetes_passwords: "docs/kubernetes-passwords.md",
     maintenance: "docs/maintenance.md",
+    manager: "docs/manager.md",
     migrate: "docs/migrate.md",
     nat_and_docker: "docs/nat-and-docker.md",
     operations: "docs/operations.md",
