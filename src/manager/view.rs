@@ -1,21 +1,19 @@
 //! What the page shows of a group and of a backup. It rests on the status that the operator has written last.
 
+mod backup;
+mod state;
+
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde::{Deserialize as _, Serialize};
 use serde_json::Value;
 use utoipa::ToSchema;
 
-use super::change::Change;
-use super::cluster::sentence;
+pub(super) use self::backup::Backup;
+use self::state::{Answer, GroupState};
 use super::connect::Connect;
 use super::yaml;
-use crate::operator::types::{BackupStatus, Condition, GroupSpec, GroupStatus, RedisGroup};
+use crate::operator::types::{Condition, GroupSpec, GroupStatus, RedisGroup};
 use crate::types::explanation::Tone;
-
-/// The conditions that are only present, or only false, if a person should look.
-const WARNINGS: [&str; 6] =
-    ["DataKept", "RequestAccepted", "BackedUp", "Spread", "PasswordClean", "PodsPublished"];
-const NO_STATUS: &str = "The operator has not reported on this yet. If that lasts, check that it runs.";
 
 /// A RedisGroup, as it is stored and as far as this version understands it.
 pub(super) struct Group {
@@ -23,20 +21,6 @@ pub(super) struct Group {
     pub(super) typed: RedisGroup,
     /// Why its spec or its status can't be read. `typed` then has defaults.
     pub(super) unreadable: Option<String>,
-}
-
-/// The state of a group in a word
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
-enum GroupState {
-    Ready,
-    Creating,
-    Changing,
-    Paused,
-    Stopped,
-    Stalled,
-    Unavailable,
-    Deleting,
-    Unknown,
 }
 
 /// A group in a list
@@ -85,15 +69,6 @@ pub(super) struct Details {
     shards: Vec<Shard>,
     slots_to_move: Option<i32>,
     connect: Connect,
-}
-
-/// The answer to one of three questions
-#[derive(Debug, Serialize, ToSchema)]
-struct Answer {
-    question: &'static str,
-    headline: &'static str,
-    detail: String,
-    tone: Tone,
 }
 
 /// A condition of the status
@@ -170,61 +145,6 @@ impl Group {
         format!("{}/{}", self.typed.uid(), self.generation())
     }
 
-    fn condition(&self, kind: &str) -> Option<&Condition> {
-        self.typed.status.condition(kind)
-    }
-
-    fn is_available(&self) -> Option<bool> {
-        self.condition("Available").filter(|one| one.status != "Unknown").map(|one| one.status == "True")
-    }
-
-    fn warning(&self) -> Option<&Condition> {
-        WARNINGS.iter().find_map(|kind| self.condition(kind).filter(|one| one.status == "False"))
-    }
-
-    fn state(&self) -> (GroupState, Tone, String) {
-        let RedisGroup { metadata, spec, status, .. } = &self.typed;
-        if metadata.deletion_timestamp.is_some() {
-            return (GroupState::Deleting, Tone::Warning, "It waits for its finalizers.".to_owned());
-        }
-        if let Some(why) = &self.unreadable {
-            return (GroupState::Unknown, Tone::Warning, why.clone());
-        }
-        let Some((available, ready)) = self.condition("Available").zip(self.condition("Ready")) else {
-            return (GroupState::Creating, Tone::Acting, NO_STATUS.to_owned());
-        };
-        let is_current = status.observed_generation == self.generation();
-        let (is_ready, is_stalled) = (ready.status == "True", self.condition("Stalled").is_some());
-        let why = sentence(if is_ready { &available.message } else { &ready.message });
-        // The operator has seen no other state since its first look, which follows the creation at once.
-        let since_start = |one: &Condition| milliseconds(&one.last_transition_time).zip(created(metadata));
-        let is_new = since_start(ready)
-            .is_some_and(|(since, created)| !is_ready && since - created <= FIRST_LOOK)
-            && (available.status == "True" || available.last_transition_time == ready.last_transition_time);
-        let is_stopping = spec.replicas == 0 && is_current && !is_stalled && !spec.paused;
-        match self.is_available() {
-            Some(false) if is_stopping && is_ready => {
-                (GroupState::Stopped, Tone::Plain, "The volumes keep the data.".to_owned())
-            }
-            _ if is_stopping => (GroupState::Changing, Tone::Acting, why),
-            _ if is_new && !is_stalled && !spec.paused => (GroupState::Creating, Tone::Acting, why),
-            Some(false) if is_ready => (GroupState::Unavailable, Tone::Failure, why),
-            Some(false) if is_stalled => (GroupState::Stalled, Tone::Failure, why),
-            Some(false) => {
-                (GroupState::Unavailable, Tone::Failure, format!("{} {why}", sentence(&available.message)))
-            }
-            _ if is_stalled => (GroupState::Stalled, Tone::Warning, why),
-            _ if !is_current => (GroupState::Changing, Tone::Acting, NO_STATUS.to_owned()),
-            _ if spec.paused => (GroupState::Paused, Tone::Warning, why),
-            None => (GroupState::Unknown, Tone::Warning, sentence(&available.message)),
-            Some(true) if !is_ready => (GroupState::Changing, Tone::Acting, why),
-            Some(true) => match self.warning() {
-                Some(warning) => (GroupState::Ready, Tone::Warning, sentence(&warning.message)),
-                None => (GroupState::Ready, Tone::Plain, String::new()),
-            },
-        }
-    }
-
     pub(super) fn row(&self) -> Row {
         let RedisGroup { metadata, spec, status, .. } = &self.typed;
         let (state, tone, reason) = self.state();
@@ -250,82 +170,6 @@ impl Group {
             last_backup: status.last_backup.as_ref().and_then(|last| milliseconds(&last.time)),
             has_backup: spec.backup.is_some(),
         }
-    }
-
-    fn answers(&self) -> Vec<Answer> {
-        let (state, tone, reason) = self.state();
-        let of = |kind: &str| {
-            self.condition(kind).map_or_else(|| NO_STATUS.to_owned(), |one| sentence(&one.message))
-        };
-        let (can_write, can_write_tone) = match (self.is_available(), state) {
-            (Some(true), _) => ("Yes", Tone::Plain),
-            (Some(false) | None, GroupState::Creating) => ("Not yet", Tone::Acting),
-            (Some(false), GroupState::Stopped) => ("No, it is stopped", Tone::Plain),
-            (Some(false), _) => ("No", Tone::Failure),
-            (None, _) => ("Unknown", Tone::Warning),
-        };
-        let (doing, doing_detail) = match state {
-            GroupState::Ready => ("Watching", of("Ready")),
-            GroupState::Stopped => ("Nothing", reason.clone()),
-            GroupState::Creating => ("Creating the group", reason.clone()),
-            GroupState::Changing => ("Working towards the spec", reason.clone()),
-            GroupState::Paused => ("Paused, except for failovers", reason.clone()),
-            GroupState::Stalled => ("Waiting for you", "The operator can't go on by itself.".to_owned()),
-            GroupState::Unavailable if self.typed.spec.paused => {
-                ("Paused, except for failovers", of("Ready"))
-            }
-            GroupState::Unavailable => ("Waiting for a primary that accepts writes", of("Ready")),
-            GroupState::Deleting => ("Deleting the group", reason.clone()),
-            GroupState::Unknown => ("Unknown", reason.clone()),
-        };
-        let (advice, advice_detail, advice_tone) = match (state, self.warning()) {
-            (GroupState::Stalled, _) => ("Remove the cause", reason, Tone::Warning),
-            (GroupState::Unavailable | GroupState::Unknown, _) => (
-                "Look at the instances",
-                "If this lasts, the conditions and the activity say more.".to_owned(),
-                Tone::Warning,
-            ),
-            (_, Some(warning)) => ("Look at this", sentence(&warning.message), Tone::Warning),
-            (GroupState::Paused, None) => ("Resume it when you are done", String::new(), Tone::Plain),
-            (GroupState::Creating | GroupState::Changing | GroupState::Deleting, None) => {
-                let is_manual = self.condition("Ready").is_some_and(|ready| {
-                    ready.reason.starts_with("WaitingFor") && ready.message.contains("run 'kubectl")
-                });
-                if is_manual {
-                    ("Take the next step", reason, Tone::Warning)
-                } else {
-                    ("Wait", String::new(), Tone::Plain)
-                }
-            }
-            (GroupState::Ready | GroupState::Stopped, None) => ("Nothing", String::new(), Tone::Plain),
-        };
-        let doing_tone = if state == GroupState::Ready {
-            Tone::Plain
-        } else if tone == Tone::Failure {
-            Tone::Warning
-        } else {
-            tone
-        };
-        vec![
-            Answer {
-                question: "Can clients write?",
-                headline: can_write,
-                detail: of("Available"),
-                tone: can_write_tone,
-            },
-            Answer {
-                question: "What is vedette doing?",
-                headline: doing,
-                detail: doing_detail,
-                tone: doing_tone,
-            },
-            Answer {
-                question: "What should you do?",
-                headline: advice,
-                detail: advice_detail,
-                tone: advice_tone,
-            },
-        ]
     }
 
     /// The program that applies this object from a repository or a chart.
@@ -392,68 +236,3 @@ impl Group {
         }
     }
 }
-
-/// How long after its creation the operator may first report on a group, in milliseconds.
-const FIRST_LOOK: i64 = 5000;
-
-/// One RedisBackup
-#[derive(Serialize, ToSchema)]
-pub(super) struct Backup {
-    namespace: String,
-    name: String,
-    pub(super) group: String,
-    pub(super) created: Option<i64>,
-    /// `Pending`, `Running`, `Complete` or `Failed`.
-    phase: String,
-    message: String,
-    /// The user, if it was started in the manager.
-    asked_by: Option<String>,
-    snapshot: Option<Snapshot>,
-}
-
-/// What a backup has stored
-#[derive(Serialize, ToSchema)]
-struct Snapshot {
-    name: String,
-    /// The moment of its data.
-    time: Option<i64>,
-    keys: i64,
-    bytes: i64,
-    server: String,
-    /// `Checksum` or `Load`.
-    verified: String,
-    encrypted: bool,
-    /// The URL of the store, or the name of its claim.
-    place: String,
-}
-
-impl Backup {
-    pub(super) fn new(object: &Value) -> Self {
-        let metadata = ObjectMeta::deserialize(&object["metadata"]).unwrap_or_default();
-        let status = part::<BackupStatus>(object, "status")
-            .unwrap_or_else(|message| BackupStatus { message, ..BackupStatus::default() });
-        let snapshot = status.snapshot.map(|stored| Snapshot {
-            name: stored.name,
-            time: milliseconds(&stored.time),
-            keys: stored.keys,
-            bytes: stored.bytes,
-            server: stored.server,
-            verified: format!("{:?}", stored.verified),
-            encrypted: stored.encrypted,
-            place: stored.destination.url.or(stored.destination.claim_name).unwrap_or_default(),
-        });
-        Self {
-            group: object["spec"]["group"].as_str().unwrap_or_default().to_owned(),
-            created: created(&metadata),
-            phase: format!("{:?}", status.phase),
-            message: status.message,
-            asked_by: Change::of(&metadata).map(|change| change.user),
-            snapshot,
-            namespace: metadata.namespace.unwrap_or_default(),
-            name: metadata.name.unwrap_or_default(),
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests;

@@ -61,8 +61,8 @@ fn each_edit_names_its_consequence() {
             "It replaces 3",
             "may then use",
         ),
-        (json!({}), json!({"config": {"maxclients": 9}}), "while they run", "It replaces"),
-        (json!({"config": {"maxclients": 9}}), json!({}), "It replaces 3", "while they run"),
+        (json!({}), json!({"config": {"maxclients": 5000}}), "while they run", "It replaces"),
+        (json!({"config": {"maxclients": 5000}}), json!({}), "It replaces 3", "while they run"),
         (json!({"storage": disk}), json!({"storage": {"size": "2Gi"}}), "can't shrink again", "It replaces"),
         (
             json!({"storage": disk}),

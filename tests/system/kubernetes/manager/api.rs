@@ -80,7 +80,8 @@ impl Team {
 fn the_api_acts_with_the_rights_of_its_caller() {
     let plane = ControlPlane::start(None);
     let admin = plane.admin();
-    ["shop", "blog"].map(|name| admin.namespace(name));
+    admin.namespace("shop");
+    admin.namespace("blog");
     let team = Team {
         manager: Manager::start(&plane, &["--prefix", "tools/redis/"]),
         ada: person(admin, "shop", "ada", &editor()),
