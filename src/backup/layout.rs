@@ -267,7 +267,7 @@ async fn ask(client: &mut Client, name: &str, words: &[&str]) -> Result<Reply, U
     })
 }
 
-/// The node's atomic migrations, also those that have ended. No ACL rule for these commands loads on all servers, so the
+/// The node's atomic migrations, also finished ones. No ACL rule for these commands loads on all servers, so the
 /// user needs none if the node `has_counters`.
 async fn migrations(client: &mut Client, node: &Node, has_counters: bool) -> Result<Reply, Unsettled> {
     let words: &[&str] = match node.text("valkey_version") {

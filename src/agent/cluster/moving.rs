@@ -1,4 +1,4 @@
-//! Tells whether slots move to or from a primary, which then must not fail over.
+//! Finds out whether slots move to or from a primary, which then must not fail over.
 //!
 //! A replica of Redis doesn't learn which slots are open. As the new primary it would take the keys that have moved
 //! for missing, and what clients then write would replace them when the move is completed.

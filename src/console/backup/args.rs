@@ -33,7 +33,7 @@ pub(super) enum BackupCommand {
     /// Store a snapshot of a group, and verify it
     ///
     /// The snapshot comes from a replica if one has the primary's data. The user on the data nodes needs the rights
-    /// +psync +replconf +info +ping, and in a Redis Cluster +cluster|nodes +cluster|info. The daemons are told the result.
+    /// +psync +replconf +info +ping, and in a Redis Cluster +cluster|nodes +cluster|info. The daemons get the result.
     Take(Box<TakeArgs>),
     /// List the snapshots in a store
     ///

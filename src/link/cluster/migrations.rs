@@ -103,7 +103,7 @@ pub(super) async fn migrate(
     };
     for _ in 0..if waits { POLL.1 } else { 0 } {
         sleep(POLL.0).await;
-        // The next report tells how it has ended.
+        // The next report shows how it has ended.
         let migrations = list(client(clients, leader)?, kind, Duration::ZERO).await.unwrap_or_default();
         if !migrations.iter().any(|migration| migration.progress == Progress::Runs) {
             break;

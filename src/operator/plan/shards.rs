@@ -1,4 +1,4 @@
-//! A Redis Cluster: which shards exist, what [`crate::redis_cluster`] is told about them, and which of them changes next.
+//! A Redis Cluster: which shards exist, what [`crate::redis_cluster`] gets to know about them, and which of them changes next.
 //!
 //! Each shard is a StatefulSet with one primary. So the rules for a group's instances, data and volumes apply to a shard
 //! unchanged: [`Set`] shows it to them as a group.

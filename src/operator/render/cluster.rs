@@ -14,7 +14,7 @@ pub(in crate::operator) const SHARDS: &str = "vedette.dev/shards";
 pub(in crate::operator) const FORMED: &str = "vedette.dev/formed";
 /// The value of the label in the Pod template that all shards share.
 const ANY_SHARD: &str = "any";
-/// Directives that the operator or `vedette boot` sets, and those that would hide a shard's primary or its replicas.
+/// Directives that the operator or `vedette boot` sets, and directives that would hide a shard's primary or its replicas.
 const OWN_DIRECTIVES: [&str; 5] = [
     "cluster-port",
     "tls-cluster",

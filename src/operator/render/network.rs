@@ -52,7 +52,7 @@ pub(super) fn primary_service(group: &RedisGroup, inputs: &Inputs<'_>) -> Wanted
     Wanted::created(first, service)
 }
 
-/// The Service of a Redis Cluster. It leads to all ready instances, each of which tells a client the others.
+/// The Service of a Redis Cluster. It leads to all ready instances, and each of them gives a client the others' addresses.
 pub(super) fn cluster_service(group: &RedisGroup) -> Wanted {
     let mut service =
         service(group, "", json!({"type": group.spec.service.kind, "selector": selector(group)}));

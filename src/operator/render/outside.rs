@@ -18,7 +18,7 @@ pub(in crate::operator) fn service_name(pod: &str) -> String {
     format!("{pod}-outside")
 }
 
-/// The Service of one Pod. The fleet tells clients its `address`.
+/// The Service of one Pod. The fleet gives clients its `address`.
 pub(in crate::operator) fn service(group: &RedisGroup, pod: &str, address: Option<&str>) -> Wanted {
     let body = json!({
         "metadata": {"name": service_name(pod), "annotations": group.spec.service.per_instance_annotations},

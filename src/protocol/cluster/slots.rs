@@ -74,7 +74,7 @@ impl Slots {
         Self(parts.collect())
     }
 
-    /// Adds a range, and joins it with those that it overlaps or touches.
+    /// Adds a range, and joins it with each range that it overlaps or touches.
     fn add(&mut self, first: u16, last: u16) {
         let from = self.0.partition_point(|(_, end)| end + 1 < first);
         let to = self.0.partition_point(|(start, _)| *start <= last + 1);
