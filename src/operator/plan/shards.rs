@@ -1,4 +1,4 @@
-//! A Redis Cluster: which shards exist, what [`crate::redis_cluster`] is told about them, and which of them changes next.
+//! A Redis Cluster: which shards exist, what [`crate::redis_cluster`] gets to know about them, and which of them changes next.
 //!
 //! Each shard is a StatefulSet with one primary. So the rules for a group's instances, data and volumes apply to a shard
 //! unchanged: [`Set`] shows it to them as a group.
@@ -158,7 +158,7 @@ fn instances_of(shard: &Set<'_>, number: usize, is_dropped: bool) -> Vec<redis_c
         host: pod.map(pods::node).unwrap_or_default().to_owned(),
         presence: presence(group, seen, pod),
         is_leaving: is_dropped || pod.is_some_and(pods::is_leaving),
-        hands_over: pod.is_some_and(pods::is_asked_to_leave),
+        hands_over: pod.is_some_and(pods::hands_over),
         name,
     };
     let names = (0..count).map(|ordinal| format!("{}-{ordinal}", group.set_name()));

@@ -83,10 +83,13 @@ guides! {
     kubernetes_outside: "docs/kubernetes-outside.md",
     kubernetes_passwords: "docs/kubernetes-passwords.md",
     maintenance: "docs/maintenance.md",
+    manager: "docs/manager.md",
     migrate: "docs/migrate.md",
     nat_and_docker: "docs/nat-and-docker.md",
     operations: "docs/operations.md",
     operator_backups: "docs/operator-backups.md",
+    operator_published_pods: "docs/operator-published-pods.md",
+    operator_requests: "docs/operator-requests.md",
     state: "docs/state.md",
 }
 

@@ -2,5 +2,6 @@
 
 mod api;
 mod chart;
+mod laptop;
 mod recorded;
 mod records;
