@@ -1,5 +1,8 @@
 //! The manager: its API, its page and its records.
 
 mod api;
+mod chart;
 mod laptop;
 mod page;
+mod recorded;
+mod records;
