@@ -42,7 +42,7 @@ const TABS = {
   instances: {
     title: "Instances", path: ["records", "instances"], field: "instances", empty: "No instance is recorded.", key: (one) => one.uid,
     columns: [["Started"], ["Ended"], ["Group"], ["Instance"], ["Node"], ["Zone"], ["Address"], ["Version"]],
-    cells: (one) => [known(one.started, when), one.ended ? when(one.ended) : "–", groupCell(one), one.name, known(one.node), known(one.zone), known(one.address), known(one.version)],
+    cells: (one) => [known(one.started, when), one.ended ? [one.is_late && "before ", when(one.ended)] : "–", groupCell(one), one.name, known(one.node), known(one.zone), known(one.address), known(one.version)],
   },
   backups: {
     title: "Snapshots", path: ["records", "backups"], field: "backups", empty: "No snapshot is recorded.", key: (one) => `${one.namespace}/${one.group}/${one.name}`,

@@ -17,7 +17,7 @@ import { keyOf, poll, successive, watch } from "./store.js";
 const SEVERITY = { plain: 0, acting: 1, warning: 2, failure: 3 };
 
 /** The fleet speaks of addresses, and the rest of the page of Pods. */
-const podOf = (fleet, address) => fleet.pods?.[address] ?? address;
+const podOf = (fleet, address) => fleet.access?.kubernetes?.pods[address] ?? address;
 const withPods = (fleet, parts) => parts?.map((part) => (typeof part === "string" ? part.replace(/[\w.:[\]-]+:\d+/g, (address) => podOf(fleet, address)) : part));
 
 /** The fleet notices a failure sooner. Only the operator knows of a change that runs or is stalled. */

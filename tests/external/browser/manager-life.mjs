@@ -51,6 +51,27 @@ async function switchOver(page) {
   await ready(page, "cache", 2);
 }
 
+async function replace(page) {
+  const before = await ask("pods", "copy");
+  await accept(await begin(page, "Replace copy-0"), "Replace");
+  await eventually("the Pod is new", async () => (await ask("pods", "copy")).some(([, uid]) => uid !== before[0][1]));
+}
+
+async function newPassword(page) {
+  const before = await ask("password", "cache");
+  await accept(await begin(page, "New password"), "Change the password");
+  await eventually("the password is new", async () => (await ask("password", "cache")) !== before);
+  await ready(page, "cache", 2);
+}
+
+async function pause(page) {
+  await accept(await begin(page, "Pause"), "Pause");
+  assert.equal((await ask("spec", "cache")).paused, true);
+  await accept(await begin(page, "Resume"), "Resume");
+  await button(page, "Pause …").waitFor();
+  await ready(page, "cache", 2);
+}
+
 async function backUp(page) {
   assert.ok(await button(page, "Back up now …").isDisabled());
   let dialog = await begin(page, "Set up backups");
@@ -123,9 +144,16 @@ async function activity(page) {
   await follow(page, "Activity");
   await page.getByRole("row", { name: /shop\/copy.*:ada/ }).first().waitFor();
   await inspect(page, "activity");
+  await field(page, "Show").selectOption("deleted");
+  await page.getByRole("row", { name: /shop\/cache deleted/ }).waitFor();
+  await button(page, "Snapshots").click();
+  await page.getByRole("table", { name: "Snapshots" }).getByRole("row", { name: /shop\/cache deleted/ }).waitFor();
+  await button(page, "Instances").click();
+  await see(page.getByRole("table", { name: "Instances" }), "cache-2");
+  await inspect(page, "instances");
 }
 
 await run(async () => {
   const page = await visitAs(url, "ada");
-  for (const step of [create, scale, switchOver, backUp, restore, cluster, findByKeyboard, remove, activity]) await step(page);
+  for (const step of [create, scale, switchOver, newPassword, pause, backUp, restore, replace, cluster, findByKeyboard, remove, activity]) await step(page);
 });

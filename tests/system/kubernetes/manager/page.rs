@@ -10,11 +10,12 @@ use kube::Api;
 use kube::api::{DeleteParams, DynamicObject, Patch, PatchParams};
 use kube::core::{ApiResource, GroupVersionKind};
 use serde_json::{Value, json};
+use tempfile::TempDir;
 
 use crate::k8s::manager::{Manager, editor, person, viewer};
 use crate::k8s::site::{BACKUP_DEFINITION, DEFINITION, NAMESPACE, Site};
 use crate::k8s::{Admin, ControlPlane, manifests};
-use crate::support::{Port, eventually, external, poll};
+use crate::support::{Port, Process, eventually, external, poll};
 
 const API: &str = "vedette.dev/v1alpha1";
 const RBAC: &str = "rbac.authorization.k8s.io";
@@ -31,7 +32,7 @@ struct Stage<'a> {
 }
 
 impl<'a> Stage<'a> {
-    fn new(plane: &'a ControlPlane, site: Option<&'a Site>) -> Self {
+    fn new(plane: &'a ControlPlane, site: Option<&'a Site>, options: &[&str]) -> Self {
         let admin = plane.admin();
         for namespace in [NAMESPACE, "lab", "yard"] {
             admin.namespace(namespace);
@@ -50,14 +51,16 @@ impl<'a> Stage<'a> {
                 "subjects": [{"kind": "ServiceAccount", "name": name, "namespace": home}],
             }));
         }
-        let operator = site.into_iter().flat_map(|_| ["--operator", "127.0.0.1:9355"]);
-        let options: Vec<&str> = ["--prefix", PREFIX].into_iter().chain(operator).collect();
+        let options = [&["--prefix", PREFIX], options].concat();
         Self { plane, site, manager: Manager::start(plane, &options), token: String::new() }
     }
 
     fn browse(&mut self, script: &str, arguments: &[&str]) {
         let mut command = Command::new("node");
-        command.arg(external("browser").join(script)).arg(format!("{}{PREFIX}/", self.manager.url())).args(arguments);
+        command
+            .arg(external("browser").join(script))
+            .arg(format!("{}{PREFIX}/", self.manager.url()))
+            .args(arguments);
         command.stdin(Stdio::piped()).stdout(Stdio::piped());
         let spawned = match self.plane.place() {
             Some(host) => host.run(|| command.spawn()),
@@ -88,13 +91,18 @@ impl<'a> Stage<'a> {
             }
             (["patch", name], _) => {
                 let patch = Patch::Merge(json!({"spec": object}));
-                with_group(admin, name, |api, name| async move { api.patch(&name, &PatchParams::default(), &patch).await });
+                with_group(admin, name, |api, name| async move {
+                    api.patch(&name, &PatchParams::default(), &patch).await
+                });
             }
             (["delete", name], _) => {
-                with_group(admin, name, |api, name| async move { api.delete(&name, &DeleteParams::default()).await.map(drop) });
+                with_group(admin, name, |api, name| async move {
+                    api.delete(&name, &DeleteParams::default()).await.map(drop)
+                });
             }
             (["stall", name, message], _) => report(self.plane, name, Some(message)),
             (["ready", name], Some(site)) => site.wait_until_ready(name),
+            (["pods", name], Some(site)) => return json!(site.pods(name)),
             (["password", name], Some(site)) => return site.password(name).into(),
             (["command", name, command @ ..], Some(site)) => {
                 return site.connect(name, &site.primary(name).unwrap()).call(command).text().into();
@@ -105,7 +113,8 @@ impl<'a> Stage<'a> {
     }
 
     fn sign_in(&mut self, user: &str) -> String {
-        let (home, rules, elsewhere) = if user == "ada" { (NAMESPACE, editor(), "lab") } else { ("lab", viewer(), "yard") };
+        let (home, rules, elsewhere) =
+            if user == "ada" { (NAMESPACE, editor(), "lab") } else { ("lab", viewer(), "yard") };
         self.token = person(self.plane.admin(), home, user, &rules);
         for list in ["groups", "backups"] {
             poll("the API server knows the definitions and the bindings", || {
@@ -139,7 +148,11 @@ where
     F: Future<Output = kube::Result<T>> + Send + 'static,
 {
     let kind = GroupVersionKind::gvk("vedette.dev", "v1alpha1", "RedisGroup");
-    admin.run(|client| request(Api::namespaced_with(client, NAMESPACE, &ApiResource::from_gvk(&kind)), name.to_owned())).unwrap()
+    admin
+        .run(|client| {
+            request(Api::namespaced_with(client, NAMESPACE, &ApiResource::from_gvk(&kind)), name.to_owned())
+        })
+        .unwrap()
 }
 
 /// Writes the status that an operator would: that of a ready group, or of one that is stalled for this reason.
@@ -154,19 +167,28 @@ fn report(plane: &ControlPlane, name: &str, stalled: Option<&str>) {
     ];
     conditions.extend(stalled.map(|message| condition("Stalled", true, message)));
     let instance = |(index, role): (usize, &str)| json!({"name": format!("{name}-{index}"), "role": role, "node": "one", "version": "Valkey 9.0.1"});
-    let instances: Vec<Value> = ["Primary", "Replica", "Replica"].into_iter().enumerate().map(instance).collect();
-    let status = json!({"observedGeneration": 1, "ready": "3/3", "conditions": conditions, "instances": instances});
+    let instances: Vec<Value> =
+        ["Primary", "Replica", "Replica"].into_iter().enumerate().map(instance).collect();
+    let status =
+        json!({"observedGeneration": 1, "ready": "3/3", "conditions": conditions, "instances": instances});
     let patch = Patch::Merge(json!({"status": status}));
-    with_group(plane.admin(), name, |api, name| async move { api.patch_status(&name, &PatchParams::default(), &patch).await });
+    with_group(plane.admin(), name, |api, name| async move {
+        api.patch_status(&name, &PatchParams::default(), &patch).await
+    });
 }
 
 /// With `PICTURE=docs/manager.png` in the environment, the page of a group is saved there for the guide.
 #[test]
 fn a_group_is_created_scaled_backed_up_restored_and_deleted() {
     let site = Site::new(14);
-    let mut stage = Stage::new(&site.plane, Some(&site));
+    let dir = TempDir::with_prefix("vedette-records").unwrap();
+    let database = format!("--database={}", dir.path().join("records.db").display());
+    let mut stage = Stage::new(&site.plane, Some(&site), &["--operator=127.0.0.1:9355", &database]);
     // A new process needn't wait for the back-off of its watch of RedisBackups.
     site.operator.stop_during(|| drop(site.names(API, "RedisBackup")));
+    let mut command = Command::new(env!("CARGO_BIN_EXE_vedette"));
+    command.args(["record", &database]).env("KUBECONFIG", site.plane.kubeconfig());
+    let _recorder = Process::spawn_at(site.plane.place(), "the recorder", command, dir.path());
     let picture = std::env::var_os("PICTURE").map(|path| Path::new(env!("CARGO_MANIFEST_DIR")).join(path));
     stage.browse("manager-life.mjs", picture.as_deref().and_then(Path::to_str).as_slice());
 }
@@ -174,14 +196,20 @@ fn a_group_is_created_scaled_backed_up_restored_and_deleted() {
 #[test]
 fn bad_input_and_missing_rights_give_a_sentence_and_lose_nothing() {
     let plane = ControlPlane::start(None);
-    let mut stage = Stage::new(&plane, None);
+    let mut stage = Stage::new(&plane, None, &[]);
     let port = Port::reserve();
     let mut command = Command::new(env!("CARGO_BIN_EXE_vedette"));
-    command.args(["ui", "--no-browser", "--port", &port.number().to_string()]).env("KUBECONFIG", plane.kubeconfig());
+    command
+        .args(["ui", "--no-browser", "--port", &port.number().to_string()])
+        .env("KUBECONFIG", plane.kubeconfig());
     let local = Manager::spawn(None, command, port);
     let address = poll("it prints its address", || {
         let printed = std::fs::read_to_string(local.dir().join("out.txt")).unwrap();
-        printed.lines().find(|line| line.contains("#key=")).map(|line| line.trim().to_owned()).ok_or(printed.clone())
+        printed
+            .lines()
+            .find(|line| line.contains("#key="))
+            .map(|line| line.trim().to_owned())
+            .ok_or_else(|| printed.clone())
     });
     stage.browse("manager-refusals.mjs", &[&address]);
 }
@@ -191,7 +219,7 @@ fn bad_input_and_missing_rights_give_a_sentence_and_lose_nothing() {
 fn a_thousand_groups_are_measured() {
     const GROUPS: usize = 1000;
     let plane = ControlPlane::start(None);
-    let mut stage = Stage::new(&plane, None);
+    let mut stage = Stage::new(&plane, None, &[]);
     for name in (0..GROUPS).map(|index| format!("group-{index}")) {
         poll("the group is created", || plane.admin().try_apply(group(NAMESPACE, &name, &json!({}))));
         report(&plane, &name, None);
