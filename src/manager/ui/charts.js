@@ -33,7 +33,7 @@ function chart(title, samples, field, format, limit) {
 export default function (usage) {
   const samples = usage.value?.samples ?? [];
   const problem = usage.problem?.message ?? usage.value?.problem;
-  if (!samples.length) return h("p", { class: "muted" }, usage.value || problem ? `Unknown. ${problem ?? "The operator has no sample yet."}` : "Loading …");
+  if (!samples.length) return h("p", { class: "muted" }, problem ?? (usage.value ? "Memory and operations are unknown: the operator has no sample yet." : "Loading …"));
   return [
     h("div", { class: "charts" }, chart("Memory", samples, "memory", memory, samples.at(-1).limit || null),
       chart("Operations a second", samples, "operations", (rate) => number(Math.round(rate)))),

@@ -127,8 +127,8 @@ export default function (main, signal, search) {
     morph(filters, choice(null, "All", rows.length), FILTERS.map(([name, label]) => choice(name, label, rows.filter((row) => markOf(row) === name).length)));
     table.hidden = !items.length;
     table.setAttribute("aria-rowcount", items.length + 1);
-    const problem = usage.problem?.message ?? usage.value?.problem;
-    morph(bottom, rows.length > 0 && (items.length ? !state.problem && note(problem && `Memory and operations are unknown. ${problem}`) : h("p", { class: "empty" }, "No group matches.")));
+    const problem = usage.problem ? `Memory and operations are unknown. ${usage.problem.message}` : usage.value?.problem;
+    morph(bottom, rows.length > 0 && (items.length ? !state.problem && note(problem) : h("p", { class: "empty" }, "No group matches.")));
     namespaces.draw();
     draw();
   }

@@ -117,7 +117,9 @@ async function findByKeyboard(page) {
   await see(page, "Yes, in all 3 groups");
   await page.getByRole("row", { name: /cache.*MiB/ }).waitFor();
   await inspect(page, "groups");
-  for (const key of ["ArrowDown", "ArrowDown", "ArrowUp", "Enter"]) await page.keyboard.press(key);
+  await page.keyboard.type("ac");
+  assert.deepEqual(await page.locator(".row a").allInnerTexts(), ["cache"]);
+  for (const key of ["ArrowDown", "Enter"]) await page.keyboard.press(key);
   await opened(page, "cache");
   await page.keyboard.press("/");
   await page.keyboard.press("Escape");

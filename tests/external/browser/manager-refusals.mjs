@@ -142,7 +142,7 @@ async function reader() {
   await see(page.getByRole("table"), "lab/trial");
   assert.doesNotMatch(await page.innerText("main"), /shop/);
   await page.goto(`${url}#/groups/shop/cache`);
-  await page.locator(".notice").waitFor();
+  await see(page.locator(".notice"), "forbidden");
   assert.equal(await page.getByText("Can clients write?").count(), 0);
   await page.goto(`${url}#/new`);
   await field(page, "Name").fill("mine");
