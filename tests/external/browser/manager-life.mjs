@@ -125,7 +125,10 @@ async function findByKeyboard(page) {
   await page.keyboard.press("Escape");
   await page.getByRole("img", { name: /^Memory in the last hour: at most/ }).waitFor();
   await inspect(page, "group");
-  if (picture) await page.screenshot({ path: picture });
+  if (!picture) return;
+  await see(page, "checks passed");
+  await page.mouse.move(0, 0);
+  await page.screenshot({ path: picture, fullPage: true, clip: { x: 0, y: 0, width: 1280, height: 880 } });
 }
 
 async function remove(page) {

@@ -28,6 +28,12 @@ await run(async () => {
     await page.reload({ waitUntil: "commit" });
     return (await shown(page, all))[0];
   });
+  const headers = { authorization: `Bearer ${await ask("token", "ada")}` };
+  await measure("of that, the list from the API", async () => {
+    const from = Date.now();
+    assert.equal((await (await fetch(`${url}api/v1/groups`, { headers })).json()).groups.length, Number(groups));
+    return Date.now() - from;
+  });
   await measure("from a write of the status until it is shown", async (round) => {
     const [changed, from] = [shown(page, `reason ${round}`), Date.now()];
     await ask("stall", `group-${500 + round}`, `This is reason ${round}.`);
