@@ -33,10 +33,15 @@ pub(super) fn expect_field(site: &Site, key: &str, field: &str, value: Option<&s
 
 /// No kubelet runs it, because its node doesn't exist.
 fn create_pod(site: &Site, name: &str, app: &str) {
+    let limited = json!({"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}});
     site.admin().apply(json!({
         "apiVersion": "v1", "kind": "Pod",
         "metadata": {"name": name, "namespace": NAMESPACE, "labels": {"app": app}},
-        "spec": {"nodeName": "far", "serviceAccountName": "vedette", "containers": [{"name": "shop", "image": "shop"}]},
+        "spec": {
+            "nodeName": "far", "serviceAccountName": "vedette",
+            "securityContext": {"runAsNonRoot": true, "seccompProfile": {"type": "RuntimeDefault"}},
+            "containers": [{"name": "shop", "image": "shop", "securityContext": limited}],
+        },
     }));
 }
 
@@ -115,7 +120,7 @@ fn other_pods_come_and_go(site: &Site, primary: &str) {
 fn an_empty_primary_gets_no_hash_while_an_instance_does_not_follow(site: &Site, primary: &str) {
     let (replica, _) = site.pods("cache").into_iter().find(|(name, _)| name != primary).unwrap();
     let mut client = site.connect("cache", primary);
-    site.kubelet.signal(&replica, rustix::process::Signal::STOP);
+    site.kubelet.pause(&replica);
     client.call(&["CLIENT", "KILL", "TYPE", "replica"]);
     client.call(&["FLUSHALL"]);
     create_pod(site, "shop-2", "shop");

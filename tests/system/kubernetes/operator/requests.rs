@@ -61,7 +61,7 @@ pub(super) fn the_operator_has_samples(site: &Site, limit: Option<u64>) {
         text.split_once("\r\n\r\n").and_then(|(_, body)| serde_json::from_str::<Value>(body).ok()).ok_or(text)
     };
     let newest = poll("the group has a sample", || {
-        let newest = get("/usage")?["groups"][0].take();
+        let newest = get("/usage")?["groups"][0].clone();
         if newest["name"] == "cache" && newest["limit"] == json!(limit) {
             Ok(newest)
         } else {
