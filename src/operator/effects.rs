@@ -331,7 +331,14 @@ pub(crate) fn of_switchover(group: &RedisGroup, pod: &str) -> Vec<Effect> {
     let text = format!(
         "A replica becomes the primary in place of {pod}. Writes wait for a moment, and clients connect again. No acknowledged write is lost."
     );
-    std::iter::once(plain(text)).chain(delay(group)).collect()
+    let continues =
+        group.status.condition("Ready").is_some_and(|ready| ready.reason == "WaitingForSwitchover");
+    let next = if continues {
+        Some(plain(format!("Then the update goes on, and {pod} gets a new Pod.")))
+    } else {
+        delay(group)
+    };
+    std::iter::once(plain(text)).chain(next).collect()
 }
 
 pub(crate) fn of_replacement(group: &RedisGroup, pod: &str, is_primary: bool) -> Vec<Effect> {
