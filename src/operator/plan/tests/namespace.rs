@@ -190,7 +190,7 @@ impl Namespace {
             Step::Evict(pod, _) => self.pods.get_mut(&pod.name).unwrap().is_leaving = true,
             Step::Leave(pod) => self.pods.get_mut(&pod.name).unwrap().leaving = Some("yes"),
             Step::BeginSwitchover(pod) => {
-                self.pods.get_mut(&pod.name).unwrap().leaving = Some(FOR_SWITCHOVER)
+                self.pods.get_mut(&pod.name).unwrap().leaving = Some(FOR_SWITCHOVER);
             }
             Step::EndSwitchover(pod) => self.pods.get_mut(&pod.name).unwrap().leaving = None,
             Step::Delete(id, _) => drop(self.objects.remove(id).unwrap()),
