@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr};
 
-use crate::protocol::cluster::file::{is_complete, with_addresses};
+use crate::protocol::cluster::file::{is_complete, with_addresses, with_shards_of_primaries};
 use crate::protocol::cluster::{Node, Nodes};
 
 /// `data` is a file. New addresses must change nothing else in it, and it must stay readable.
 pub fn nodes(data: &[u8]) {
     assert_eq!(with_addresses(data, &BTreeMap::new()), data);
+    assert_eq!(is_complete(&with_shards_of_primaries(data)), is_complete(data));
     let Ok(before) = Nodes::parse(&String::from_utf8_lossy(data)) else { return };
     let ips = [Some(IpAddr::from([10, 0, 0, 1])), Some(Ipv6Addr::LOCALHOST.into()), None];
     let addresses = before.0.iter().map(|node| node.id.clone()).zip(ips.into_iter().cycle()).collect();

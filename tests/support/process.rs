@@ -95,7 +95,7 @@ impl Drop for Process {
     fn drop(&mut self) {
         self.kill();
         if std::thread::panicking() {
-            for file in ["log.txt", "err.txt"] {
+            for file in ["log.txt", "out.txt", "err.txt"] {
                 let text = fs::read(self.dir.join(file)).unwrap_or_default();
                 let text = String::from_utf8_lossy(&text);
                 let lines: Vec<&str> = text.lines().collect();

@@ -22,7 +22,7 @@ use crate::agent::options::ConnOptions;
 use crate::agent::{block_on, modules};
 use crate::files::{self, LARGEST_CONFIG};
 use crate::protocol::cluster::Nodes;
-use crate::protocol::cluster::file::{is_complete, with_addresses};
+use crate::protocol::cluster::file::{is_complete, with_addresses, with_shards_of_primaries};
 
 /// How long to wait for the names of most nodes.
 const NAMES_TIMEOUT: Duration = Duration::from_secs(10);
@@ -73,9 +73,10 @@ pub(in crate::agent) fn boot(args: &ClusterBootArgs) -> Result<()> {
         if let (Some(peers), Some((old, _))) = (&mut peers, &file) {
             let survey = find_peers(peers, &settings).await?;
             let (path, new) = (settings.nodes_file(), with_addresses(old, &peers.addresses(&survey)));
+            let new = with_shards_of_primaries(&new);
             if new != *old {
                 replace(&path, &new).with_context(|| format!("failed to write '{}'", path.display()))?;
-                log(&format!("updated the addresses in '{}'", path.display()));
+                log(&format!("updated the addresses or shard ids in '{}'", path.display()));
             }
         }
         Ok(version)

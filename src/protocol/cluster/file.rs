@@ -1,7 +1,10 @@
-//! Changes the addresses in `nodes.conf`.
+//! Changes the addresses and the shard ids in `nodes.conf`.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+
+/// Most replicas of replicas that are followed.
+const LONGEST_CHAIN: usize = 16;
 
 /// Whether the file has its last line, which holds the epochs. A server accepts a file that is cut off between two
 /// lines, and then lacks nodes and slots.
@@ -25,6 +28,24 @@ pub(crate) fn with_addresses(file: &[u8], addresses: &BTreeMap<String, Option<Ip
         let flags = if flags.is_empty() { b"noflags".to_vec() } else { flags.join(&b',') };
         let ip = ip.map(|ip| ip.to_string()).unwrap_or_default();
         Some([line.id, b" ", ip.as_bytes(), b":", ports, line.names, b" ", &flags, b" ", line.rest].concat())
+    };
+    lines().flat_map(|line| change(line).unwrap_or_else(|| line.to_vec())).collect()
+}
+
+/// Gives each replica the shard id of its primary. A node learns the role and the shard id of another in separate messages,
+/// and saves the file in between. Valkey 8.0 and others refuse to start with such a file.
+pub(crate) fn with_shards_of_primaries(file: &[u8]) -> Vec<u8> {
+    let lines = || file.split_inclusive(|byte| *byte == b'\n');
+    let nodes: BTreeMap<&[u8], Line<'_>> =
+        lines().filter_map(Line::split).map(|line| (line.id, line)).collect();
+    let change = |text: &[u8]| {
+        let line = nodes.get(Line::split(text)?.id)?;
+        // The primary may be listed as a replica itself.
+        let chain = std::iter::successors(Some(line), |known| nodes.get(known.primary()?));
+        let (old, new) =
+            (line.shard()?, chain.take(LONGEST_CHAIN).find(|known| !known.has(b"slave"))?.shard()?);
+        let start = text.windows(old.len()).position(|part| part == old)?;
+        Some([&text[..start], new, &text[start + old.len()..]].concat())
     };
     lines().flat_map(|line| change(line).unwrap_or_else(|| line.to_vec())).collect()
 }
@@ -55,6 +76,15 @@ impl<'a> Line<'a> {
         self.flags.split(|byte| *byte == b',')
     }
 
+    fn primary(&self) -> Option<&'a [u8]> {
+        self.rest.split(|byte| *byte == b' ').next()
+    }
+
+    /// The field `shard-id=ID`.
+    fn shard(&self) -> Option<&'a [u8]> {
+        self.names.split(|byte| *byte == b',').find(|field| field.starts_with(b"shard-id="))
+    }
+
     fn has(&self, flag: &[u8]) -> bool {
         self.flags().any(|word| word == flag)
     }
@@ -78,6 +108,17 @@ mod tests {
             String::from_utf8(with_addresses(file.as_bytes(), &addresses)).unwrap(),
             "a ::1:7@8,h,tls-port=0 master - 5\nb ::1:7@8 noflags -\nc :0@0 noaddr -\nd :7@8 myself -\n"
         );
+    }
+
+    #[test]
+    fn replicas_get_the_shard_of_their_primary() {
+        let file = |[b, c]: [&str; 2]| {
+            format!(
+                "c :7@8,,shard-id={c},x=y slave b 0\na :7@8,,shard-id=1 master - 0\nb :7@8,,shard-id={b} myself,slave a 0\n\
+                 d :7@8,,shard-id=4 slave gone 0\ne :7@8,,shard-id=5 slave e 0\nf :7@8 slave a 0\nvars currentEpoch 1\n"
+            )
+        };
+        assert_eq!(with_shards_of_primaries(file(["2", "3"]).as_bytes()), file(["1", "1"]).as_bytes());
     }
 
     #[test]

@@ -10,7 +10,7 @@ use std::process::{Command, Stdio};
 use rustix::process::Signal;
 
 use self::pods::{IN_MEMORY, ON_DISK, Pods, ip};
-use crate::support::node::{REDIS, newest_redis, newest_valkey, redis_8_8, server_of_this_test};
+use crate::support::node::{REDIS, VALKEY, newest_redis, newest_valkey, redis_8_8, server_of_this_test};
 use crate::support::{Certs, Client, Process, eventually, poll};
 
 fn restart_all(pods: &mut Pods, hosts: [usize; 6], publish: impl FnOnce(&Pods)) {
@@ -249,4 +249,19 @@ fn a_leaving_primary_waits_for_a_replica_that_synchronizes() {
     });
     assert!(output.contains("sent CLUSTER FAILOVER"), "{output}");
     assert_eq!(pods.missing_keys(), 0);
+}
+
+#[test]
+fn a_node_starts_that_has_saved_a_replica_with_its_former_shard() {
+    let mut pods = Pods::new(VALKEY, 1, ON_DISK, None);
+    let [own, replica, shard, former] = ["a", "b", "c", "d"].map(|letter| letter.repeat(40));
+    let file = format!(
+        "{own} :0@0,,shard-id={shard} myself,master - 0 0 1 connected\n\
+         {replica} :0@0,,shard-id={former} slave,noaddr {own} 0 0 1 connected\nvars currentEpoch 1 lastVoteEpoch 0\n"
+    );
+    fs::create_dir_all(pods.data(0)).unwrap();
+    fs::write(pods.data(0).join("nodes.conf"), file).unwrap();
+    pods.start(0);
+    pods.wait_for_server(0);
+    assert_eq!(pods.ask(0, &["CLUSTER", "MYID"]), own);
 }
