@@ -139,6 +139,22 @@ fn serve_probe(address: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
+fn reason(error: &watcher::Error) -> String {
+    use watcher::Error::{InitialListFailed, NoResourceVersion, WatchError, WatchFailed, WatchStartFailed};
+    let status = match error {
+        InitialListFailed(error) | WatchStartFailed(error) | WatchFailed(error) => {
+            let kube::Error::Api(status) = error else { return cluster::cause(error) };
+            status
+        }
+        WatchError(status) => status,
+        NoResourceVersion => return error.to_string(),
+    };
+    match status.code {
+        404 => "their definition isn't installed".to_owned(),
+        code => format!("the API server answers with status {code}: {}", status.message),
+    }
+}
+
 impl Recorder {
     fn warn(&self, text: &str) {
         self.log.line(Level::Warning, None, text);
@@ -194,10 +210,8 @@ impl Recorder {
                 match event {
                     Ok(event) => note(&mut self.world.borrow_mut(), event, now()),
                     Err(error) => {
-                        let problem = hide::sentence(&format!(
-                            "The recorder can't watch the {}: {error}",
-                            kind.plural()
-                        ));
+                        let (kinds, why) = (kind.plural(), reason(&error));
+                        let problem = hide::sentence(&format!("The recorder can't watch the {kinds}: {why}"));
                         if self.world.borrow_mut().on_error(kind, &problem) {
                             self.warn(&problem);
                         }

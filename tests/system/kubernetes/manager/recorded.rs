@@ -44,6 +44,18 @@ impl<'c> Team<'c> {
                 admin.dry_run(team.object(kind, "first", spec.clone())).map(drop)
             });
         }
+        // The API server refuses a watch until its cache is filled. A recorder would list again, and mark changes as late.
+        for plural in ["redisgroups", "redisbackups"] {
+            let path = format!(
+                "/apis/vedette.dev/v1alpha1/namespaces/{}/{plural}?watch=1&timeoutSeconds=1",
+                team.namespace()
+            );
+            poll("a watch works", || {
+                let request = http::Request::get(&path).body(Vec::new()).unwrap();
+                let events = admin.run(|client| async move { client.request_text(request).await });
+                if matches!(events.as_deref(), Ok("")) { Ok(()) } else { Err(events) }
+            });
+        }
         team
     }
 

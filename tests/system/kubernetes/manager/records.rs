@@ -325,8 +325,8 @@ fn two_recorders_write_nothing_twice(scene: &Scene<'_>) {
         .unwrap();
     assert!(diffs.len() <= 20 && diffs.pop().unwrap().contains("+  maxclients: 1020"), "{diffs:?}");
     scene.expect(
-        "SELECT group_name FROM vedette_action WHERE kind = 'deleted' ORDER BY group_name",
-        &["cache", "old"],
+        "SELECT group_name, actor FROM vedette_action WHERE kind = 'deleted' ORDER BY group_name",
+        &[&format!("cache|{}", scene.user()), "old|-"],
     );
 }
 
