@@ -3,5 +3,6 @@
 mod api;
 mod chart;
 mod laptop;
+mod page;
 mod recorded;
 mod records;
