@@ -47,7 +47,7 @@ impl<'c> Team<'c> {
         // The API server refuses a watch until its cache is filled. A recorder would list again, and mark changes as late.
         for plural in ["redisgroups", "redisbackups"] {
             let path = format!(
-                "/apis/vedette.dev/v1alpha1/namespaces/{}/{plural}?watch=1&timeoutSeconds=1",
+                "/apis/vedette.dev/v1alpha1/namespaces/{}/{plural}?watch=1&resourceVersion=0&timeoutSeconds=1",
                 team.namespace()
             );
             poll("a watch works", || {
