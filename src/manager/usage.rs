@@ -1,17 +1,19 @@
-//! The memory and the operations of the groups, which the active operator measures and keeps for an hour.
+//! What the manager asks the operator: whether one is active, and the memory and the operations that it has measured.
 
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use axum::http::{Method, StatusCode};
 use futures_util::future::join_all;
 use hyper_util::client::legacy::Client as HttpClient;
 use hyper_util::rt::TokioExecutor;
+use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::Pod;
 use kube::Client;
 use kube::api::ApiResource;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tower::ServiceExt as _;
 use utoipa::ToSchema;
 
@@ -23,6 +25,11 @@ const PORT: u16 = 9355;
 /// Most Pods of operators that are asked.
 const MOST_PODS: usize = 32;
 const LIMIT: Duration = Duration::from_secs(4);
+/// How long the page waits for the knowledge that no operator is active, and for how long that is kept.
+const ABSENCE_LIMIT: Duration = Duration::from_secs(1);
+const ABSENCE_KEPT_FOR: Duration = Duration::from_secs(5);
+/// A Lease that is older has no active holder, even if the clocks differ a little. In milliseconds.
+const OLDEST_LEASE: i64 = 90_000;
 const LONGEST_ANSWER: usize = 16 << 20;
 
 /// One measurement, summed over the primaries of a group
@@ -52,6 +59,8 @@ pub(super) struct Operators {
     /// Without it, they are reached through the API server.
     address: Option<(String, u16)>,
     direct: Client,
+    /// The last certain result of [`Self::are_absent`].
+    absence: Mutex<Option<(Instant, bool)>>,
 }
 
 impl Operators {
@@ -59,7 +68,38 @@ impl Operators {
         let http = HttpClient::builder(TokioExecutor::new()).build(dns::http_connector());
         let http = http
             .map_response(|response| response.map(|body| http_body_util::Limited::new(body, LONGEST_ANSWER)));
-        Self { address, direct: Client::new(http, "") }
+        Self { address, direct: Client::new(http, ""), absence: Mutex::default() }
+    }
+
+    /// Whether it is certain that no operator is active. Then no status follows its group.
+    pub(super) async fn are_absent(&self, caller: &Client) -> bool {
+        let kept = || self.absence.lock().unwrap_or_else(PoisonError::into_inner);
+        let last = *kept();
+        if let Some((_, are_absent)) = last.filter(|(at, _)| at.elapsed() < ABSENCE_KEPT_FOR) {
+            return are_absent;
+        }
+        let found = async {
+            match &self.address {
+                Some(address) => Some(!self.answers_at(address).await),
+                None => have_left_their_leases(caller).await,
+            }
+        };
+        match timeout(ABSENCE_LIMIT, found).await {
+            Ok(Some(are_absent)) => kept().insert((Instant::now(), are_absent)).1,
+            Ok(None) => false,
+            Err(_) => last.is_some_and(|(_, are_absent)| are_absent),
+        }
+    }
+
+    /// An operator on standby answers with status 503. The active one knows no group of this name.
+    async fn answers_at(&self, (host, port): &(String, u16)) -> bool {
+        let one = async |address: &std::net::SocketAddr| {
+            let request = cluster::request(Method::GET, &format!("http://{address}/usage/-/-"), None).ok()?;
+            self.direct.request_text(request).await.err()
+        };
+        let addresses = dns::lookup(host, *port).await.unwrap_or_default();
+        let mut errors = join_all(addresses.iter().take(MOST_PODS).map(one)).await.into_iter().flatten();
+        errors.any(|error| matches!(error, kube::Error::Api(status) if status.code == StatusCode::NOT_FOUND))
     }
 
     /// Of all groups, whoever asks. `namespace` is a further place in which an operator may run.
@@ -108,8 +148,7 @@ impl Operators {
             Some((host, port)) => {
                 let found =
                     timeout(LIMIT, dns::lookup(host, *port)).await.unwrap_or_else(|late| Err(late.into()));
-                let found =
-                    found.map_err(|error| unknown(&format!("no operator is ready at '{host}': {error}")))?;
+                let found = found.map_err(|_| unknown(&format!("no operator is ready at '{host}'")))?;
                 (&self.direct, found.iter().map(|address| format!("http://{address}")).collect())
             }
             None => (caller, proxies(caller, namespace).await.map_err(|why| unknown(&why))?),
@@ -119,7 +158,7 @@ impl Operators {
             async move { timeout(LIMIT, client.request::<T>(request.ok()?)).await.ok() }
         };
         let (mut answers, mut is_active) = (Vec::new(), false);
-        let mut why = "no active operator answers, so the states may be old, too";
+        let mut why = "no active operator answers";
         for reply in join_all(places.iter().take(MOST_PODS).map(one)).await.into_iter().flatten() {
             match reply {
                 Ok(answer) => answers.push(answer),
@@ -137,6 +176,19 @@ impl Operators {
         }
         if is_active || !answers.is_empty() { Ok(answers) } else { Err(unknown(why)) }
     }
+}
+
+/// `None` if the caller may not list the Leases of the operators, or if there are none.
+async fn have_left_their_leases(caller: &Client) -> Option<bool> {
+    let path = cluster::path(&ApiResource::erase::<Lease>(&()), None);
+    let (leases, _) = cluster::list(caller, &path, &[("labelSelector", OPERATORS)]).await.ok()?;
+    let is_held = |lease: &serde_json::Value| {
+        let renewed =
+            lease["spec"]["renewTime"].as_str().and_then(|time| time.parse::<jiff::Timestamp>().ok());
+        lease["spec"]["holderIdentity"].as_str().is_some_and(|holder| !holder.is_empty())
+            && renewed.is_some_and(|renewed| super::now() - renewed.as_millisecond() < OLDEST_LEASE)
+    };
+    (!leases.is_empty()).then(|| !leases.iter().any(is_held))
 }
 
 /// The paths at which the API server passes requests on to the operators' Pods.

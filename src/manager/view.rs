@@ -21,6 +21,8 @@ pub(super) struct Group {
     pub(super) typed: RedisGroup,
     /// Why its spec or its status can't be read. `typed` then has defaults.
     pub(super) unreadable: Option<String>,
+    /// No operator is active, so the status may be old.
+    is_unattended: bool,
 }
 
 /// A group in a list
@@ -133,7 +135,16 @@ impl Group {
         let (spec, status) = (part::<GroupSpec>(&object, "spec"), part::<GroupStatus>(&object, "status"));
         let unreadable = spec.as_ref().err().or(status.as_ref().err()).cloned();
         let (spec, status) = (spec.unwrap_or_default(), status.unwrap_or_default());
-        Self { object, typed: RedisGroup { metadata, spec, status, ..RedisGroup::default() }, unreadable }
+        Self {
+            object,
+            typed: RedisGroup { metadata, spec, status, ..RedisGroup::default() },
+            unreadable,
+            is_unattended: false,
+        }
+    }
+
+    pub(super) fn unattended(self, is_unattended: bool) -> Self {
+        Self { is_unattended, ..self }
     }
 
     pub(super) fn generation(&self) -> i64 {
@@ -162,7 +173,7 @@ impl Group {
             state,
             reason,
             is_available: self.is_available(),
-            ready: status.ready.clone(),
+            ready: if self.is_unattended { String::new() } else { status.ready.clone() },
             replicas: spec.replicas,
             shards: spec.shards,
             primary: status.primary.clone(),

@@ -40,14 +40,17 @@ pub(super) struct Groups {
     groups: Vec<Row>,
     /// The only namespaces that are shown. Null if all are.
     namespaces: Option<Vec<String>>,
+    /// Whether it is known that no operator is active. All states are then unknown.
+    is_unattended: bool,
 }
 
 impl Groups {
-    pub(super) fn new(objects: Vec<Value>, scope: &Scope, wanted: &Wanted) -> Self {
-        let mut groups: Vec<Row> = objects.into_iter().map(|object| Group::new(object).row()).collect();
+    pub(super) fn new(objects: Vec<Value>, scope: &Scope, wanted: &Wanted, is_unattended: bool) -> Self {
+        let mut groups: Vec<Row> =
+            objects.into_iter().map(|object| Group::new(object).unattended(is_unattended).row()).collect();
         groups.retain(|row| wanted.has_group(&row.name));
         groups.sort_by(|one, other| (&one.namespace, &one.name).cmp(&(&other.namespace, &other.name)));
-        Self { now: now(), groups, namespaces: scope.namespaces().map(<[String]>::to_vec) }
+        Self { now: now(), groups, namespaces: scope.namespaces().map(<[String]>::to_vec), is_unattended }
     }
 }
 
@@ -55,7 +58,10 @@ impl Groups {
 #[utoipa::path(get, path = "/api/v1/groups", params(Wanted), responses((status = 200, description = "The groups", body = Groups), Problem))]
 async fn groups(Extract(state): Extract<State>, caller: Caller, wanted: Wanted) -> Result<Response, Problem> {
     let scope = caller.scope(&state, &wanted).await?;
-    Ok(json(&Groups::new(caller.list(&scope, &cluster::groups()).await?, &scope, &wanted)))
+    let kind = cluster::groups();
+    let (objects, is_unattended) =
+        tokio::join!(caller.list(&scope, &kind), state.operators.are_absent(&caller.client));
+    Ok(json(&Groups::new(objects?, &scope, &wanted, is_unattended)))
 }
 
 /// One group
@@ -65,8 +71,14 @@ async fn groups(Extract(state): Extract<State>, caller: Caller, wanted: Wanted) 
     params(Named),
     responses((status = 200, description = "The group", body = Details), Problem)
 )]
-async fn group(caller: Caller, Named { namespace, name }: Named) -> Result<Response, Problem> {
-    Ok(json(&caller.group(&namespace, &name).await?.details(now())))
+async fn group(
+    Extract(state): Extract<State>,
+    caller: Caller,
+    Named { namespace, name }: Named,
+) -> Result<Response, Problem> {
+    let (group, is_unattended) =
+        tokio::join!(caller.group(&namespace, &name), state.operators.are_absent(&caller.client));
+    Ok(json(&group?.unattended(is_unattended).details(now())))
 }
 
 /// What the daemons know about a group

@@ -65,14 +65,19 @@ pub(super) async fn events(
     let scope = caller.scope(&state, &wanted).await?;
     let paths = scope.paths(&cluster::groups());
     let (mut objects, mut parts) = (Vec::new(), Vec::new());
-    for (path, list) in paths.iter().zip(caller.lists(paths.clone()).await) {
+    let (lists, is_unattended) =
+        tokio::join!(caller.lists(paths.clone()), state.operators.are_absent(&caller.client));
+    for (path, list) in paths.iter().zip(lists) {
         let (listed, version) = list?;
         objects.extend(listed);
-        parts.push(watch(caller.client.clone(), path, &version, wanted.group.clone()));
+        parts.push(watch(caller.client.clone(), path, &version, wanted.group.clone(), is_unattended));
     }
-    let first = event("list", &Groups::new(objects, &scope, &wanted));
+    let first = event("list", &Groups::new(objects, &scope, &wanted, is_unattended));
     let end = Instant::now() + LIFETIME;
-    parts.extend([pings(caller.client), stream::once(sleep_until(end)).map(|()| Item::End).boxed()]);
+    parts.extend([
+        pings(Arc::clone(&state), caller.client, is_unattended),
+        stream::once(sleep_until(end)).map(|()| Item::End).boxed(),
+    ]);
     let items = stream::once(future::ready(first)).chain(stream::select_all(parts));
     let bytes = items.scan(permit, |_, item| {
         future::ready(match item {
@@ -89,7 +94,13 @@ pub(super) async fn events(
     Ok((headers, Body::from_stream(bytes)).into_response())
 }
 
-fn watch(client: Client, path: &str, version: &str, only: Option<String>) -> BoxStream<'static, Item> {
+fn watch(
+    client: Client,
+    path: &str,
+    version: &str,
+    only: Option<String>,
+    is_unattended: bool,
+) -> BoxStream<'static, Item> {
     let path = format!("{path}?watch=true&resourceVersion={version}");
     let opened = async move {
         let request = cluster::request(Method::GET, &path, None)?;
@@ -106,7 +117,7 @@ fn watch(client: Client, path: &str, version: &str, only: Option<String>) -> Box
             Ok(WatchEvent::Error(status)) => return failure(&cluster::of_status(&status)),
             Err(problem) => return failure(&problem),
         };
-        let row = Group::new(object).row();
+        let row = Group::new(object).unattended(is_unattended).row();
         match name {
             _ if only.as_ref().is_some_and(|only| *only != row.name) => Vec::new(),
             "group" => vec![event(name, &row)],
@@ -122,13 +133,15 @@ fn watch(client: Client, path: &str, version: &str, only: Option<String>) -> Box
 }
 
 /// A watch is also silent if the API server hangs. So each ping follows an answer, which checks the token, too.
-fn pings(client: Client) -> BoxStream<'static, Item> {
+fn pings(state: State, client: Client, is_unattended: bool) -> BoxStream<'static, Item> {
     let ping = move |()| {
-        let client = client.clone();
+        let (state, client) = (Arc::clone(&state), client.clone());
         async move {
             sleep(PING_INTERVAL).await;
             match cluster::ask(client.apiserver_version()).await {
                 Err(problem) if !problem.is("forbidden") => failure(&problem),
+                // The next stream begins with a list, in which all rows have changed.
+                _ if state.operators.are_absent(&client).await != is_unattended => vec![Item::End],
                 Ok(_) | Err(_) => vec![event("ping", &json!({"now": now()}))],
             }
         }

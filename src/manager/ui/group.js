@@ -12,7 +12,7 @@ import { plainTopology, slotMap } from "./layout.js";
 import { morph } from "./morph.js";
 import { ago, block, button, copy, count, denied, facts, known, line, note, reasons, section, table } from "./parts.js";
 import { trouble } from "./signin.js";
-import { keyOf, poll, successive, watch } from "./store.js";
+import { keyOf, poll, state, successive, watch } from "./store.js";
 
 const SEVERITY = { plain: 0, acting: 1, warning: 2, failure: 3 };
 
@@ -27,7 +27,9 @@ function threeAnswers(group, fleet) {
   if (!fleet || ["Creating", "Stopped"].includes(group.row.state)) return answers(QUESTIONS, own);
   return answers(QUESTIONS, [fleet.can_write, fleet.doing, fleet.advice].map((theirs, index) => {
     const lead = SEVERITY[theirs.tone] - SEVERITY[own[index].tone];
-    if (lead < 0 || (lead === 0 && group.row.state !== "Ready")) return own[index];
+    // Only the fleet knows whether clients can write while no operator is active.
+    const isOwn = state.isUnattended && index === 0 ? false : lead < 0 || (lead === 0 && group.row.state !== "Ready");
+    if (isOwn) return own[index];
     return { tone: theirs.tone, title: withPods(fleet, theirs.title), detail: withPods(fleet, theirs.detail) };
   }));
 }
@@ -123,7 +125,7 @@ export default function (main, signal, id) {
       threeAnswers(group, details),
       h("div", { class: "split", "data-key": "split" },
         h("div", {}, row.state === "Creating" ? progress(group) : picture,
-          group.instances.length > 0 && section("Instances", row.ready && `${row.ready} ready`, instances(group, whyNoRequest)),
+          group.instances.length > 0 && section("Instances", state.isUnattended ? "as the last operator has left them" : row.ready && `${row.ready} ready`, instances(group, whyNoRequest)),
           section("Last hour", row.shards !== null && "sums of the primaries", charts(usage)),
           section("More", h("a", { class: "inline", href: activity }, "activity of this group"), conditions(group),
             h("details", { "data-key": "yaml" }, h("summary", {}, "YAML"), block(group.yaml, "YAML"), copy("Copy the YAML", group.yaml)))),

@@ -33,8 +33,9 @@ function summary(rows) {
   return answers(QUESTIONS, [
     writes,
     busy.length ? answer("acting", `Changing ${count(busy.length, "group")}`, `${names(busy)}.`)
-      : answer("plain", "Watching", `${number(rows.filter((row) => row.state === "Ready").length)} of ${count(rows.length, "group")} ready.`),
-    troubled.length ? answer("warning", `Look at ${troubled[0].name}`, troubled[0].reason || `${troubled[0].state}.`) : answer("plain", "Nothing", "No group needs you."),
+      : state.isUnattended ? answer("warning", "Only failovers", "No operator is active.") : answer("plain", "Watching", `${number(rows.filter((row) => row.state === "Ready").length)} of ${count(rows.length, "group")} ready.`),
+    state.isUnattended ? answer("warning", "Start the operator", "Look at the Deployment vedette-operator and its Pods.")
+      : troubled.length ? answer("warning", `Look at ${troubled[0].name}`, troubled[0].reason || `${troubled[0].state}.`) : answer("plain", "Nothing", "No group needs you."),
   ]);
 }
 

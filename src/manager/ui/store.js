@@ -9,6 +9,8 @@ export const state = {
   rows: null,
   /** The only namespaces that are shown. Null if all are. */
   namespaces: null,
+  /** Whether it is known that no operator is active. */
+  isUnattended: false,
   /** Why the rows aren't live, or null. */
   problem: null,
   /** The time of the last event. */
@@ -51,6 +53,7 @@ function take(name, data) {
     const before = state.rows?.keys() ?? [];
     state.rows = new Map(data.groups.map((row) => [keyOf(row), row]));
     state.namespaces = data.namespaces;
+    state.isUnattended = data.is_unattended;
     notify([...before, ...state.rows.keys()]);
   } else if (name === "group") {
     state.rows.set(keyOf(data), data);

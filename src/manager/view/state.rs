@@ -11,6 +11,8 @@ use crate::types::explanation::Tone;
 /// The conditions that are only present, or only false, if a person should look.
 const WARNINGS: [&str; 6] =
     ["DataKept", "RequestAccepted", "BackedUp", "Spread", "PasswordClean", "PodsPublished"];
+const QUESTIONS: [&str; 3] = ["Can clients write?", "What is vedette doing?", "What should you do?"];
+const NO_OPERATOR: &str = "No operator is active, so the status may be old, and changes wait.";
 const NO_STATUS: &str = "The operator has not reported on this yet. If that lasts, check that it runs.";
 /// How long after its creation the operator may first report on a group, in milliseconds.
 const FIRST_LOOK: i64 = 5000;
@@ -44,7 +46,9 @@ impl Group {
     }
 
     pub(super) fn is_available(&self) -> Option<bool> {
-        self.condition("Available").filter(|one| one.status != "Unknown").map(|one| one.status == "True")
+        self.condition("Available")
+            .filter(|one| one.status != "Unknown" && !self.is_unattended)
+            .map(|one| one.status == "True")
     }
 
     fn warning(&self) -> Option<&Condition> {
@@ -55,6 +59,9 @@ impl Group {
         let RedisGroup { metadata, spec, status, .. } = &self.typed;
         if metadata.deletion_timestamp.is_some() {
             return (GroupState::Deleting, Tone::Warning, "It waits for its finalizers.".to_owned());
+        }
+        if self.is_unattended {
+            return (GroupState::Unknown, Tone::Warning, NO_OPERATOR.to_owned());
         }
         if let Some(why) = &self.unreadable {
             return (GroupState::Unknown, Tone::Warning, why.clone());
@@ -96,6 +103,20 @@ impl Group {
 
     pub(super) fn answers(&self) -> Vec<Answer> {
         let (state, tone, reason) = self.state();
+        if self.is_unattended {
+            let answer = |question, headline, detail: &str| Answer {
+                question,
+                headline,
+                detail: detail.to_owned(),
+                tone,
+            };
+            let [can_write, doing, advice] = QUESTIONS;
+            return vec![
+                answer(can_write, "Unknown", NO_OPERATOR),
+                answer(doing, "Only failovers", "They need no operator."),
+                answer(advice, "Start the operator", "Look at the Deployment vedette-operator and its Pods."),
+            ];
+        }
         let of = |kind: &str| {
             self.condition(kind).map_or_else(|| NO_STATUS.to_owned(), |one| sentence(&one.message))
         };
@@ -150,23 +171,13 @@ impl Group {
         };
         vec![
             Answer {
-                question: "Can clients write?",
+                question: QUESTIONS[0],
                 headline: can_write,
                 detail: of("Available"),
                 tone: can_write_tone,
             },
-            Answer {
-                question: "What is vedette doing?",
-                headline: doing,
-                detail: doing_detail,
-                tone: doing_tone,
-            },
-            Answer {
-                question: "What should you do?",
-                headline: advice,
-                detail: advice_detail,
-                tone: advice_tone,
-            },
+            Answer { question: QUESTIONS[1], headline: doing, detail: doing_detail, tone: doing_tone },
+            Answer { question: QUESTIONS[2], headline: advice, detail: advice_detail, tone: advice_tone },
         ]
     }
 }

@@ -124,6 +124,13 @@ fn the_plugin_serves_its_user_alone_and_the_operator_does_what_it_asks() {
         fleet["details"]["group"] == "cache" && usage["samples"][0]["memory"].as_u64() > Some(0)
     });
     the_requests_are_carried_out(&site, &manager, key);
+
+    let state = || ok(manager.get(key, "groups"))["groups"][0]["state"].take();
+    site.operator.stop_during(|| {
+        eventually("the old status no longer counts", || state() == "Unknown");
+        assert_eq!(ok(manager.get(key, GROUP))["answers"][2]["headline"], "Start the operator");
+    });
+    eventually("the next operator is found", || state() == "Ready");
 }
 
 fn the_requests_are_carried_out(site: &Site, manager: &Manager, key: &str) {
