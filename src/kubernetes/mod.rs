@@ -25,7 +25,7 @@ pub use self::error::{Call, Error, Failure, SetupError, Verb};
 pub use self::events::Events;
 pub use self::leases::Leases;
 pub use self::objects::{ApiScope, Kind, Listed, Objects};
-pub(crate) use self::people::{Choice, Login, as_bearer, without_identity};
+pub(crate) use self::people::{Choice, Login, as_bearer, plugin_failure, without_identity};
 pub use self::services::{ServiceChange, Services};
 pub use self::slices::Slices;
 pub use self::source::Source;

@@ -10,16 +10,19 @@ use ::http::header::{AUTHORIZATION, HeaderValue};
 use ::http::{Request, Uri};
 use hyper_util::client::legacy::connect::proxy::{SocksV5, Tunnel};
 use hyper_util::client::proxy::matcher::Matcher;
-use kube::client::{Body, ConfigExt as _};
+use kube::client::{AuthError, Body, ConfigExt as _};
 use kube::config::{AuthInfo, KubeConfigOptions, Kubeconfig, KubeconfigError};
 use kube::{Client, Config};
 
 use super::{SetupError, Source, http, source};
+use crate::types::text::cut;
 
 const CONNECT_LIMIT: Duration = Duration::from_secs(10);
 /// Idle time before the first TCP keepalive probe, and time between two probes.
 const KEEPALIVE: Duration = Duration::from_secs(5);
 const KEEPALIVE_RETRIES: u32 = 3;
+/// Most bytes that are shown of what a plugin has printed.
+const LONGEST_COMPLAINT: usize = 500;
 
 /// What the options of kubectl select.
 #[derive(Clone, Debug, Default)]
@@ -84,7 +87,11 @@ async fn configuration(choice: &Choice) -> Result<(Config, String), SetupError> 
     let mut merged = Kubeconfig::default();
     // kubectl ignores the missing files of a list.
     for path in paths.iter().filter(|path| paths.len() == 1 || path.exists()) {
-        let read = Kubeconfig::read_from(path).and_then(|next| merged.merge(next));
+        let read = Kubeconfig::read_from(path).and_then(|mut next| {
+            // kubectl writes an empty name into a file without one, and then takes that of the next file.
+            next.current_context.take_if(|name| name.is_empty());
+            merged.merge(next)
+        });
         merged = read.map_err(|error| wrong(std::slice::from_ref(path), error))?;
     }
     let context = choice.context.clone().or_else(|| merged.current_context.clone());
@@ -155,5 +162,20 @@ fn client(config: &Config) -> Result<Client, SetupError> {
             Err(kube::Error::Service("proxy-url or HTTPS_PROXY must begin with http:// or socks5://".into()))
         }
     };
-    Ok(built.map_err(Box::new)?)
+    let plain =
+        |error: kube::Error| plugin_failure(&error).map_or(error, |text| kube::Error::Service(text.into()));
+    Ok(built.map_err(|error| Box::new(plain(error)))?)
+}
+
+/// What a plugin for credentials has said, if it is the cause of this error. kube's own text has the plugin's
+/// environment and output, and with them perhaps a secret.
+pub(crate) fn plugin_failure(error: &kube::Error) -> Option<String> {
+    let mut causes = std::iter::successors(Some(error as &dyn std::error::Error), |cause| cause.source());
+    let said = match causes.find_map(|cause| cause.downcast_ref::<AuthError>())? {
+        AuthError::AuthExecRun { out, .. } => String::from_utf8_lossy(&out.stderr).trim().to_owned(),
+        AuthError::AuthExecStart(error) => format!("it can't be started: {error}"),
+        _ => String::new(),
+    };
+    let said = if said.is_empty() { "'kubectl get rdg' shows why" } else { cut(&said, LONGEST_COMPLAINT) };
+    Some(format!("the login of the kubeconfig has failed: {said}"))
 }

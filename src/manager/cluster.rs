@@ -167,9 +167,8 @@ pub(super) fn problem(error: &kube::Error) -> Problem {
     if let kube::Error::Api(status) = error {
         return of_status(status);
     }
-    // The text of a plugin's error has its environment, and with it perhaps a secret.
-    if matches!(error, kube::Error::Auth(_)) {
-        return unavailable("The kubeconfig gives no credentials. Try 'kubectl get rdg' for the reason.");
+    if let Some(why) = crate::kubernetes::plugin_failure(error) {
+        return unavailable(&sentence(&format!("Log in again, as for kubectl, because {why}")));
     }
     unavailable(&format!("The API server can't be reached: {}", sentence(&cause(error))))
 }

@@ -44,8 +44,17 @@ fn tunnel(host: &Host, target: String) -> u16 {
     port
 }
 
-fn write_login(dir: &Path, context: &str, token: &str) {
-    let login = json!({"current-context": context, "users": [{"name": "ada", "user": {"token": token}}]});
+/// The user's plugin prints the file `credential`. Each token seems to expire at once, so it runs for each request.
+fn write_login(dir: &Path, context: &str, token: Option<&str>) {
+    let version = "client.authentication.k8s.io/v1";
+    let script =
+        format!("grep token {}/credential || {{ echo 'Run corp login' >&2; false; }}", dir.display());
+    let plugin = json!({"apiVersion": version, "command": "sh", "args": ["-c", script], "interactiveMode": "Never", "env": [{"name": "KEY", "value": "s3cret"}]});
+    let login = json!({"current-context": context, "users": [{"name": "ada", "user": {"exec": plugin}}]});
+    let status = json!({"token": token, "expirationTimestamp": "2020-01-01T00:00:00Z"});
+    let credential =
+        token.map(|_| json!({"apiVersion": version, "kind": "ExecCredential", "status": status}));
+    fs::write(dir.join("credential"), json!(credential).to_string()).unwrap();
     fs::write(dir.join("login"), login.to_string()).unwrap();
 }
 
@@ -59,9 +68,9 @@ fn start(site: &Site, dir: &Path) -> Manager {
     });
     let context =
         json!({"name": "work", "context": {"cluster": "work", "user": "ada", "namespace": NAMESPACE}});
-    let clusters = json!({"clusters": [{"name": "work", "cluster": cluster}], "contexts": [context]});
+    let clusters = json!({"current-context": "", "clusters": [{"name": "work", "cluster": cluster}], "contexts": [context]});
     fs::write(dir.join("clusters"), clusters.to_string()).unwrap();
-    write_login(dir, "work", "expired");
+    write_login(dir, "work", Some("expired"));
     symlink(env!("CARGO_BIN_EXE_vedette"), dir.join("kubectl-vedette")).unwrap();
     let browser = dir.join("browser");
     fs::write(&browser, "#!/bin/sh\ncd \"$(dirname \"$0\")\" && echo \"$@\" > new && mv new opened\n")
@@ -74,7 +83,7 @@ fn start(site: &Site, dir: &Path) -> Manager {
     command.arg(format!("--operator={}:9355", host.address()));
     command.env(
         "KUBECONFIG",
-        ["login", "missing", "clusters"].map(|name| dir.join(name).display().to_string()).join(":"),
+        ["clusters", "missing", "login"].map(|name| dir.join(name).display().to_string()).join(":"),
     );
     command.env("PATH", format!("{}:{}", dir.display(), std::env::var("PATH").unwrap()));
     command.env("BROWSER", browser).env("TMPDIR", dir);
@@ -108,7 +117,13 @@ fn the_plugin_serves_its_user_alone_and_the_operator_does_what_it_asks() {
     assert!(site.client().run(|| TcpStream::connect((site.plane.place().unwrap().address(), port))).is_err());
 
     refused(manager.get(key, "session"), 503, "log in again");
-    write_login(dir.path(), "another", &token);
+    write_login(dir.path(), "work", None);
+    let (_, problem) = manager.get(key, "session");
+    assert!(
+        problem["detail"].as_str().unwrap().ends_with("the kubeconfig has failed: Run corp login."),
+        "{problem}"
+    );
+    write_login(dir.path(), "another", Some(&token));
     let session = poll("the new login is read", || {
         Some(manager.get(key, "session")).filter(|(status, _)| *status == 200).ok_or(())
     })
