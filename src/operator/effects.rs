@@ -69,12 +69,19 @@ pub(crate) fn of_creation(spec: &GroupSpec) -> Vec<Effect> {
         ),
         None => format!("A group with {instances} is created."),
     })];
+    let is_filled = spec.source.as_ref().is_some_and(|source| source.stateful_set.name.is_empty());
     all.extend(spec.storage.as_ref().map(|storage| {
+        let then = if is_filled { "it waits until you delete them" } else { "their data are used" };
         plain(format!(
-            "Each instance gets a volume of {}. If an earlier group with this name has left volumes, their data are used.",
+            "Each instance gets a volume of {}. If an earlier group with this name has left volumes, {then}.",
             storage.size.0
         ))
     }));
+    if is_filled && spec.replicas == 1 && saves(spec) {
+        all.push(warning(
+            "Each instance restarts once after it has loaded the data. Wait until the group is ready.",
+        ));
+    }
     all.extend(weakness(spec));
     if let Some(source) = &spec.source {
         all.extend(source.backup.as_ref().map(|name| {

@@ -99,6 +99,15 @@ fn each_edit_names_its_consequence() {
 }
 
 #[test]
+fn a_restore_never_promises_the_data_of_old_volumes() {
+    let mut spec = json!({"replicas": 1, "storage": {"size": "1Gi"}});
+    assert!(told(of_creation(&group(&spec).spec)).contains("their data are used"));
+    spec["source"] = json!({"backup": "old"});
+    let text = told(of_creation(&group(&spec).spec));
+    assert!(text.contains("until you delete them") && text.contains("restarts once"), "{text}");
+}
+
+#[test]
 fn a_deletion_promises_the_volumes_only_if_that_is_applied() {
     let storage = |policy: &str| json!({"size": "1Gi", "onDelete": policy});
     for (spec, expected) in [
