@@ -50,6 +50,7 @@ export async function request(path, { body, bearer } = {}) {
 export async function stream(path, signal, take) {
   const silent = new AbortController();
   let timer = setTimeout(() => silent.abort(), SILENCE);
+  let hasEvent = false;
   try {
     const response = await send(path, { accept: "text/event-stream", signal: AbortSignal.any([signal, silent.signal]) });
     const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
@@ -57,6 +58,7 @@ export async function stream(path, signal, take) {
     for (;;) {
       const { done, value } = await reader.read().catch(() => Promise.reject(unanswered()));
       if (done) return;
+      hasEvent = true;
       clearTimeout(timer);
       timer = setTimeout(() => silent.abort(), SILENCE);
       const events = (rest + value).split("\n\n");
@@ -69,6 +71,9 @@ export async function stream(path, signal, take) {
         if (data) take(name, JSON.parse(data));
       }
     }
+  } catch (problem) {
+    if (!silent.signal.aborted || hasEvent) throw problem;
+    throw new Problem("unanswered", "The list of groups doesn’t arrive. If a gateway collects answers before it passes them on, turn that off for api/v1/events.");
   } finally {
     clearTimeout(timer);
     silent.abort();
