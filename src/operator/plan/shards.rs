@@ -210,14 +210,19 @@ pub(super) fn commands(group: &RedisGroup, seen: &Observed) -> Vec<Command> {
 
 /// The next step of each shard that must exist. One shard at a time loses an instance, and none while slots move.
 pub(super) fn next(cluster: &Decision, shards: &[Set<'_>], instances: &[Instances]) -> Vec<Next> {
-    let own = |((shard, instances), state): ((&Set<'_>, &Instances), Option<&redis_cluster::Shard>)| {
-        source::next(&shard.group, &shard.seen, instances).unwrap_or_else(|| {
-            let is_empty = state.is_none_or(|state| state.is_removable) && instances.wanted > 0;
-            if is_empty { next_while_empty(cluster, instances) } else { instances.next() }
-        })
+    // While the data are restored, each shard has one instance. It needs no turn for that: a second one would restore the
+    // same slots.
+    let restoring =
+        shards.iter().zip(instances).map(|(shard, own)| source::next(&shard.group, &shard.seen, own));
+    if let Some(all) = restoring.collect() {
+        return all;
+    }
+    let own = |(instances, state): (&Instances, Option<&redis_cluster::Shard>)| {
+        let is_empty = state.is_none_or(|state| state.is_removable) && instances.wanted > 0;
+        if is_empty { next_while_empty(cluster, instances) } else { instances.next() }
     };
     let states = (0..).map(|number| cluster.shards.get(number));
-    let mut all: Vec<Next> = shards.iter().zip(instances).zip(states).map(own).collect();
+    let mut all: Vec<Next> = instances.iter().zip(states).map(own).collect();
     if instances.iter().all(|instances| instances.wanted == 0) {
         let waits = |next: &&Next| {
             matches!(next, Next::Wait(Waiting::Writes | Waiting::Files | Waiting::Persistence))

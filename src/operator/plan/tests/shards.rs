@@ -118,6 +118,16 @@ fn shards_whose_pods_never_start_can_be_taken_back() {
 }
 
 #[test]
+fn only_one_instance_of_each_shard_restores() {
+    let mut namespace = Namespace::new(3, true);
+    namespace
+        .edit("source", json!({"object": {"destination": {"claimName": "store"}, "group": "old/cache"}}));
+    namespace.reconcile(usize::MAX, STAGES);
+    let sets = namespace.objects.values().filter(|object| object["kind"] == "StatefulSet");
+    assert_eq!(sets.map(|set| set["spec"]["replicas"].clone()).collect::<Vec<_>>(), [1, 1, 1]);
+}
+
+#[test]
 fn a_stopped_cluster_starts_only_the_instances_that_it_last_had() {
     let mut namespace = Namespace::at_rest(3, true);
     for replicas in [1, 0] {
