@@ -29,7 +29,10 @@ impl Operator {
     pub(super) async fn reconcile(&self, watched: &RedisGroup) -> Result<Option<Duration>, Error> {
         let mut servers = Connections::default();
         let mut decided = self.decide(watched, Source::Copies, &mut servers).await?;
-        if decided.as_ref().is_some_and(|(.., plan)| !plan.steps.iter().all(Step::is_reversible)) {
+        if decided
+            .as_ref()
+            .is_some_and(|(.., plan)| !plan.steps.iter().chain(&plan.backup_steps).all(Step::is_reversible))
+        {
             servers = Connections::default();
             decided = self.decide(watched, Source::ApiServer, &mut servers).await?;
         }
