@@ -196,6 +196,7 @@ mod tests {
             previous_keys: None,
             oldest: None,
             sha256: None,
+            shard_count: None,
             deleted: Vec::new(),
         }
     }

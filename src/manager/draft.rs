@@ -28,7 +28,7 @@ pub(super) struct Draft {
 }
 
 impl Draft {
-    /// `original` is the group that had the data, if it still exists. `server` has written them, such as `Redis 8.0.2`.
+    /// `original` is the group that had the data, if it still exists. `server` has written them, such as `redis 8.0.2`.
     pub(super) fn new(source: Value, original: Option<&Group>, server: Option<&str>) -> Self {
         let mut spec =
             original.and_then(|group| group.object["spec"].as_object().cloned()).unwrap_or_default();
@@ -42,8 +42,7 @@ impl Draft {
         spec.retain(|field, value| field != "replicas" || *value != 0);
         match original.map(|group| &group.typed.spec) {
             None => notes.push(
-                "The group that had these data is gone. Give the new one enough memory, and the settings that the data need. \
-                 A backup of a Redis Cluster needs at least as many shards."
+                "The group that had these data is gone. Give the new one enough memory, and the settings that the data need."
                     .to_owned(),
             ),
             Some(known) => {
@@ -57,13 +56,22 @@ impl Draft {
         }
         if let Some(server) = server.filter(|server| !server.is_empty()) {
             // The usual image is Valkey's, which can't read the data of a newer Redis.
-            if let Some(version) = server.strip_prefix("Redis ").filter(|_| !spec.contains_key("image")) {
+            if let Some(version) =
+                server.to_lowercase().strip_prefix("redis ").filter(|_| !spec.contains_key("image"))
+            {
                 spec.insert("image".to_owned(), format!("redis:{version}").into());
             }
             notes.push(format!("The data are from {server}. The new server must be able to read them."));
         }
         spec.insert("source".to_owned(), source);
         Self { spec, notes }
+    }
+
+    /// Gives it at least the shards that a snapshot has.
+    pub(super) fn with_shards(mut self, least: Option<i64>) -> Self {
+        let count = self.spec.get("shards").and_then(Value::as_i64).max(least);
+        self.spec.extend(count.map(|count| ("shards".to_owned(), count.into())));
+        self
     }
 }
 
@@ -82,7 +90,8 @@ mod tests {
         let expected = json!({"shards": 4, "config": {"databases": 32}, "ofALaterVersion": 1, "source": {"backup": "b"}});
         assert_eq!((json!(draft.spec), draft.notes.len()), (expected, 4));
 
-        let draft = Draft::new(json!({"backup": "b"}), None, Some("Redis 8.0.2"));
-        assert_eq!(json!(draft.spec), json!({"image": "redis:8.0.2", "source": {"backup": "b"}}));
+        let draft = Draft::new(json!({"backup": "b"}), None, Some("redis 8.0.2"));
+        let expected = json!({"image": "redis:8.0.2", "shards": 3, "source": {"backup": "b"}});
+        assert_eq!(json!(draft.with_shards(Some(3)).spec), expected);
     }
 }

@@ -32,6 +32,9 @@ pub(crate) struct Report {
     /// The SHA-256 of the snapshot's bytes in the store. A snapshot of a Redis Cluster has one for each shard instead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) sha256: Option<String>,
+    /// The number of shards in a snapshot of a Redis Cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) shard_count: Option<usize>,
     /// The snapshots that it has deleted: the newest [`MOST_DELETED`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) deleted: Vec<String>,

@@ -54,6 +54,7 @@ impl<'a> Session<'a> {
             previous_keys: None,
             oldest: None,
             sha256: None,
+            shard_count: None,
             deleted: Vec::new(),
         };
         let bar = Arc::new(Bar::new());
@@ -84,6 +85,7 @@ impl<'a> Session<'a> {
         self.report.previous_keys = earlier.next_back().map(|previous| previous.manifest.server.keys());
         self.report.snapshot = Some(snapshot.summary());
         let manifest = &snapshot.manifest;
+        self.report.shard_count = Some(manifest.shards.len()).filter(|count| *count > 0);
         self.report.sha256 = manifest.shards.is_empty().then(|| manifest.stored.sha256.clone());
         self.note_oldest(catalog);
     }

@@ -134,7 +134,8 @@ async fn draft(
                     // A later group with the same name may be quite different.
                     found => Some(found?).filter(|group| snapshot["owner"] == group.typed.uid()),
                 };
-            Ok(json(&Draft::new(value!({"backup": name}), original.as_ref(), snapshot["server"].as_str())))
+            let draft = Draft::new(value!({"backup": name}), original.as_ref(), snapshot["server"].as_str());
+            Ok(json(&draft.with_shards(snapshot["shards"].as_i64())))
         }
         (None, Some(name)) => {
             let original = caller.group(&namespace, &name).await?;

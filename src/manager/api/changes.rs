@@ -97,6 +97,25 @@ fn check(old: &GroupSpec, new: &GroupSpec) -> Result<(), Problem> {
     if errors.is_empty() { Ok(()) } else { Err(cluster::in_fields(errors)) }
 }
 
+/// Refuses a backup that doesn't fit the group. Neither `source` nor the kind of a group can be corrected later.
+async fn check_backup(caller: &Caller, namespace: &str, spec: &GroupSpec) -> Result<(), Problem> {
+    let Some(name) = spec.source.as_ref().and_then(|source| source.backup.as_ref()) else { return Ok(()) };
+    let backup = match cluster::get(&caller.client, &cluster::backups(), namespace, name).await {
+        Err(problem) if problem.is("forbidden") => return Ok(()),
+        Err(problem) if problem.is("not-found") => {
+            return Err(cluster::in_field("spec.source.backup", &problem.detail));
+        }
+        found => found?,
+    };
+    match backup["status"]["snapshot"]["shards"].as_i64() {
+        Some(least) if i64::from(spec.shards.unwrap_or(0)) < least => Err(cluster::in_field(
+            "spec.shards",
+            &format!("The backup '{name}' has {least} shards, so the group needs at least as many."),
+        )),
+        Some(_) | None => Ok(()),
+    }
+}
+
 /// A new group
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
@@ -137,6 +156,7 @@ async fn create(
     };
     let mut group = write(true).await?;
     check(&GroupSpec::default(), &group.typed.spec)?;
+    check_backup(&caller, &namespace, &group.typed.spec).await?;
     if !dry_run {
         group = write(false).await?;
         log_change(&state, &caller, "create", &group);

@@ -133,6 +133,7 @@ fn stored(job: &Job, pod: &Pod) -> Option<Stored> {
         encrypted: snapshot.encrypted,
         oldest: report.oldest,
         sha256: report.sha256,
+        shards: report.shard_count.and_then(|count| count.try_into().ok()),
         deleted: report.deleted,
         ..serde_json::from_str(annotation(job, STORES)?).ok()?
     })

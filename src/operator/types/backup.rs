@@ -271,6 +271,9 @@ pub(crate) struct Stored {
     /// SHA-256 of its bytes in the store. Missing with shards: the manifest in the store has one for each shard.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) sha256: Option<String>,
+    /// Number of its shards. Missing if the group had one primary.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) shards: Option<i32>,
     /// Names of the older snapshots that this backup has deleted; at most the newest 32.
     #[cfg_attr(test, schemars(length(max = 32), extend("x-kubernetes-list-type" = "atomic")))]
     #[serde(skip_serializing_if = "Vec::is_empty")]

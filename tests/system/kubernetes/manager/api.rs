@@ -177,6 +177,12 @@ fn a_creation_is_checked_field_by_field(team: &Team) {
         ("cache", json!({"replicas": 0}), "spec", "refuses: replicas can be 0 only with storage"),
         ("cache", json!({"replikas": 1}), "", "unknown field \"spec.replikas\""),
         ("cache", memory, "spec.resources.limits.memory", "'1GB' is no amount"),
+        (
+            "cache",
+            json!({"source": {"backup": "gone"}}),
+            "spec.source.backup",
+            "The backup 'gone' doesn't exist",
+        ),
     ] {
         assert_eq!(refused(create("", name, spec), 422, part), field);
     }

@@ -227,7 +227,7 @@ fn a_cluster_with_volumes_and_tls_comes_back_at_new_addresses_and_is_restored() 
         site.primaries("cache").iter().for_each(|primary| drop(ask(&site, primary, &["DEL", &key])));
     }
     let backup = back_up(&site, "whole", "cache");
-    assert_eq!(backup["phase"], "Complete", "{backup}");
+    assert!(backup["phase"] == "Complete" && backup["snapshot"]["shards"] == 3, "{backup}");
     a_stopped_cluster_starts_with_fewer_replicas(&site, &written);
     site.apply("copy", json!({"shards": 4, "replicas": 1, "image": "valkey", "source": {"backup": "whole"}}))
         .unwrap();
