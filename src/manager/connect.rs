@@ -67,7 +67,7 @@ impl Connect {
             add(
                 "Pod",
                 format!(
-                    "env:\n  - name: REDIS_PASSWORD\n    valueFrom: {{secretKeyRef: {{name: {secret}, key: {quoted}}}}}"
+                    "env:\n  - name: REDIS_PASSWORD\n    valueFrom:\n      secretKeyRef:\n        name: {secret}\n        key: {quoted}"
                 ),
             );
             login = "REDISCLI_AUTH=\"$REDIS_PASSWORD\" ".to_owned();

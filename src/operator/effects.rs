@@ -345,7 +345,13 @@ pub(crate) fn of_switchover(group: &RedisGroup, pod: &str) -> Vec<Effect> {
     } else {
         delay(group)
     };
-    std::iter::once(plain(text)).chain(next).collect()
+    let spreads = group.is_cluster() && group.spec.update.primary == PrimaryUpdate::Automatic;
+    let back = spreads.then(|| {
+        warning(
+            "If that puts too many primaries on one node, the operator moves a role again, perhaps this one.",
+        )
+    });
+    std::iter::once(plain(text)).chain(next).chain(back).collect()
 }
 
 pub(crate) fn of_replacement(group: &RedisGroup, pod: &str, is_primary: bool) -> Vec<Effect> {

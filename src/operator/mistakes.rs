@@ -1,5 +1,7 @@
 //! Values of a spec that the API server accepts, but with which no Pod or CronJob works.
 
+use std::ops::RangeInclusive;
+
 use super::render;
 use super::types::{GroupSpec, Quantity};
 
@@ -40,15 +42,27 @@ pub(crate) fn mistakes(spec: &GroupSpec) -> Vec<(String, String)> {
         );
     }
     if let Some(schedule) = spec.backup.as_ref().and_then(|backup| backup.schedule.as_ref())
-        && !schedule.starts_with('@')
-        && schedule.split_whitespace().count() != 5
+        && !is_schedule(schedule)
     {
         all.push((
             "spec.backup.schedule".to_owned(),
-            format!("'{schedule}' is no schedule: it needs five fields, like '0 3 * * *'"),
+            format!(
+                "'{schedule}' is no schedule: it needs minute, hour, day, month and weekday, like '0 3 * * *'"
+            ),
         ));
     }
     all
+}
+
+/// Whether it has five fields whose numbers are in range, or is a word such as `@daily`.
+fn is_schedule(text: &str) -> bool {
+    let (fields, ranges) = (Vec::from_iter(text.split_whitespace()), [0..=59, 0..=23, 1..=31, 1..=12, 0..=6]);
+    let fits = |(field, range): (&&str, &RangeInclusive<u32>)| {
+        let bounds =
+            field.split(',').flat_map(|item| item.split('/').take(1)).flat_map(|span| span.split('-'));
+        bounds.filter_map(|bound| bound.parse().ok()).all(|number| range.contains(&number))
+    };
+    text.starts_with('@') || fields.len() == ranges.len() && fields.iter().zip(&ranges).all(fits)
 }
 
 #[cfg(test)]
@@ -73,6 +87,8 @@ mod tests {
             ),
             (json!({"config": {"rename-command": "CONFIG x"}}), "spec.config.rename-command"),
             (schedule("@daily"), ""),
+            (schedule("*/90 1-23,0 * jan MON-fri"), ""),
+            (schedule("0 25 * * *"), "spec.backup.schedule"),
             (schedule("0 0 3 * * *"), "spec.backup.schedule"),
         ] {
             let found = mistakes(&serde_json::from_value(spec.clone()).unwrap());

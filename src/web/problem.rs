@@ -29,6 +29,7 @@ pub(crate) struct Problem {
     pub(crate) next_attempt_at: Option<Box<str>>,
     /// The fields of the request that are wrong.
     #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(inline)]
     pub(crate) errors: Vec<FieldError>,
 }
 

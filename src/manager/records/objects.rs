@@ -235,7 +235,9 @@ impl Backup {
             verified: format!("{:?}", stored.verified),
             pruned_at: None,
         };
-        let summary = format!("{subject} has stored the snapshot '{}' with {} keys", row.name, row.key_count);
+        let plural = if row.key_count == 1 { "" } else { "s" };
+        let summary =
+            format!("{subject} has stored the snapshot '{}' with {} key{plural}", row.name, row.key_count);
         action.summary = hide::fit(&summary, SENTENCE);
         (action.id, action.group_uid, action.has_failed) =
             (row.id.clone(), Some(row.group_uid.clone()), false);

@@ -21,12 +21,12 @@ const answer = (tone, title, detail) => ({ tone, title: [title], detail: [detail
 
 /** The three answers for all groups. `rows` has the worst first. */
 function summary(rows) {
-  const running = rows.filter((row) => !["Creating", "Stopped", "Deleting"].includes(row.state));
+  const running = rows.filter((row) => !["Stopped", "Deleting"].includes(row.state) && (row.state !== "Creating" || row.is_available));
   const [down, unsure] = [false, null].map((value) => running.filter((row) => row.is_available === value));
   const [busy, troubled] = [rows.filter(isBusy), rows.filter((row) => TONE_MARKS[row.tone])];
   const idle = rows.length - running.length;
   const rest = idle ? `Not counted: ${count(idle, "group")} being created, stopped or deleted.` : "Each has a primary that accepts writes.";
-  let writes = answer("plain", running.length === 1 ? `Yes, to ${running[0].name}` : `Yes, in ${idle ? "" : "all "}${count(running.length, "group")}`, rest);
+  let writes = answer("plain", running.length === 1 ? `Yes, to ${running[0].name}` : `Yes, in ${idle || running.length === 2 ? "" : "all "}${count(running.length, "group")}`, rest);
   if (down.length) writes = answer("failure", `Not in ${number(down.length)} of ${count(running.length, "group")}`, `${names(down)}.`);
   else if (unsure.length) writes = answer("warning", `Unknown for ${count(unsure.length, "group")}`, `${names(unsure)}.`);
   else if (!running.length) writes = answer("plain", "No group runs", rest);
