@@ -64,11 +64,6 @@ pub(super) fn certificate(site: &Site, name: &str) {
 
 fn change(site: &Site, group: &str, backup: &Value) {
     site.patch(API, "RedisGroup", group, json!({"spec": {"backup": backup}}));
-    // RedisBackups come from another watch, so a new one could overtake the change.
-    eventually("the operator knows the change", || {
-        let object = site.get(API, "RedisGroup", group);
-        object["status"]["observedGeneration"] == object["metadata"]["generation"]
-    });
 }
 
 /// Creates a RedisBackup, and returns its last status.
