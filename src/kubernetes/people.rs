@@ -171,10 +171,13 @@ fn client(config: &Config) -> Result<Client, SetupError> {
 /// environment and output, and with them perhaps a secret.
 pub(crate) fn plugin_failure(error: &kube::Error) -> Option<String> {
     let mut causes = std::iter::successors(Some(error as &dyn std::error::Error), |cause| cause.source());
-    let said = match causes.find_map(|cause| cause.downcast_ref::<AuthError>())? {
-        AuthError::AuthExecRun { out, .. } => String::from_utf8_lossy(&out.stderr).trim().to_owned(),
-        AuthError::AuthExecStart(error) => format!("it can't be started: {error}"),
-        _ => String::new(),
+    let cause = causes.find_map(|cause| cause.downcast_ref::<AuthError>())?;
+    let said = if let AuthError::AuthExecRun { out, .. } = cause {
+        String::from_utf8_lossy(&out.stderr).trim().to_owned()
+    } else if let AuthError::AuthExecStart(error) = cause {
+        format!("its plugin can't be started: {error}")
+    } else {
+        String::new()
     };
     let said = if said.is_empty() { "'kubectl get rdg' shows why" } else { cut(&said, LONGEST_COMPLAINT) };
     Some(format!("the login of the kubeconfig has failed: {said}"))

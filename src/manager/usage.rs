@@ -163,10 +163,10 @@ impl Operators {
             match reply {
                 Ok(answer) => answers.push(answer),
                 Err(kube::Error::Api(status)) if status.code == StatusCode::NOT_FOUND && path != "/usage" => {
-                    is_active = true
+                    is_active = true;
                 }
                 Err(kube::Error::Api(status)) if status.code == StatusCode::NOT_FOUND => {
-                    why = "the operator is too old to measure them"
+                    why = "the operator is too old to measure them";
                 }
                 Err(kube::Error::Api(status)) if status.code == StatusCode::FORBIDDEN => {
                     why = "you may not get pods/proxy in the operator's namespace";

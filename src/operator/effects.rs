@@ -112,7 +112,7 @@ pub(crate) fn of_edit(group: &RedisGroup, new: &GroupSpec) -> Vec<Effect> {
     let mut all = Vec::new();
     match (old.paused, new.paused) {
         (false, true) => {
-            all.push(warning("The operator stops changing and repairing this group. Failovers go on."))
+            all.push(warning("The operator stops changing and repairing this group. Failovers go on."));
         }
         (true, false) => all.push(warning(
             "The operator goes on, and carries out all changes that were made during the pause.",
@@ -257,7 +257,7 @@ fn of_storage(old: &GroupSpec, new: &GroupSpec) -> Vec<Effect> {
     }
     match (before.on_delete, after.on_delete) {
         (Delete::Retain, Delete::Delete) => {
-            all.push(warning("Deleting the group will also delete its volumes."))
+            all.push(warning("Deleting the group will also delete its volumes."));
         }
         (Delete::Delete, Delete::Retain) => all.push(plain("Deleting the group will keep its volumes.")),
         _ => {}

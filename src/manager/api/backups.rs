@@ -46,7 +46,7 @@ async fn backups(
     for list in caller.lists(scope.paths(&cluster::backups())).await {
         match list {
             Ok((objects, _)) => {
-                backups.extend(objects.iter().map(Backup::new).filter(|one| wanted.has_group(&one.group)))
+                backups.extend(objects.iter().map(Backup::new).filter(|one| wanted.has_group(&one.group)));
             }
             Err(error) if error.is("forbidden") || error.is("not-installed") => problem = Some(error.detail),
             Err(error) => return Err(error),

@@ -125,7 +125,9 @@ fn created(group: &Group) -> ActionRow {
 
 fn restored(group: &Group) -> Option<ActionRow> {
     let (at, sentence) = group.restored.as_ref()?;
-    Some(action(&group.row, "restored", Kind::Restore, exactly(*at), sentence, None))
+    // The source is part of the first spec.
+    let actor = group.authors.creator("create", group.row.created_at);
+    Some(action(&group.row, "restored", Kind::Restore, exactly(*at), sentence, actor))
 }
 
 fn is_manager(managers: &BTreeSet<&str>) -> bool {
