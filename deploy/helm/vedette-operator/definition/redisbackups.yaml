@@ -200,6 +200,10 @@ spec:
                   sha256:
                     description: "SHA-256 of its bytes in the store. Missing with shards: the manifest in the store has one for each shard."
                     type: string
+                  shards:
+                    description: Number of its shards. Missing if the group had one primary.
+                    format: int32
+                    type: integer
                   time:
                     description: The moment of its data.
                     format: date-time
