@@ -252,6 +252,19 @@ pub(super) fn can_restart(group: &RedisGroup, seen: &Observed) -> bool {
     group.spec.storage.is_some() && saves && foreign.is_none_or(is_usable)
 }
 
+/// Reports an instance without a volume that has keys, while its primary is empty and it has no link. The primary may have
+/// lost its data, so this Pod must not be evicted.
+pub(super) fn only_copy(group: &RedisGroup, seen: &Observed, ordinal: i32) -> Option<Problem> {
+    let pod = format!("{}-{ordinal}", group.set_name());
+    let (own, primary) = seen.servers.report(&pod).zip(primary(seen))?;
+    let message = format!(
+        "The instance '{pod}' isn't replaced: it has keys, and the primary has none. Save these keys, or give them up by \
+         'kubectl delete pod {pod}'"
+    );
+    (group.spec.storage.is_none() && own.used_databases > 0 && !own.is_linked && primary.used_databases == 0)
+        .then(|| Problem::stalled("OnlyCopy", message))
+}
+
 /// Whether all instances may stop: the primary refuses writes, and its replicas have received the last one. A primary
 /// that doesn't answer may still serve clients, unless its container has ended or its node is lost.
 pub(super) fn is_drained(seen: &Observed) -> bool {

@@ -148,7 +148,7 @@ fn replacement(group: &RedisGroup, seen: &Observed, ordinal: i32) -> Option<Step
     if seen.primary() == Some(pods::name(pod)) && pods::is_ready(pod) && seen.pods.len() > 1 {
         return (!pods::is_asked_to_leave(pod) && wait_for_proxy(seen).is_none()).then_some(Step::Leave(id));
     }
-    Some(Step::Evict(id, uid))
+    data::only_copy(group, seen, ordinal).is_none().then_some(Step::Evict(id, uid))
 }
 
 /// The time until kube-proxy can pass on a switchover at once.

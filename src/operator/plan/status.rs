@@ -170,6 +170,11 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
     if let Some(problem) = cause(group, seen).filter(|_| next != Next::Rest) {
         return Some(problem);
     }
+    if let Next::Evict(ordinal) = next
+        && let Some(problem) = data::only_copy(group, seen, ordinal)
+    {
+        return Some(problem);
+    }
     // Who moves the role of the primary.
     let log = if group.is_cluster() { "the log of the operator" } else { "'kubectl logs vedette-0'" };
     let updates = instances.pods.iter().any(|pod| !pod.is_updated);

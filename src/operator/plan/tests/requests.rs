@@ -4,6 +4,7 @@ use serde_json::json;
 
 use super::cluster::{Cluster, State};
 use super::namespace::{Namespace, any_index};
+use super::problems::{condition, outcome, report};
 use super::{reconcile, settle};
 use crate::operator::plan::{Step, contact, id, publication};
 use crate::operator::render::{password_hash, text};
@@ -83,6 +84,25 @@ fn the_only_instance_is_replaced_once_and_keeps_its_data() {
     assert_eq!(steps.iter().filter(|step| matches!(step, Step::Evict(..))).count(), 1);
     assert!(uids(&cluster) != before && cluster.pods.len() == 1, "{cluster}");
     assert_eq!((cluster.server(0).unwrap().data, last(&cluster.group).0), (1, Done));
+}
+
+#[test]
+fn the_only_copy_beside_an_empty_primary_is_not_replaced() {
+    let mut cluster = at_rest(2);
+    let ordinal = 1 - cluster.primary().unwrap();
+    let [primary, replica] = [1 - ordinal, ordinal].map(|ordinal| format!("cache-{ordinal}"));
+    annotate(&mut cluster.group, REPLACE, &format!("{replica}/{}", cluster.pods[&ordinal].uid));
+    reconcile(&mut cluster, 0);
+    let (group, mut seen) = cluster.read();
+    let own = report(&mut seen, &replica);
+    (own.used_databases, own.is_linked) = (1, false);
+    report(&mut seen, &primary).used_databases = 0;
+    assert_eq!(
+        (outcome(&group, &seen).steps, condition(&group, &seen, "Stalled").reason),
+        (vec![], "OnlyCopy".into())
+    );
+    report(&mut seen, &primary).used_databases = 1;
+    assert!(matches!(outcome(&group, &seen).steps[..], [Step::Evict(..)]));
 }
 
 #[test]
