@@ -115,7 +115,7 @@ pub(super) fn steps_of_all(seen: &Observed, sets: &[Set<'_>], next: &[Next]) -> 
 }
 
 fn steps(group: &RedisGroup, seen: &Observed, next: Next) -> Vec<Step> {
-    let repairs = [requests::releases(group, seen), recovery::of_instances(group, seen)].concat();
+    let repairs = recovery::of_instances(group, seen);
     if !repairs.is_empty() {
         return repairs;
     }

@@ -173,8 +173,11 @@ fn a_request_waits_for_a_pause_and_for_a_replica_and_can_be_withdrawn() {
     cluster.pods.get_mut(&(1 - primary)).unwrap().state = State::InSync;
     assert!(reconcile(&mut cluster, usize::MAX) && cluster.pods[&primary].is_asked_to_leave);
     cluster.group.metadata.annotations = None;
-    while reconcile(&mut cluster, usize::MAX) {}
+    cluster.edit("paused", json!(true));
+    (0..3).for_each(|_| _ = reconcile(&mut cluster, usize::MAX));
     assert!(!cluster.pods[&primary].is_asked_to_leave);
+    cluster.edit("paused", json!(false));
+    reconcile(&mut cluster, usize::MAX);
     assert_eq!((last(&cluster.group).0, reason(&cluster.group)), (Withdrawn, "Ready"));
 }
 
