@@ -147,6 +147,7 @@ impl Hashes {
         fields: &Fields,
         is_asking: bool,
     ) -> Result<Result<(), Failure>, Error> {
+        let servers = Arc::clone(&self.servers);
         let client = self.client(server).await?;
         let mut reply = evaluate(client, key, fields, is_asking, false).await?;
         // An empty primary may have lost its data. The fleet and the operator then protect the copy of another instance, but
@@ -154,7 +155,11 @@ impl Hashes {
         if reply.text() == Some("empty") {
             let info = client.ask(&["INFO", "replication"]).await?;
             let replicas = info.text().and_then(Info::parse).map(|info| info.replicas).unwrap_or_default();
-            if replicas.iter().filter(|replica| replica.online).count() < server.other_copies {
+            // Another group or a backup may replicate from it, too.
+            let follows = |own: &&Server| {
+                replicas.iter().any(|replica| replica.online && replica.host == own.login.address)
+            };
+            if servers.iter().filter(follows).count() < server.other_copies {
                 let message = format!(
                     "The primary '{}' is empty, and another instance may have data. The hashes wait until all instances follow it",
                     server.login.pod
