@@ -7,7 +7,7 @@ use std::cmp::Ordering;
 use serde::Serialize;
 
 use super::render::{self, APPENDONLY, MAXMEMORY, concerning_pods, directives};
-use super::types::{ALLOW_EVICTION, Delete, GroupSpec, PrimaryUpdate, RedisGroup};
+use super::types::{ALLOW_EVICTION, Delete, GroupSpec, Instance, PrimaryUpdate, RedisGroup};
 use crate::config::value::memory;
 use crate::types::explanation::Tone;
 
@@ -71,11 +71,14 @@ pub(crate) fn of_creation(spec: &GroupSpec) -> Vec<Effect> {
     })];
     let is_filled = spec.source.as_ref().is_some_and(|source| source.stateful_set.name.is_empty());
     all.extend(spec.storage.as_ref().map(|storage| {
-        let then = if is_filled { "it waits until you delete them" } else { "their data are used" };
-        plain(format!(
-            "Each instance gets a volume of {}. If an earlier group with this name has left volumes, {then}.",
-            storage.size.0
-        ))
+        let size = &storage.size.0;
+        if is_filled {
+            return warning(format!(
+                "Each instance gets a volume of {size}. Don't use the name of an earlier group that has left volumes. If they were \
+                 filled from the same source, the group continues with their data and copies nothing. Otherwise it waits until you delete them."
+            ));
+        }
+        plain(format!("Each instance gets a volume of {size}. If an earlier group with this name has left volumes, their data are used."))
     }));
     if is_filled && spec.replicas == 1 && saves(spec) {
         all.push(warning(
@@ -152,6 +155,9 @@ fn of_size(group: &RedisGroup, new: &GroupSpec) -> Vec<Effect> {
     let volumes = if new.storage.is_some() { " Their volumes are kept." } else { "" };
     match new.replicas.cmp(&old.replicas) {
         Ordering::Equal => {}
+        Ordering::Less if new.replicas == 0 && !saves(new) => {
+            all.push(warning("The instances keep running until spec.config lets them save their data."));
+        }
         Ordering::Less if new.replicas == 0 => all.push(loss(
             "All instances stop, after the last write is saved. Clients can't read or write until you start them again. The volumes keep the data.",
         )),
@@ -214,7 +220,7 @@ fn of_restarts(old: &GroupSpec, new: &GroupSpec) -> Vec<Effect> {
         ))
     });
     if new.update.primary == PrimaryUpdate::Manual {
-        all.push(warning("The update stops before the primary, until you switch over."));
+        all.push(warning("The update stops before the primary, until you switch over or replace it."));
     }
     if old.image != new.image {
         all.push(warning(
@@ -268,21 +274,41 @@ fn of_storage(old: &GroupSpec, new: &GroupSpec) -> Vec<Effect> {
     all
 }
 
+fn of_other_secret(user: &str, spec: &GroupSpec) -> Effect {
+    let start = format!("If this changes the password of the user '{user}', the present one");
+    match render::milliseconds(&spec.auth.grace) {
+        0 => loss(format!("{start} stops working at once.")),
+        _ => warning(format!("{start} works for another {}.", spec.auth.grace)),
+    }
+}
+
 fn of_access(old: &GroupSpec, new: &GroupSpec) -> Vec<Effect> {
     let removed = old.users.iter().filter(|user| new.users.iter().all(|kept| kept.name != user.name));
     let mut all: Vec<Effect> = removed
         .map(|user| loss(format!("The user '{}' is removed, and its clients lose their access.", user.name)))
         .collect();
+    for (before, after) in old
+        .users
+        .iter()
+        .filter_map(|user| Some((user, new.users.iter().find(|kept| kept.name == user.name)?)))
+    {
+        if before.rules != after.rules {
+            all.push(loss(format!(
+                "The user '{}' gets other rights at once. Its clients may lose their access.",
+                after.name
+            )));
+        }
+        if (&before.secret_name, &before.secret_key) != (&after.secret_name, &after.secret_key) {
+            all.push(of_other_secret(&after.name, new));
+        }
+    }
     match (old.auth.enabled, new.auth.enabled) {
         (true, false) => all.push(warning("Everybody who can connect gets all rights, without a password.")),
         (false, true) => all.push(loss("Clients without the password lose their access.")),
         _ if (&old.auth.secret_name, &old.auth.secret_key)
             != (&new.auth.secret_name, &new.auth.secret_key) =>
         {
-            all.push(warning(format!(
-                "If the password changes by this, the present one stays valid for {}.",
-                new.auth.grace
-            )));
+            all.push(of_other_secret("default", new));
         }
         _ => {}
     }
@@ -354,9 +380,12 @@ pub(crate) fn of_switchover(group: &RedisGroup, pod: &str) -> Vec<Effect> {
     std::iter::once(plain(text)).chain(next).chain(back).collect()
 }
 
-pub(crate) fn of_replacement(group: &RedisGroup, pod: &str, is_primary: bool) -> Vec<Effect> {
-    let spec = &group.spec;
-    let first = match (is_primary, spec.replicas, saves(spec)) {
+pub(crate) fn of_replacement(group: &RedisGroup, instance: &Instance) -> Vec<Effect> {
+    let (spec, pod) = (&group.spec, &instance.name);
+    let first = match (instance.role == "Primary", spec.replicas, saves(spec)) {
+        (false, _, false) if instance.lag.is_none() => loss(format!(
+            "{pod} gets a new Pod. It has no link to a primary, so data that only it has are lost."
+        )),
         (false, ..) => {
             plain(format!("{pod} gets a new Pod, which copies the data from the primary. Writes go on."))
         }
@@ -385,6 +414,13 @@ pub(crate) fn of_new_password(group: &RedisGroup) -> Vec<Effect> {
 }
 
 pub(crate) fn of_deletion(group: &RedisGroup) -> Vec<Effect> {
+    if !group.may_change() {
+        return vec![warning(
+            "The takeover ends. The StatefulSet and its data stay, but the group's Services and Secrets go.",
+        )];
+    }
+    let same =
+        if group.source_set().is_some() { "name, namespace and spec.source" } else { "name and namespace" };
     let is_applied = !group.spec.paused
         && group.metadata.generation == Some(group.status.observed_generation)
         && group.status.condition("Stalled").is_none();
@@ -395,7 +431,7 @@ pub(crate) fn of_deletion(group: &RedisGroup) -> Vec<Effect> {
             loss("The volumes are kept, but the servers don't save their data there.")
         }
         Some(Delete::Retain) if is_applied => {
-            plain("The volumes are kept. A new group with this name and namespace continues with their data.")
+            plain(format!("The volumes are kept. A new group with this {same} continues with their data."))
         }
         Some(Delete::Retain) => warning(
             "The spec says to keep the volumes, but the operator may not have applied it. If storage.onDelete was Delete before, they are deleted.",

@@ -45,7 +45,7 @@ struct Outcome {
     /// A unified diff of the manifest.
     diff: String,
     consequences: Vec<Effect>,
-    /// Whether the request needs `confirm`, because data or access would be lost.
+    /// Whether the request needs `confirm`, because it deletes the group, or loses data or access.
     needs_confirm: bool,
     /// The program that has created the group, and may revert the change.
     managed_by: Option<String>,
@@ -67,7 +67,7 @@ impl Outcome {
             row: new.map(Group::row),
             yaml: yaml::text(&after),
             diff: yaml::diff(&before, &after),
-            needs_confirm: consequences.iter().any(|effect| effect.tone == Tone::Failure),
+            needs_confirm: new.is_none() || consequences.iter().any(|effect| effect.tone == Tone::Failure),
             consequences,
             managed_by,
         }
@@ -306,11 +306,14 @@ impl Attempt<'_> {
             (Action::Delete, _) | (_, None) => effects::of_deletion(group),
             (Action::Edit, Some(new)) => effects::of_edit(group, &new.typed.spec),
             (Action::Switchover, _) => effects::of_switchover(group, pod),
-            (Action::Replace, _) => effects::of_replacement(group, pod, self.instance()?.role == "Primary"),
+            (Action::Replace, _) => effects::of_replacement(group, self.instance()?),
             (Action::NewPassword, _) => effects::of_new_password(group),
         };
         let mut outcome = Outcome::new(Some(self.group), tried.as_ref(), consequences);
-        if is_dry_run {
+        // Otherwise the note would name this person for the last real change.
+        let is_empty = action == Action::Edit
+            && tried.as_ref().is_some_and(|new| new.generation() == self.group.generation());
+        if is_dry_run || is_empty {
             return Ok(outcome);
         }
         if outcome.needs_confirm && self.request.confirm.as_deref() != Some(group.name()) {

@@ -70,6 +70,18 @@ fn each_edit_names_its_consequence() {
             "!The servers stop saving",
             "It replaces",
         ),
+        (
+            json!({"users": [{"name": "app"}]}),
+            json!({"users": [{"name": "app", "rules": "-@all"}]}),
+            "!The user 'app' gets other rights",
+            "password",
+        ),
+        (
+            json!({}),
+            json!({"auth": {"secretName": "own", "grace": "0s"}}),
+            "!If this changes the password",
+            "another",
+        ),
         (json!({"users": [{"name": "app"}]}), json!({}), "!The user 'app' is removed", "It replaces"),
         (
             json!({}),
@@ -99,12 +111,12 @@ fn each_edit_names_its_consequence() {
 }
 
 #[test]
-fn a_restore_never_promises_the_data_of_old_volumes() {
+fn a_restore_says_what_old_volumes_mean() {
     let mut spec = json!({"replicas": 1, "storage": {"size": "1Gi"}});
     assert!(told(of_creation(&group(&spec).spec)).contains("their data are used"));
     spec["source"] = json!({"backup": "old"});
     let text = told(of_creation(&group(&spec).spec));
-    assert!(text.contains("until you delete them") && text.contains("restarts once"), "{text}");
+    assert!(text.contains("copies nothing") && text.contains("restarts once"), "{text}");
 }
 
 #[test]
@@ -112,11 +124,25 @@ fn a_deletion_promises_the_volumes_only_if_that_is_applied() {
     let storage = |policy: &str| json!({"size": "1Gi", "onDelete": policy});
     for (spec, expected) in [
         (json!({}), "!All data are lost"),
+        (json!({"source": {"statefulSet": {"name": "old"}}}), "The StatefulSet and its data stay"),
         (json!({"storage": storage("Delete")}), "!The volumes are deleted"),
         (json!({"storage": storage("Retain")}), "\nThe volumes are kept. A new group"),
         (json!({"storage": storage("Retain"), "paused": true}), "may not have applied it"),
     ] {
         let text = told(of_deletion(&group(&spec)));
         assert!(text.contains(expected), "{spec}:\n{text}");
+    }
+}
+
+#[test]
+fn replacing_an_instance_without_a_link_or_a_file_is_a_loss() {
+    for (spec, lag, is_loss) in [
+        (json!({}), Some(0), false),
+        (json!({}), None, true),
+        (json!({"storage": {"size": "1Gi"}}), None, false),
+    ] {
+        let instance =
+            Instance { name: "cache-0".to_owned(), role: "Replica".to_owned(), lag, ..Instance::default() };
+        assert_eq!(told(of_replacement(&group(&spec), &instance)).contains('!'), is_loss, "{spec} {lag:?}");
     }
 }
