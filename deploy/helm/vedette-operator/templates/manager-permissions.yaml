@@ -66,9 +66,6 @@ rules:
   - apiGroups: ["", events.k8s.io]
     resources: [events]
     verbs: [list]
-  - apiGroups: [""]
-    resources: [pods]
-    verbs: [get]
   # The view of the namespace's vedettes.
   - apiGroups: [""]
     resources: [pods/proxy]
