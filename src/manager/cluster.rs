@@ -23,7 +23,7 @@ pub(super) const FIELD_MANAGER: &str = "vedette-manager";
 /// Timeout of each request. An admission webhook may take ten seconds.
 const LIMIT: Duration = Duration::from_secs(15);
 /// Objects in one reply, and in one list.
-const PAGE: usize = 1000;
+const PAGE: usize = 500;
 const MOST_OBJECTS: usize = 20_000;
 const LONGEST_MESSAGE: usize = 2000;
 
@@ -78,12 +78,14 @@ pub(super) async fn get(
     ask(client.request(request(Method::GET, &path, None)?)).await
 }
 
-/// All objects that match the query, and the version of the list.
-pub(super) async fn list(
+/// What `keep` makes of the objects that match the query, and the version of the list. Whole objects are large, so only
+/// those of one page are in memory.
+pub(super) async fn list<T>(
     client: &Client,
     path: &str,
     query: &[(&str, &str)],
-) -> Result<(Vec<Value>, String), Problem> {
+    keep: impl Fn(Value) -> Option<T>,
+) -> Result<(Vec<T>, String), Problem> {
     let (mut objects, mut next) = (Vec::new(), String::new());
     for _ in 0..MOST_OBJECTS / PAGE {
         let query = form_urlencoded::Serializer::new(String::new())
@@ -92,7 +94,7 @@ pub(super) async fn list(
             .finish();
         let mut page: Value =
             ask(client.request(request(Method::GET, &format!("{path}?{query}"), None)?)).await?;
-        objects.append(page["items"].as_array_mut().unwrap_or(&mut Vec::new()));
+        objects.extend(page["items"].as_array_mut().into_iter().flat_map(std::mem::take).filter_map(&keep));
         let text = |field: &str| page["metadata"][field].as_str().unwrap_or_default().to_owned();
         next = text("continue");
         if next.is_empty() {

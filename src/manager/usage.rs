@@ -59,7 +59,7 @@ pub(super) struct Operators {
     /// Without it, they are reached through the API server.
     address: Option<(String, u16)>,
     direct: Client,
-    /// The last certain result of [`Self::are_absent`].
+    /// The last result of [`Self::are_absent`].
     absence: Mutex<Option<(Instant, bool)>>,
 }
 
@@ -71,7 +71,7 @@ impl Operators {
         Self { address, direct: Client::new(http, ""), absence: Mutex::default() }
     }
 
-    /// Whether it is certain that no operator is active. Then no status follows its group.
+    /// Whether no active operator answers, or holds its Lease. Then a status may not follow its group.
     pub(super) async fn are_absent(&self, caller: &Client) -> bool {
         let kept = || self.absence.lock().unwrap_or_else(PoisonError::into_inner);
         let last = *kept();
@@ -84,11 +84,11 @@ impl Operators {
                 None => have_left_their_leases(caller).await,
             }
         };
-        match timeout(ABSENCE_LIMIT, found).await {
-            Ok(Some(are_absent)) => kept().insert((Instant::now(), are_absent)).1,
-            Ok(None) => false,
-            Err(_) => last.is_some_and(|(_, are_absent)| are_absent),
-        }
+        // Without an answer in time, the last result stays.
+        let found = timeout(ABSENCE_LIMIT, found)
+            .await
+            .unwrap_or_else(|_| Some(last.is_some_and(|(_, are_absent)| are_absent)));
+        found.is_some_and(|are_absent| kept().insert((Instant::now(), are_absent)).1)
     }
 
     /// An operator on standby answers with status 503. The active one knows no group of this name.
@@ -181,7 +181,7 @@ impl Operators {
 /// `None` if the caller may not list the Leases of the operators, or if there are none.
 async fn have_left_their_leases(caller: &Client) -> Option<bool> {
     let path = cluster::path(&ApiResource::erase::<Lease>(&()), None);
-    let (leases, _) = cluster::list(caller, &path, &[("labelSelector", OPERATORS)]).await.ok()?;
+    let (leases, _) = cluster::list(caller, &path, &[("labelSelector", OPERATORS)], Some).await.ok()?;
     let is_held = |lease: &serde_json::Value| {
         let renewed =
             lease["spec"]["renewTime"].as_str().and_then(|time| time.parse::<jiff::Timestamp>().ok());
@@ -196,7 +196,8 @@ async fn proxies(caller: &Client, namespace: Option<&str>) -> Result<Vec<String>
     let pods = ApiResource::erase::<Pod>(&());
     let mut why = "you may not list the operator's Pods".to_owned();
     for place in std::iter::once(None).chain(namespace.map(Some)) {
-        match cluster::list(caller, &cluster::path(&pods, place), &[("labelSelector", OPERATORS)]).await {
+        match cluster::list(caller, &cluster::path(&pods, place), &[("labelSelector", OPERATORS)], Some).await
+        {
             Ok((found, _)) if found.is_empty() && place.is_none() => {
                 return Err("this cluster has no Pod of the operator".to_owned());
             }

@@ -1,20 +1,20 @@
 //! The routes for the timeline, and for the instances and backups that have existed.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, PoisonError};
 
 use axum::extract::{FromRequestParts, State as Extract};
 use axum::http::request::Parts;
 use axum::response::Response;
-use futures_util::{StreamExt as _, stream};
 use k8s_openapi::api::events::v1::Event;
 use kube::api::ApiResource;
-use serde::{Deserialize as _, Serialize};
+use serde::Serialize;
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::State;
-use super::caller::{AT_ONCE, Caller, Scope};
+use super::caller::{Caller, Scope};
 use super::extract::{self, Wanted};
 use crate::manager::records::{
     ActionRow, ActorKind, BackupRow, Dated, Filter, InstanceRow, Kind, Page, Timeline,
@@ -210,41 +210,27 @@ async fn from_objects(
     filter: &Filter,
     why: &str,
 ) -> Result<(Page<ActionRow>, BTreeSet<String>), Problem> {
-    let mut timeline = Timeline::default();
-    for object in caller.list(scope, &cluster::groups()).await? {
-        serde_json::from_value(object).iter().for_each(|group| timeline.add_group(group));
+    let timeline = Mutex::new(Timeline::default());
+    let locked = || timeline.lock().unwrap_or_else(PoisonError::into_inner);
+    let group = |object| serde_json::from_value(object).ok().map(|group| locked().add_group(&group));
+    for list in caller.lists(scope, &cluster::groups(), &[], &group).await {
+        list?;
     }
     let mut lacking = BTreeMap::new();
-    for list in caller.lists(scope.paths(&cluster::backups())).await {
-        match list {
-            Ok((objects, _)) => {
-                objects
-                    .into_iter()
-                    .flat_map(serde_json::from_value)
-                    .for_each(|one| timeline.add_backup(&one));
-            }
-            Err(problem) => drop(lacking.insert("Backups", problem.detail)),
-        }
-    }
-    let paths = scope.paths(&ApiResource::erase::<Event>(&()));
-    let wanted: Vec<(String, String)> = paths
-        .iter()
-        .flat_map(|path| CONTROLLERS.map(|name| (path.clone(), format!("reportingController={name}"))))
-        .collect();
-    let list = |(path, selector): (String, String)| async move {
-        cluster::list(&caller.client, &path, &[("fieldSelector", &selector)]).await
-    };
-    for list in stream::iter(wanted).map(list).buffered(AT_ONCE).collect::<Vec<_>>().await {
-        match list {
-            Ok((objects, _)) => {
-                objects.iter().flat_map(Event::deserialize).for_each(|one| timeline.add_event(&one));
-            }
-            Err(problem) => drop(lacking.insert("Events", problem.detail)),
-        }
+    let backup = |object| serde_json::from_value(object).ok().map(|backup| locked().add_backup(&backup));
+    let lists = caller.lists(scope, &cluster::backups(), &[], &backup).await;
+    lacking.extend(lists.into_iter().filter_map(Result::err).map(|problem| ("Backups", problem.detail)));
+    let event = |object| serde_json::from_value(object).ok().map(|event| locked().add_event(&event));
+    for name in CONTROLLERS {
+        let selector = format!("reportingController={name}");
+        let lists = caller
+            .lists(scope, &ApiResource::erase::<Event>(&()), &[("fieldSelector", &selector)], &event)
+            .await;
+        lacking.extend(lists.into_iter().filter_map(Result::err).map(|problem| ("Events", problem.detail)));
     }
     let lacking: String = lacking.iter().map(|(what, why)| format!(" {what} are missing. {why}")).collect();
     let problem = format!("{why} This is what the existing objects and their recent Events hold.{lacking}");
-    Ok(timeline.page(filter, problem))
+    Ok(timeline.into_inner().unwrap_or_else(PoisonError::into_inner).page(filter, problem))
 }
 
 /// A page of a table. Without records it is empty, and says why.

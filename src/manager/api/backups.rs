@@ -43,16 +43,15 @@ async fn backups(
 ) -> Result<Response, Problem> {
     let scope = caller.scope(&state, &wanted).await?;
     let (mut backups, mut problem) = (Vec::new(), None);
-    for list in caller.lists(scope.paths(&cluster::backups())).await {
+    let keep = |object| Some(Backup::new(&object)).filter(|one| wanted.has_group(&one.group));
+    for list in caller.lists(&scope, &cluster::backups(), &[], &keep).await {
         match list {
-            Ok((objects, _)) => {
-                backups.extend(objects.iter().map(Backup::new).filter(|one| wanted.has_group(&one.group)));
-            }
+            Ok((listed, _)) => backups.extend(listed),
             Err(error) if error.is("forbidden") || error.is("not-installed") => problem = Some(error.detail),
             Err(error) => return Err(error),
         }
     }
-    backups.sort_by_key(|one| Reverse(one.created));
+    backups.sort_by_key(|one: &Backup| Reverse(one.created));
     Ok(json(&Backups { now: now(), backups, problem }))
 }
 

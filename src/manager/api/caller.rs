@@ -21,7 +21,7 @@ use crate::manager::view::Group;
 use crate::web::Problem;
 
 /// Requests for one caller that run at the same time.
-pub(super) const AT_ONCE: usize = 16;
+const AT_ONCE: usize = 16;
 /// Most namespaces in which the rights of a caller are checked, and most that are shown. Each needs a watch.
 const MOST_CANDIDATES: usize = 1000;
 const MOST_NAMESPACES: usize = 100;
@@ -142,24 +142,24 @@ impl Caller {
     /// The usual namespaces, and all that the caller may list.
     pub(super) async fn known_namespaces(&self, state: &Shared) -> Result<Vec<String>, Problem> {
         let path = cluster::path(&ApiResource::erase::<Namespace>(&()), None);
-        let listed = match cluster::list(&self.client, &path, &[]).await {
+        let name = |one: Value| one["metadata"]["name"].as_str().map(str::to_owned);
+        let listed = match cluster::list(&self.client, &path, &[], name).await {
             Err(problem) if problem.is("forbidden") => Vec::new(),
             listed => listed?.0,
         };
-        let listed = listed.iter().filter_map(|one| one["metadata"]["name"].as_str()).map(str::to_owned);
         Ok(self.usual_namespaces(state).into_iter().chain(listed).collect())
     }
 
-    /// The result of each of these lists: its objects, and its version.
-    pub(super) async fn lists(&self, paths: Vec<String>) -> Vec<Result<(Vec<Value>, String), Problem>> {
-        let one = |path: String| async move { cluster::list(&self.client, &path, &[]).await };
-        stream::iter(paths).map(one).buffered(AT_ONCE).collect().await
-    }
-
-    /// All objects of a kind in the scope.
-    pub(super) async fn list(&self, scope: &Scope, kind: &ApiResource) -> Result<Vec<Value>, Problem> {
-        let lists: Result<Vec<_>, _> = self.lists(scope.paths(kind)).await.into_iter().collect();
-        Ok(lists?.into_iter().flat_map(|(objects, _)| objects).collect())
+    /// For each path of the scope: what `keep` makes of its objects, and the version of its list.
+    pub(super) async fn lists<T>(
+        &self,
+        scope: &Scope,
+        kind: &ApiResource,
+        query: &[(&str, &str)],
+        keep: &(impl Fn(Value) -> Option<T> + Sync),
+    ) -> Vec<Result<(Vec<T>, String), Problem>> {
+        let one = |path: String| async move { cluster::list(&self.client, &path, query, keep).await };
+        stream::iter(scope.paths(kind)).map(one).buffered(AT_ONCE).collect().await
     }
 
     pub(super) async fn group(&self, namespace: &str, name: &str) -> Result<Group, Problem> {

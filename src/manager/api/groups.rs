@@ -13,9 +13,9 @@ use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::State;
 use super::caller::{Caller, Scope};
 use super::extract::{self, InNamespace, Named, Wanted};
+use super::{Shared, State};
 use crate::manager::usage::{Latest, Sample};
 use crate::manager::view::{Details, Group, Row};
 use crate::manager::{cluster, connect, fleet, now};
@@ -40,17 +40,31 @@ pub(super) struct Groups {
     groups: Vec<Row>,
     /// The only namespaces that are shown. Null if all are.
     namespaces: Option<Vec<String>>,
-    /// Whether it is known that no operator is active. All states are then unknown.
-    is_unattended: bool,
+    /// Whether no active operator answers. All states are then unknown.
+    pub(super) is_unattended: bool,
 }
 
 impl Groups {
-    pub(super) fn new(objects: Vec<Value>, scope: &Scope, wanted: &Wanted, is_unattended: bool) -> Self {
-        let mut groups: Vec<Row> =
-            objects.into_iter().map(|object| Group::new(object).unattended(is_unattended).row()).collect();
-        groups.retain(|row| wanted.has_group(&row.name));
-        groups.sort_by(|one, other| (&one.namespace, &one.name).cmp(&(&other.namespace, &other.name)));
-        Self { now: now(), groups, namespaces: scope.namespaces().map(<[String]>::to_vec), is_unattended }
+    /// Also returns the version of the list of each path of the scope.
+    pub(super) async fn read(
+        state: &Shared,
+        caller: &Caller,
+        scope: &Scope,
+        wanted: &Wanted,
+    ) -> Result<(Self, Vec<String>), Problem> {
+        let is_unattended = state.operators.are_absent(&caller.client).await;
+        let row = |object| {
+            Some(Group::new(object).unattended(is_unattended).row()).filter(|row| wanted.has_group(&row.name))
+        };
+        let (mut groups, mut versions) = (Vec::new(), Vec::new());
+        for list in caller.lists(scope, &cluster::groups(), &[], &row).await {
+            let (rows, version) = list?;
+            groups.extend(rows);
+            versions.push(version);
+        }
+        groups.sort_by(|one: &Row, other| (&one.namespace, &one.name).cmp(&(&other.namespace, &other.name)));
+        let namespaces = scope.namespaces().map(<[String]>::to_vec);
+        Ok((Self { now: now(), groups, namespaces, is_unattended }, versions))
     }
 }
 
@@ -58,10 +72,7 @@ impl Groups {
 #[utoipa::path(get, path = "/api/v1/groups", params(Wanted), responses((status = 200, description = "The groups", body = Groups), Problem))]
 async fn groups(Extract(state): Extract<State>, caller: Caller, wanted: Wanted) -> Result<Response, Problem> {
     let scope = caller.scope(&state, &wanted).await?;
-    let kind = cluster::groups();
-    let (objects, is_unattended) =
-        tokio::join!(caller.list(&scope, &kind), state.operators.are_absent(&caller.client));
-    Ok(json(&Groups::new(objects?, &scope, &wanted, is_unattended)))
+    Ok(json(&Groups::read(&state, &caller, &scope, &wanted).await?.0))
 }
 
 /// One group

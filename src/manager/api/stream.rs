@@ -63,16 +63,12 @@ pub(super) async fn events(
     let permit = Arc::clone(&state.streams).try_acquire_owned();
     let permit = permit.map_err(|_| cluster::unavailable("Too many pages are open. Try again later."))?;
     let scope = caller.scope(&state, &wanted).await?;
-    let paths = scope.paths(&cluster::groups());
-    let (mut objects, mut parts) = (Vec::new(), Vec::new());
-    let (lists, is_unattended) =
-        tokio::join!(caller.lists(paths.clone()), state.operators.are_absent(&caller.client));
-    for (path, list) in paths.iter().zip(lists) {
-        let (listed, version) = list?;
-        objects.extend(listed);
-        parts.push(watch(caller.client.clone(), path, &version, wanted.group.clone(), is_unattended));
-    }
-    let first = event("list", &Groups::new(objects, &scope, &wanted, is_unattended));
+    let (groups, versions) = Groups::read(&state, &caller, &scope, &wanted).await?;
+    let (first, is_unattended) = (event("list", &groups), groups.is_unattended);
+    let from = |(path, version): (String, String)| {
+        watch(caller.client.clone(), &path, &version, wanted.group.clone(), is_unattended)
+    };
+    let mut parts: Vec<_> = scope.paths(&cluster::groups()).into_iter().zip(versions).map(from).collect();
     let end = Instant::now() + LIFETIME;
     parts.extend([
         pings(Arc::clone(&state), caller.client, is_unattended),

@@ -33,8 +33,8 @@ function summary(rows) {
   return answers(QUESTIONS, [
     writes,
     busy.length ? answer("acting", `Changing ${count(busy.length, "group")}`, `${names(busy)}.`)
-      : state.isUnattended ? answer("warning", "Only failovers", "No operator is active.") : answer("plain", "Watching", `${number(rows.filter((row) => row.state === "Ready").length)} of ${count(rows.length, "group")} ready.`),
-    state.isUnattended ? answer("warning", "Start the operator", "Look at the Deployment vedette-operator and its Pods.")
+      : state.isUnattended ? answer("warning", "Unknown", "Failovers go on: they need no operator.") : answer("plain", "Watching", `${number(rows.filter((row) => row.state === "Ready").length)} of ${count(rows.length, "group")} ready.`),
+    state.isUnattended ? answer("warning", "Look at the operator", "It is the Deployment vedette-operator.")
       : troubled.length ? answer("warning", `Look at ${troubled[0].name}`, troubled[0].reason || `${troubled[0].state}.`) : answer("plain", "Nothing", "No group needs you."),
   ]);
 }

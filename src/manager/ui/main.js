@@ -66,7 +66,7 @@ function frame() {
   if (stage !== currentStage()) show();
   offline.hidden = !session || !(problem || state.isUnattended);
   if (problem) morph(offline, session && explain(problem), lastAt > 0 && ` Not live: this is the state at ${time(lastAt)}.`);
-  else morph(offline, state.isUnattended && "No operator is active. The states of the groups are unknown, and changes wait. Failovers go on.");
+  else morph(offline, state.isUnattended && "No active operator answers. The states of the groups are unknown, and changes may wait. Failovers go on.");
   const whose = session ? [session.user, session.context && `at ${session.context}`].filter(Boolean).join(" ") : "";
   morph(document.getElementById("whose"), h("span", { title: whose }, whose), state.rows && !problem && ", live");
   morph(document.getElementById("version"), `vedette ${session?.version ?? ""}`);

@@ -12,7 +12,7 @@ use crate::types::explanation::Tone;
 const WARNINGS: [&str; 6] =
     ["DataKept", "RequestAccepted", "BackedUp", "Spread", "PasswordClean", "PodsPublished"];
 const QUESTIONS: [&str; 3] = ["Can clients write?", "What is vedette doing?", "What should you do?"];
-const NO_OPERATOR: &str = "No operator is active, so the status may be old, and changes wait.";
+const NO_OPERATOR: &str = "No active operator answers, so the status may be old, and changes may wait.";
 const NO_STATUS: &str = "The operator has not reported on this yet. If that lasts, check that it runs.";
 /// How long after its creation the operator may first report on a group, in milliseconds.
 const FIRST_LOOK: i64 = 5000;
@@ -113,8 +113,8 @@ impl Group {
             let [can_write, doing, advice] = QUESTIONS;
             return vec![
                 answer(can_write, "Unknown", NO_OPERATOR),
-                answer(doing, "Only failovers", "They need no operator."),
-                answer(advice, "Start the operator", "Look at the Deployment vedette-operator and its Pods."),
+                answer(doing, "Unknown", "Failovers go on: they need no operator."),
+                answer(advice, "Look at the operator", "It is the Deployment vedette-operator."),
             ];
         }
         let of = |kind: &str| {

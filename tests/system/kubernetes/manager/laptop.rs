@@ -143,7 +143,7 @@ fn the_plugin_serves_its_user_alone_and_the_operator_does_what_it_asks() {
     let state = || ok(manager.get(key, "groups"))["groups"][0]["state"].take();
     site.operator.stop_during(|| {
         eventually("the old status no longer counts", || state() == "Unknown");
-        assert_eq!(ok(manager.get(key, GROUP))["answers"][2]["headline"], "Start the operator");
+        assert_eq!(ok(manager.get(key, GROUP))["answers"][2]["headline"], "Look at the operator");
     });
     eventually("the next operator is found", || state() == "Ready");
 }
