@@ -1,4 +1,4 @@
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2154
 install "$VEDETTE" /usr/local/bin/vedette
 run 'ln -sf'
 # The browser reads its file, and ends the manager as Ctrl-C would.
