@@ -4,6 +4,7 @@ mod commands;
 mod connections;
 mod coordination;
 mod explain;
+pub(crate) mod fence;
 #[cfg(feature = "fuzz")]
 pub(crate) mod fuzz;
 pub mod leases;
@@ -13,6 +14,7 @@ mod scripts;
 mod select;
 pub(crate) mod snapshot;
 pub mod state;
+pub(crate) mod strict;
 pub(crate) mod switchover;
 #[cfg(test)]
 mod tests;

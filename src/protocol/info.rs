@@ -50,6 +50,10 @@ pub(crate) struct Info<'a> {
     pub(crate) replication_id: &'a str,
     /// `master_replid2`: the history that this one continues. Empty if there is none.
     pub(crate) previous_id: &'a str,
+    /// The last offset of that earlier history: `second_repl_offset` minus 1.
+    pub(crate) fork: Option<u64>,
+    /// `connected_slaves`. It includes clients that only fetch a snapshot.
+    pub(crate) connected_replicas: usize,
     /// `sync_full`: full synchronizations that its replicas have begun since it started.
     pub(crate) full_syncs: Option<u64>,
     /// Number of keys in all databases.
@@ -148,6 +152,10 @@ impl<'a> Info<'a> {
                 "sync_full" => info.full_syncs = value.parse().ok(),
                 "master_replid" => info.replication_id = value,
                 "master_replid2" if value != NO_HISTORY => info.previous_id = value,
+                "second_repl_offset" => {
+                    info.fork = value.parse::<u64>().ok().and_then(|next| next.checked_sub(1))
+                }
+                "connected_slaves" => info.connected_replicas = value.parse().unwrap_or(0),
                 "aof_enabled" => info.appends = value != "0",
                 "aof_rewrite_in_progress" | "aof_rewrite_scheduled" => info.rewrites |= value != "0",
                 "rdb_last_load_keys_loaded" => info.persistent = value != "0",

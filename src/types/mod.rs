@@ -16,6 +16,8 @@ pub mod names;
 pub mod objects;
 pub mod outside;
 pub mod settings;
+#[cfg_attr(not(feature = "daemon"), allow(dead_code))]
+pub(crate) mod strict;
 pub mod text;
 pub mod time;
 pub mod view;

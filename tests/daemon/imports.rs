@@ -31,6 +31,8 @@ const FOLDERS: &[&[&str]] = &[
 const ENGINE: &[&[&str]] = &[
     &["select", "switchover"],
     &["state"],
+    &["fence"],
+    &["strict"],
     &["monitor"],
     &["scripts", "snapshot", "manual"],
     &["coordination"],

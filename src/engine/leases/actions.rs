@@ -5,18 +5,17 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use super::calls::{CallKind, LIMIT, Recipient};
-use super::connection::{FencedConnection, ReplyOutcome};
 use super::failover::{GroupLease, Input, Output, Role, Service, Shown, Written, machine};
 use super::labels::{EPOCH, epoch_of};
 use super::service::leading_service;
 use super::state::{LeaseContext, LeaseGroup};
 use super::{report, service};
-use crate::engine::monitor::access::is_wrong_password;
+use crate::engine::fence::connection::{FencedConnection, ReplyOutcome};
 use crate::engine::monitor::{changes, holdings, requests};
 use crate::engine::state::addresses::Address;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{InstanceRef, Kind};
-use crate::engine::state::refusals::Change;
+use crate::engine::state::refusals::{Change, is_wrong_password};
 use crate::protocol::resp::Reply;
 use crate::types::action::{Action, Level, LinkRole};
 use crate::types::ids::{CallNo, PodUid};
@@ -293,7 +292,7 @@ pub(crate) fn connection_replied(
             let conn = connection.conn;
             cx.base.out.extend(requests.into_iter().map(|args| Action::Send { conn, args }));
         }
-        ReplyOutcome::Answer(call, mut status) => {
+        ReplyOutcome::Answer(call, mut status, _) => {
             // A replica whose full synchronization broke off has deleted its data, although it had a link before.
             let had_more =
                 cx.group.last_data.is_some_and(|last| last.keys > 0 && status.offset < last.offset);
@@ -383,10 +382,10 @@ pub(crate) fn close_connection(
 /// Closes connections whose reply is overdue, and those to Pods that no longer exist or have another address.
 pub(crate) fn close_connections(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
     let now = cx.base.now;
-    let gone = |connection: &FencedConnection| {
+    let gone = |connection: &FencedConnection<PodUid>| {
         leased.pods.get(&connection.node).is_none_or(|place| place.address != connection.address)
     };
-    let over = |connection: &FencedConnection| connection.until().is_some_and(|until| until <= now);
+    let over = |connection: &FencedConnection<PodUid>| connection.until().is_some_and(|until| until <= now);
     let shut: Vec<CallNo> = leased
         .connections
         .iter()

@@ -1,10 +1,11 @@
 //! What the coordination by Leases knows about a group, for its explanation.
 
+use super::commands;
 use super::failover::{Step, preview};
 use super::service::leading_service;
 use super::state::Leases;
-use super::{commands, node_status};
 use crate::engine::coordination::Plan;
+use crate::engine::fence::node_status;
 use crate::engine::monitor::access;
 use crate::engine::select::Candidate;
 use crate::engine::state::context::Context;

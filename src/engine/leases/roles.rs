@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use super::failover::{Input, is_recorded, start_after};
 use super::state::{LeaseContext, LeaseGroup};
-use super::{actions, node_status, opinions};
+use super::{actions, opinions};
+use crate::engine::fence::node_status;
 use crate::engine::state::instance::{Instance, InstanceRef};
 use crate::engine::state::links::Link;
 use crate::protocol::history::repl_id;

@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use super::calls::Calls;
-use super::connection::FencedConnection;
 use super::failover::{Admission, Config, FailoverMachine, Gathered, Input, Listed, Presence, Rules, Step};
 use super::heartbeat::Membership;
 use super::labels::Scope;
 use super::objects::Objects;
 use super::outside::OutsidePods;
 use super::sentinels::Sentinels;
+use crate::engine::fence::connection::FencedConnection;
 use crate::engine::state::addresses::Address;
 use crate::engine::state::context::{Context, Shared};
 use crate::engine::state::duties::Duties;
@@ -220,7 +220,7 @@ pub(crate) struct LeaseGroup {
     pub(crate) listed: BTreeMap<PodUid, Listed>,
     pub(crate) gathered: Option<Gathered>,
     pub(crate) wrong_roles: WrongRoles,
-    pub(crate) connections: BTreeMap<CallNo, FencedConnection>,
+    pub(crate) connections: BTreeMap<CallNo, FencedConnection<PodUid>>,
     /// Inputs that are delayed, so that a failing API server isn't called without pause.
     pub(crate) delayed: Vec<(Time, Input)>,
     /// Failed calls in a row, and when the last one failed.

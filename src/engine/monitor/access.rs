@@ -11,6 +11,7 @@ use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{InstanceRef, Kind};
 use crate::engine::state::links::{Request, Tag};
+use crate::engine::state::refusals::is_wrong_password;
 use crate::engine::state::{State, registry};
 use crate::protocol::hello::Hello;
 use crate::types::action::{Actions, Level};
@@ -49,11 +50,6 @@ pub(crate) fn is_refusal(text: &str, tag: &Tag) -> bool {
         && !tag.is_change()
         && !matches!(tag, Tag::Role(_) | Tag::Round(..) | Tag::Coordination(_, Request::Switchover { .. }));
     no_right || is_wrong_password(text)
-}
-
-/// Whether an error says that a password is missing or wrong.
-pub(crate) fn is_wrong_password(text: &str) -> bool {
-    text.starts_with("NOAUTH") || text.starts_with("WRONGPASS")
 }
 
 /// An instance refused a command because of missing credentials or rights.

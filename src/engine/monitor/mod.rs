@@ -17,6 +17,7 @@ pub(crate) mod requests;
 pub(crate) mod returned;
 pub(crate) mod role;
 pub(crate) mod rounds;
+pub(crate) mod strict;
 
 use std::time::Duration;
 

@@ -14,6 +14,7 @@ use super::maintenance::{Pause, Rounds};
 use super::newer_config::{Inquiry, Outvoted};
 use super::refusals::Refusals;
 use super::reply_cache::CachedReply;
+use super::strict::Strict;
 use super::switchover::MissingRights;
 use crate::engine::switchover::Order;
 use crate::protocol::history::{History, ReplId};
@@ -55,6 +56,8 @@ pub(crate) struct Options {
     pub(crate) fast_down_after: Duration,
     /// How long the primary's return is awaited if no replica has all data.
     pub(crate) empty_replica_wait: Duration,
+    /// `vedette strict`: what this daemon wants. The record decides what is in force.
+    pub(crate) strict: u32,
     /// Commands in lower case, with the word to send instead.
     pub(crate) renamed: Vec<(String, String)>,
 }
@@ -114,6 +117,7 @@ pub(crate) struct Group {
     /// Commands of clients that wait for the replies of other instances.
     pub(crate) rounds: Rounds,
     pub(crate) refusals: Refusals,
+    pub(crate) strict: Strict,
     pub(crate) adoption: Option<Adoption>,
     /// Hellos name a newer configuration, which is being verified.
     pub(crate) inquiry: Option<Inquiry>,
@@ -151,6 +155,15 @@ pub(crate) struct Group {
 }
 
 impl Group {
+    /// Whether strict mode is in force.
+    pub(crate) const fn is_strict(&self) -> bool {
+        self.strict.record.is_some()
+    }
+
+    pub(crate) const fn is_strict_or_wanted(&self) -> bool {
+        self.is_strict() || self.options.strict > 0
+    }
+
     /// The daemons for which the primary is down, this one included.
     pub(crate) fn daemons_reporting_down(&self) -> usize {
         let peers = self.peers.values().filter_map(Instance::peer).filter(|peer| peer.reports_down);

@@ -13,6 +13,7 @@ use super::recent::Rise;
 use super::refusals::RefusedWrites;
 use super::replication::Replication;
 use super::signs::Sign;
+use super::strict::WriteRules;
 use crate::protocol::history::{History, ReplId};
 use crate::protocol::role::Role;
 use crate::types::explanation::WriteRefusal;
@@ -149,6 +150,8 @@ pub(crate) struct DataNode {
     /// Primaries: why it refuses writes, by its last INFO.
     pub(crate) write_refusal: Option<WriteRefusal>,
     pub(crate) refused_writes: Option<RefusedWrites>,
+    /// Only known for strict groups.
+    pub(crate) write_rules: Option<WriteRules>,
     /// It is loading its data.
     pub(crate) loading: bool,
     /// Since when it answers PING with LOADING.
@@ -205,6 +208,7 @@ impl DataNode {
             loaded_at: None,
             write_refusal: None,
             refused_writes: None,
+            write_rules: None,
             history: None,
             replica_history: None,
             loading: false,

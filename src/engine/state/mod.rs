@@ -31,6 +31,7 @@ pub(crate) mod retry;
 pub mod saves;
 pub(crate) mod scripts;
 pub(crate) mod signs;
+pub(crate) mod strict;
 pub(crate) mod switchover;
 pub(crate) mod tilt;
 pub(crate) mod timers;

@@ -118,6 +118,11 @@ pub(crate) struct RefusedWrites {
     /// The replicas that counted for `min-replicas-to-write`.
     pub(crate) good_replicas: Option<usize>,
 }
+/// Whether an error says that a password is missing or wrong.
+pub(crate) fn is_wrong_password(text: &str) -> bool {
+    text.starts_with("NOAUTH") || text.starts_with("WRONGPASS")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -16,6 +16,7 @@ use super::links::LinkId;
 use super::maintenance::{Pause, Rounds};
 use super::owners::Owner;
 use super::refusals::Refusals;
+use super::strict::Strict;
 use super::switchover::MissingRights;
 use crate::engine::select::EMPTY_REPLICA_WAIT;
 use crate::engine::switchover::Order;
@@ -69,6 +70,7 @@ pub(crate) fn add_group(state: &mut State, settings: GroupSettings, now: Time) -
             reboot_down_after: settings.reboot_down_after,
             fast_down_after: fast_down_after.unwrap_or_default(),
             empty_replica_wait: empty_replica_wait.unwrap_or(EMPTY_REPLICA_WAIT),
+            strict: 0,
             renamed: settings.renamed_commands,
         },
         primary: Instance::new(Kind::Primary, settings.name.as_str().to_owned(), primary, link, now),
@@ -98,6 +100,7 @@ pub(crate) fn add_group(state: &mut State, settings: GroupSettings, now: Time) -
         pause: Pause::restored(settings.pause, state.shared.node.began_at, now),
         rounds: Rounds::default(),
         refusals: Refusals::default(),
+        strict: Strict::default(),
         adoption: None,
         inquiry: None,
         refuted_at: None,

@@ -3,7 +3,7 @@
 //!
 //! A claim expires when other members have seen the Lease unchanged for the claim's whole time. Then any
 //! member can claim the group and continue the recorded failover at the next epoch. [`super::steps`] does the
-//! work under a claim, and makes the Service select the committed primary.
+//! work under a claim, and [`super::route`] makes the Service select the committed primary.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,7 +18,7 @@ use super::progress::{FORCED, Failover, Fence, SWITCHOVER, Step};
 use super::request::FailoverRequest;
 use super::rules::Rule;
 use super::state::{Admission, FailoverMachine, View};
-use super::{observer, steps};
+use super::{observer, route, steps};
 use crate::engine::switchover::HandOver;
 use crate::types::ids::{CallNo, ClaimId, Version};
 use crate::types::lease::Purpose;
@@ -88,7 +88,7 @@ pub fn handle(machine: &mut FailoverMachine, input: Input, now: Time, out: &mut 
                     None => machine.router.failed(now),
                 }
             } else {
-                steps::service_read(machine, call, answer, now, out);
+                route::service_read(machine, call, answer, now, out);
             }
         }
         Input::Patched(call, written) => machine.router.patched(call, &written, now),
@@ -109,7 +109,7 @@ fn request(machine: &mut FailoverMachine, pause: Option<Duration>, target: Optio
 fn advance(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Output>) {
     machine.queues = None;
     // The Service comes first, because clients are waiting.
-    steps::route(machine, now, out);
+    route::route(machine, now, out);
     if machine.hold.is_some() {
         advance_claim(machine, now, out);
     }
@@ -404,7 +404,7 @@ fn on_read(
     if let Some(shown) = &answer {
         update_view(machine, shown, latest, now, out);
     }
-    steps::lease_read(machine, call, answer.as_ref(), now, out);
+    route::lease_read(machine, call, answer.as_ref(), now, out);
     let Some(hold) = &mut machine.hold else { return };
     let Some(pending) = hold.put.as_ref().filter(|pending| pending.reading && pending.call == call) else {
         return;
@@ -486,7 +486,7 @@ fn on_landed(machine: &mut FailoverMachine, version: Version, now: Time, out: &m
         After::Release => true,
     };
     update_view(machine, &Some((version, pending.lease)), false, now, out);
-    steps::route_commit(machine, out);
+    route::route_commit(machine, out);
     if over {
         machine.end_claim(out);
     }

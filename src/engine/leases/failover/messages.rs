@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::lease::{GroupLease, Primary};
 use super::progress::Fence;
+pub use crate::engine::fence::messages::{Command, NodeStatus, Role};
 use crate::types::ids::{CallNo, PodUid, RunId, Version};
 
 /// The group's Lease with its version; `None` if it doesn't exist.
@@ -31,46 +32,6 @@ pub struct Target {
     pub uid: PodUid,
     /// It is promoted even if it lacks writes, or has priority 0.
     pub accepts_loss: bool,
-}
-
-/// The role that a data node reports.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Role {
-    /// It accepts writes.
-    Primary,
-    /// It replicates from another node.
-    Replica {
-        /// That node's address, `host:port`.
-        of: String,
-    },
-}
-
-/// A data node's status: its answer to INFO on one connection.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct NodeStatus {
-    /// The run id of the server that answered.
-    pub run_id: RunId,
-    /// Its role.
-    pub role: Role,
-    /// The id of its replication history (`master_replid`).
-    pub replication_id: String,
-    /// The history that its own one continues (`master_replid2`); empty if there is none.
-    pub earlier_id: String,
-    /// Its replication offset, in bytes.
-    pub offset: u64,
-    /// It loads its data set, or a full synchronization is in progress.
-    pub busy: bool,
-    /// It loads its data set. What it will hold, and up to which offset, isn't known yet.
-    pub loading: bool,
-    /// Its replication link is up.
-    pub linked: bool,
-    /// It is a primary, or its replication link was up at least once since the server started. Otherwise its
-    /// data may be old.
-    pub was_linked: bool,
-    /// `replica-priority`. A node with 0 is never promoted.
-    pub priority: u32,
-    /// It holds no keys.
-    pub empty: bool,
 }
 
 /// Enough opinions to claim the group.
@@ -170,25 +131,6 @@ pub enum Input {
     Terminate,
     /// Time has passed.
     Tick,
-}
-
-/// A command for a data node. It is sent in one MULTI together with INFO.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Command {
-    /// REPLICAOF NO ONE and CLIENT KILL.
-    Promote,
-    /// REPLICAOF this address, and CLIENT KILL.
-    Follow(String),
-    /// Only INFO.
-    Ask,
-    /// CLIENT PAUSE WRITE for this time.
-    BlockWrites(Duration),
-    /// REPLICAOF this address, while writes are paused.
-    Demote(String),
-    /// CLIENT UNPAUSE.
-    UnblockWrites,
-    /// CLIENT KILL and CLIENT UNPAUSE.
-    DisconnectClients,
 }
 
 /// What the state machine asks for. Outputs must be carried out in their order.

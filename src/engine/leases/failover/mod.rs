@@ -23,6 +23,7 @@ mod order;
 mod presence;
 mod progress;
 mod request;
+mod route;
 mod rules;
 mod service;
 mod state;

@@ -256,8 +256,16 @@ impl FailoverMachine {
         out: &mut Vec<Output>,
     ) {
         let call = self.next_call();
-        if let Some(hold) = &mut self.hold {
-            hold.fences.send(node, run_id, command, now, call, out);
+        if let Some(connection) =
+            self.hold.as_mut().and_then(|hold| hold.fences.send(node, &command, now, call))
+        {
+            out.push(Output::Command {
+                node: node.clone(),
+                connection,
+                call,
+                run_id: run_id.clone(),
+                command,
+            });
         }
     }
 

@@ -1,4 +1,5 @@
 use super::*;
+use crate::types::ids::PodUid;
 
 #[test]
 fn other_claims_are_found_by_connection_name() {
@@ -24,7 +25,7 @@ fn members_are_not_taken_for_sentinels() {
 const REFUSED: &str = "NOPERM this user has no permissions to run the 'client|kill' command";
 const INFO: &str = "run_id:r1\r\nrole:master\r\n";
 
-fn connection(auth: Option<Vec<Bytes>>) -> FencedConnection {
+fn connection(auth: Option<Vec<Bytes>>) -> FencedConnection<PodUid> {
     let address = crate::engine::state::addresses::parse_address("10.0.0.1:6379").unwrap();
     let until = Time::from_millis(1000);
     let mut connection =
@@ -41,7 +42,7 @@ fn ok() -> Reply {
     Reply::Simple("OK".into())
 }
 
-fn reply(connection: &mut FencedConnection, reply: Reply) -> ReplyOutcome {
+fn reply(connection: &mut FencedConnection<PodUid>, reply: Reply) -> ReplyOutcome {
     connection.handle_reply(&reply, "CLIENT", "INFO")
 }
 
@@ -89,7 +90,7 @@ fn a_connection_that_is_already_closed_is_no_failure() {
     let mut connection = connection(None);
     reply(&mut connection, Reply::Bulk("id=7 name=vedette-claim-other-1 age=1\n".into()));
     assert_eq!(reply(&mut connection, Reply::error("ERR No such client")), ReplyOutcome::Nothing);
-    assert!(matches!(reply(&mut connection, Reply::Bulk(INFO.into())), ReplyOutcome::Answer(CallNo(1), _)));
+    assert!(matches!(reply(&mut connection, Reply::Bulk(INFO.into())), ReplyOutcome::Answer(CallNo(1), ..)));
 }
 
 #[test]
@@ -99,7 +100,7 @@ fn without_the_client_list_only_the_own_users_connections_are_closed() {
     let cut = sent(reply(&mut of_user, Reply::error("NOPERM")));
     assert_eq!(cut, ["CLIENT KILL USER vedette SKIPME yes"]);
     assert_eq!(sent(reply(&mut of_user, Reply::Int(2))), ["INFO"]);
-    assert!(matches!(reply(&mut of_user, Reply::Bulk(INFO.into())), ReplyOutcome::Answer(CallNo(1), _)));
+    assert!(matches!(reply(&mut of_user, Reply::Bulk(INFO.into())), ReplyOutcome::Answer(CallNo(1), ..)));
     // If the server doesn't support CLIENT KILL USER, the connections of all users are closed.
     let mut connection = connection(auth());
     reply(&mut connection, Reply::error("NOPERM"));
@@ -133,7 +134,7 @@ fn a_promotion_does_not_depend_on_client_kill() {
         assert_eq!(reply(&mut connection, ok()), ReplyOutcome::Nothing);
     }
     let done = reply(&mut connection, Reply::Array(vec![ok(), Reply::Bulk(INFO.into())]));
-    assert!(matches!(done, ReplyOutcome::Answer(CallNo(2), _)), "{done:?}");
+    assert!(matches!(done, ReplyOutcome::Answer(CallNo(2), ..)), "{done:?}");
     assert_eq!(connection.take_change_reply(), Some((Change::Role, ok())));
     let rest = sent(ReplyOutcome::Send(connection.complete_change()));
     assert_eq!(rest, ["CLIENT KILL TYPE normal", "CLIENT KILL TYPE pubsub"]);

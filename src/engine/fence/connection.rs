@@ -9,14 +9,13 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 
-use super::failover::{Command, NodeStatus};
+use super::messages::{Command, Details, NodeStatus};
 use super::node_status;
-use crate::engine::monitor::access::is_wrong_password;
 use crate::engine::state::addresses::Address;
 use crate::engine::state::context::words;
-use crate::engine::state::refusals::Change;
+use crate::engine::state::refusals::{Change, is_wrong_password};
 use crate::protocol::resp::Reply;
-use crate::types::ids::{CallNo, ConnId, PodUid};
+use crate::types::ids::{CallNo, ConnId};
 use crate::types::time::Time;
 
 /// Prefix of the name of a claim's connection.
@@ -62,15 +61,16 @@ pub(crate) enum ReplyOutcome {
     /// name of the Sentinel's connection.
     ForeignSentinel(String),
     /// The reply to the fencing or to a command.
-    Answer(CallNo, NodeStatus),
+    Answer(CallNo, NodeStatus, Details),
     /// The connection can't be used any more. Holds the server's error, if there was one.
     Failed(Option<String>),
 }
 
+/// `K` identifies the node.
 #[derive(Debug)]
-pub(crate) struct FencedConnection {
+pub(crate) struct FencedConnection<K> {
     pub(crate) conn: ConnId,
-    pub(crate) node: PodUid,
+    pub(crate) node: K,
     pub(crate) address: Address,
     name: String,
     expected: VecDeque<Expected>,
@@ -100,10 +100,10 @@ pub(crate) struct FencedConnection {
     pub(crate) may_try_other: bool,
 }
 
-impl FencedConnection {
+impl<K> FencedConnection<K> {
     pub(crate) fn new(
         (conn, call): (ConnId, CallNo),
-        (node, address): (PodUid, Address),
+        (node, address): (K, Address),
         life: u64,
         cut: bool,
         until: Time,
@@ -177,9 +177,8 @@ impl FencedConnection {
         let mut requests = Vec::new();
         let [multi, slaveof, client, info, exec] = ["MULTI", "SLAVEOF", "CLIENT", "INFO", "EXEC"].map(word);
         let follow = |address: &str| {
-            let at = crate::engine::state::addresses::parse_address(address);
-            let (host, port) = at.map_or((String::new(), String::new()), |at| (at.host, at.port.to_string()));
-            words([slaveof.as_str(), &host, &port])
+            let (host, port) = address.rsplit_once(':').unwrap_or_default();
+            words([slaveof.as_str(), host.trim_start_matches('[').trim_end_matches(']'), port])
         };
         let kill = |kind| (words([client.as_str(), "KILL", "TYPE", kind]), Expected::Optional(Change::Kill));
         let kills = || vec![kill("normal"), kill("pubsub")];
@@ -243,10 +242,10 @@ impl FencedConnection {
             refused = refused.map(|error| self.command_error.take().unwrap_or(error));
         }
         let answer = |pending: &mut Option<(CallNo, Time)>, info: Option<&Reply>| match (
-            info.and_then(node_status::parse),
+            info.and_then(node_status::parse_all),
             pending.take(),
         ) {
-            (Some(status), Some((call, _))) => ReplyOutcome::Answer(call, status),
+            (Some((status, details)), Some((call, _))) => ReplyOutcome::Answer(call, status, details),
             (None, _) | (_, None) => ReplyOutcome::Failed(refused.clone()),
         };
         match expected {

@@ -1,6 +1,6 @@
-//! The reply of a data node to INFO, as a failover by Leases needs it.
+//! The reply of a data node to INFO, as a claim needs it.
 
-use super::failover::{NodeStatus, Role};
+use super::messages::{Details, NodeStatus, Role};
 use crate::engine::state::addresses::{Address, literal};
 use crate::protocol::info::Info;
 use crate::protocol::resp::Reply;
@@ -9,6 +9,11 @@ use crate::types::ids::RunId;
 
 /// `None` if the run id or the role is missing.
 pub(crate) fn parse(reply: &Reply) -> Option<NodeStatus> {
+    parse_all(reply).map(|(status, _)| status)
+}
+
+/// The same, with what strict mode needs.
+pub(crate) fn parse_all(reply: &Reply) -> Option<(NodeStatus, Details)> {
     let Reply::Bulk(text) = reply else { return None };
     let info = Info::parse(text).filter(|info| !info.run_id.is_empty())?;
     let loading = info.loading || info.async_loading;
@@ -19,7 +24,10 @@ pub(crate) fn parse(reply: &Reply) -> Option<NodeStatus> {
             Role::Replica { of: address(host, port) }
         }
     };
-    Some(NodeStatus {
+    // A replica that can't continue any stream reports the offset 1 or 0.
+    let is_emptied = info.received.is_some_and(|received| received <= 1) && info.sent > 1;
+    let details = Details { fork: info.fork, replicas: info.connected_replicas, is_emptied };
+    let status = NodeStatus {
         run_id: RunId::from(info.run_id),
         replication_id: info.replication_id.to_owned(),
         earlier_id: info.previous_id.to_owned(),
@@ -33,7 +41,8 @@ pub(crate) fn parse(reply: &Reply) -> Option<NodeStatus> {
         // While a server loads its file, its databases don't show all keys yet.
         empty: info.keys == 0 && !loading,
         role,
-    })
+    };
+    Some((status, details))
 }
 
 /// Whether a host and a port from INFO are this address.

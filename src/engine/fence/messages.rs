@@ -1,0 +1,75 @@
+//! What a claim sends to a data node, and what the node reports.
+
+use std::time::Duration;
+
+use crate::types::ids::RunId;
+
+/// The role that a data node reports.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum Role {
+    /// It accepts writes.
+    Primary,
+    /// It replicates from another node.
+    Replica {
+        /// That node's address, `host:port`.
+        of: String,
+    },
+}
+
+/// A data node's status: its answer to INFO on one connection.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct NodeStatus {
+    /// The run id of the server that answered.
+    pub run_id: RunId,
+    /// Its role.
+    pub role: Role,
+    /// The id of its replication history (`master_replid`).
+    pub replication_id: String,
+    /// The history that its own one continues (`master_replid2`); empty if there is none.
+    pub earlier_id: String,
+    /// Its replication offset, in bytes.
+    pub offset: u64,
+    /// It loads its data set, or a full synchronization is in progress.
+    pub busy: bool,
+    /// It loads its data set. What it will hold, and up to which offset, isn't known yet.
+    pub loading: bool,
+    /// Its replication link is up.
+    pub linked: bool,
+    /// It is a primary, or its replication link was up at least once since the server started. Otherwise its
+    /// data may be old.
+    pub was_linked: bool,
+    /// `replica-priority`. A node with 0 is never promoted.
+    pub priority: u32,
+    /// It holds no keys.
+    pub empty: bool,
+}
+
+/// What only strict mode needs from the same answer.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct Details {
+    /// The offset at which its earlier history ends.
+    pub(crate) fork: Option<u64>,
+    /// How many replicas are connected to it, also those that it lists without a port.
+    pub(crate) replicas: usize,
+    /// It has given up its data for a full synchronization, although it still reports their replication id.
+    pub(crate) is_emptied: bool,
+}
+
+/// A command for a data node. It is sent in one MULTI together with INFO.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum Command {
+    /// REPLICAOF NO ONE and CLIENT KILL.
+    Promote,
+    /// REPLICAOF this address, and CLIENT KILL.
+    Follow(String),
+    /// Only INFO.
+    Ask,
+    /// CLIENT PAUSE WRITE for this time.
+    BlockWrites(Duration),
+    /// REPLICAOF this address, while writes are paused.
+    Demote(String),
+    /// CLIENT UNPAUSE.
+    UnblockWrites,
+    /// CLIENT KILL and CLIENT UNPAUSE.
+    DisconnectClients,
+}

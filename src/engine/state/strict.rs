@@ -1,0 +1,102 @@
+//! What a daemon knows about the strict mode of a group.
+
+use std::collections::BTreeMap;
+
+use super::addresses::Address;
+use crate::types::strict::{Record, Share};
+use crate::types::time::Time;
+
+#[derive(Debug, Default)]
+pub(crate) struct Strict {
+    /// The newest record that this daemon knows. Strict mode is in force while there is one.
+    pub(crate) record: Option<Record>,
+    /// When the record last changed, or another daemon last worked under a claim. Older INFO may be outdated.
+    pub(crate) changed_at: Time,
+    /// With votes: this daemon's share of the record.
+    pub(crate) share: Share,
+    /// With votes: the daemon whose claim was granted last is at work until this time, unless it reports again.
+    pub(crate) held_until: Option<Time>,
+    /// With Leases: the addresses of the Pods, by their names. With votes a node's name is its address.
+    pub(crate) pods: Option<BTreeMap<String, Address>>,
+    /// With Leases: the size of the fleet.
+    pub(crate) fleet_size: Option<usize>,
+    /// What the other daemons want, by their ids.
+    pub(crate) wishes: BTreeMap<String, Asked>,
+    /// The refusal that was logged last.
+    pub(crate) refusal: Option<String>,
+}
+
+/// The last question to another daemon about its setting.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Asked {
+    pub(crate) at: Time,
+    pub(crate) answered_at: Option<Time>,
+    pub(crate) wish: Wish,
+}
+
+/// Another daemon's setting of `vedette strict`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Wish {
+    /// It has not answered, or has refused the question.
+    Unknown,
+    /// It has no strict mode: it is a Sentinel, or an older vedette.
+    Lacks,
+    Wants(u32),
+}
+
+/// The settings of a data node that strict mode relies on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct WriteRules {
+    /// `min-replicas-to-write`.
+    pub(crate) min_replicas: u32,
+    /// `min-replicas-max-lag`, in seconds.
+    pub(crate) max_lag: u32,
+    /// `repl-backlog-ttl`, in seconds.
+    pub(crate) backlog_ttl: u64,
+}
+
+/// Why a recorded node doesn't count in a failover.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Why {
+    /// It doesn't answer, or is not listed.
+    Silent,
+    /// It loads its data.
+    Loading,
+    /// Its process has not caught up with the primary since it started.
+    Restarted,
+    /// Its data are not those of the recorded primary, or of the one before it.
+    OtherHistory,
+    /// It has deleted its data for a full synchronization that didn't finish.
+    Emptied,
+    /// It was promoted by a failover that didn't finish, and another node has more data.
+    Uncommitted,
+}
+
+impl Why {
+    /// What follows a node's name in a sentence.
+    pub(crate) const fn text(self) -> &'static str {
+        match self {
+            Self::Silent => "doesn't answer",
+            Self::Loading => "is loading its data",
+            Self::Restarted => "has not caught up with the primary since it started",
+            Self::OtherHistory => "has data of another replication history",
+            Self::Emptied => "has not finished a full synchronization",
+            Self::Uncommitted => "was promoted by an unfinished failover",
+        }
+    }
+}
+
+/// How a strict group stands, by the last reports of its nodes and daemons.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Standing {
+    /// Recorded nodes that wouldn't count in a failover now, by their names in the record.
+    pub(crate) uncounted: Vec<(String, Why)>,
+    /// Known nodes that aren't in the record.
+    pub(crate) outside: Vec<String>,
+    /// Daemons that aren't known to want what this one wants, by their addresses.
+    pub(crate) daemons: Vec<(String, Wish)>,
+    /// Why a failover is refused now, or would be refused if the working primary were lost.
+    pub(crate) refusal: Option<String>,
+    /// The replica that would be promoted, by its name in SENTINEL REPLICAS.
+    pub(crate) next: Option<String>,
+}

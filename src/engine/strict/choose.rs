@@ -1,0 +1,164 @@
+//! Counts the nodes that can be compared, and chooses one that has every confirmed write.
+
+use std::cmp::Reverse;
+
+use super::node::{self, Node};
+use super::refusal::{Lack, Refusal};
+use crate::engine::fence::messages::NodeStatus;
+use crate::engine::state::strict::Why;
+use crate::types::strict::Record;
+
+/// The node that an administrator or a switchover wants.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Target {
+    pub(crate) name: String,
+    pub(crate) insistence: Insistence,
+}
+
+/// What happens if the target may lack confirmed writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Insistence {
+    /// Another node is chosen.
+    Prefers,
+    /// The failover is refused.
+    Requires,
+    /// It is chosen anyway: ACCEPT-LOSS.
+    AcceptsLoss,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Choice {
+    pub(crate) name: String,
+    /// The node may lack confirmed writes.
+    pub(crate) is_void: bool,
+}
+
+/// How far a node's data reach. A higher position includes every confirmed write of a lower one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Position {
+    /// The data have the recorded primary's replication id, and not the one before it.
+    is_current: bool,
+    offset: u64,
+}
+
+fn is_known(record: &Record, id: &str) -> bool {
+    !id.is_empty() && (id == record.id || id == record.earlier_id)
+}
+
+/// Whether a claim has promoted the node, but has not committed it. Parking it would lose the id that its data
+/// continue. It has no replicas, so it has confirmed nothing since.
+pub(crate) fn is_uncommitted(record: &Record, node: &Node) -> bool {
+    let has_forked = |status: &NodeStatus| {
+        !is_known(record, &status.replication_id) && is_known(record, &status.earlier_id)
+    };
+    node.is_primary() && node.is_recorded(record) && node.status.as_ref().is_some_and(has_forked)
+}
+
+/// `None` for data of another history.
+fn position(record: &Record, node: &Node) -> Option<Position> {
+    let status = node.status.as_ref()?;
+    let (id, offset) = if is_uncommitted(record, node) {
+        (&status.earlier_id, node.details.fork?)
+    } else {
+        (&status.replication_id, status.offset)
+    };
+    is_known(record, id).then(|| Position { is_current: *id == record.id, offset })
+}
+
+/// The position of a recorded node that still has every write that it has confirmed.
+fn counted(record: &Record, node: Option<&Node>) -> Result<Position, Why> {
+    let Some((node, status)) = node.and_then(|node| Some((node, node.status.as_ref()?))) else {
+        return Err(Why::Silent);
+    };
+    if status.loading {
+        Err(Why::Loading)
+    } else if !node.is_recorded(record) {
+        Err(Why::Restarted)
+    } else if node.details.is_emptied {
+        Err(Why::Emptied)
+    } else {
+        position(record, node).ok_or(Why::OtherHistory)
+    }
+}
+
+/// The recorded nodes that don't count.
+pub(crate) fn uncounted(record: &Record, nodes: &[Node]) -> Vec<(String, Why)> {
+    let why = |name: &String| Some((name.clone(), counted(record, node::find(nodes, name)).err()?));
+    record.nodes.keys().filter_map(why).collect()
+}
+
+/// Chooses the next primary among the nodes that have a status. The caller has parked them, or only asks what would
+/// happen.
+pub(crate) fn choose(record: &Record, nodes: &[Node], target: Option<&Target>) -> Result<Choice, Refusal> {
+    let members = || nodes.iter().filter(|node| record.nodes.contains_key(&node.name) && !node.is_foreign);
+    let all: Vec<(&Node, Position)> =
+        members().filter_map(|node| Some((node, counted(record, Some(node)).ok()?))).collect();
+    // A replica takes the id of a new primary before it has the data.
+    let best = all.iter().map(|(_, at)| *at).filter(|at| at.offset >= record.fork).max();
+    let parked = all.iter().filter(|(node, _)| !is_uncommitted(record, node)).count();
+    let count = |chosen: &Node| parked + usize::from(is_uncommitted(record, chosen));
+    let foremost = || all.iter().filter(|(_, at)| Some(*at) == best).map(|(node, _)| *node);
+    let is_target = |node: &Node| target.is_some_and(|target| target.name == node.name);
+    let safe = foremost()
+        .filter(|node| count(node) >= record.needed())
+        .max_by_key(|node| (is_target(node), preference(record, node)));
+    let chosen = |node: &Node, is_void| Ok(Choice { name: node.name.clone(), is_void });
+    let insistence = target.map_or(Insistence::Prefers, |target| target.insistence);
+    if let Some(node) = safe.filter(|node| is_target(node) || insistence == Insistence::Prefers) {
+        return chosen(node, false);
+    }
+    let loaded = || members().filter(|node| node.status.as_ref().is_some_and(|status| !status.loading));
+    let likeliest = loaded().max_by_key(|node| likelihood(record, node));
+    // No further node can answer, as after a power cut.
+    let is_final = safe.is_none() && loaded().count() == record.nodes.len();
+    // Data are never replaced by none.
+    let keeps_data = |node: &&Node| has_data(node) || !loaded().any(has_data);
+    let void = match insistence {
+        Insistence::AcceptsLoss => loaded().find(|node| is_target(node)).filter(keeps_data),
+        Insistence::Prefers => likeliest.filter(|_| is_final),
+        Insistence::Requires => None,
+    };
+    if let Some(node) = void {
+        return chosen(node, true);
+    }
+    let counted = foremost().map(count).max().unwrap_or(parked);
+    let lack = match target {
+        Some(target) if safe.is_some() || insistence == Insistence::AcceptsLoss => {
+            Lack::Target(target.name.clone())
+        }
+        _ if counted >= record.needed() => Lack::Fork,
+        _ => Lack::Nodes(counted),
+    };
+    let mut missing = uncounted(record, nodes);
+    let passed_over =
+        |node: &Node| is_uncommitted(record, node) && !foremost().any(|it| it.name == node.name);
+    missing
+        .extend(members().filter(|node| passed_over(node)).map(|node| (node.name.clone(), Why::Uncommitted)));
+    let offer = safe.or(likeliest).map(|node| node.address.clone());
+    Err(Refusal { lack, missing, offer, answering: loaded().count() })
+}
+
+fn has_data(node: &Node) -> bool {
+    node.status.as_ref().is_some_and(|status| !status.empty)
+}
+
+/// Decides between nodes with the same data.
+fn preference<'n>(record: &Record, node: &'n Node) -> impl Ord + use<'n> {
+    let (priority, is_busy) = node.status.as_ref().map_or((0, true), |status| (status.priority, status.busy));
+    let is_usable = priority != 0 && !is_busy && !node.is_leaving;
+    (
+        is_uncommitted(record, node),
+        node.name != record.primary,
+        is_usable,
+        Reverse(priority),
+        Reverse(&node.name),
+    )
+}
+
+/// Which node probably has the most data, if the record can't tell. A node that restarts from an append-only file has
+/// lost its replication id and its offset.
+fn likelihood<'n>(record: &Record, node: &'n Node) -> impl Ord + use<'n> {
+    let at = position(record, node).filter(|at| at.offset >= record.fork);
+    let offset = node.status.as_ref().map(|status| status.offset);
+    (has_data(node), at, node.name == record.primary, offset, Reverse(&node.name))
+}

@@ -1,0 +1,61 @@
+//! A data node, as strict mode sees it.
+
+use crate::engine::fence::messages::{Details, NodeStatus, Role};
+use crate::types::ids::CallNo;
+use crate::types::strict::{PARKED, Record};
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Node {
+    /// Its name in the record.
+    pub(crate) name: String,
+    /// `host:port`, as other nodes are told to follow it.
+    pub(crate) address: String,
+    /// `None` if it has not answered, or while a command is pending.
+    pub(crate) status: Option<NodeStatus>,
+    pub(crate) details: Details,
+    /// The claim's fenced connection to it.
+    pub(crate) connection: Option<CallNo>,
+    /// Monitoring considers it down.
+    pub(crate) is_down: bool,
+    /// It is about to be stopped.
+    pub(crate) is_leaving: bool,
+    /// It holds the data of another group, and is never changed.
+    pub(crate) is_foreign: bool,
+    /// It is an old primary whose data are being rescued, and stays a primary until then.
+    pub(crate) is_held: bool,
+}
+
+impl Node {
+    /// Whether a command to it has no reply yet.
+    pub(crate) const fn is_pending(&self) -> bool {
+        self.connection.is_some() && self.status.is_none()
+    }
+
+    pub(crate) fn follows(&self, address: &str) -> bool {
+        self.status
+            .as_ref()
+            .is_some_and(|status| matches!(&status.role, Role::Replica { of } if of == address))
+    }
+
+    pub(crate) fn is_parked(&self) -> bool {
+        self.follows(PARKED)
+    }
+
+    pub(crate) fn is_primary(&self) -> bool {
+        self.status.as_ref().is_some_and(|status| status.role == Role::Primary)
+    }
+
+    /// Whether the process that answers has caught up with the primary.
+    pub(crate) fn is_recorded(&self, record: &Record) -> bool {
+        self.status.as_ref().is_some_and(|status| record.has_process(&self.name, status.run_id.as_str()))
+    }
+
+    /// Whether it is the recorded primary, and still has that role.
+    pub(crate) fn leads(&self, record: &Record) -> bool {
+        self.name == record.primary && self.is_recorded(record) && self.is_primary()
+    }
+}
+
+pub(crate) fn find<'n>(nodes: &'n [Node], name: &str) -> Option<&'n Node> {
+    nodes.iter().find(|node| node.name == name)
+}
