@@ -10,6 +10,7 @@ use prometheus::Registry;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::LocalSet;
 
+use crate::backup::rescue::Rescuer;
 use crate::config::store::Store;
 use crate::config::{Config, General, HistoryPlace, KeepHistory};
 use crate::daemon::clock::Clock;
@@ -118,6 +119,7 @@ async fn serve(config: Config, log: &Telemetry, host: &dyn Host) -> Result<u8, S
         switchover_pause: config.own.switchover_pause.clone(),
         empty_replica_wait: config.own.empty_replica_wait.clone(),
         has_fleet_key: config.own.credential_files.iter().any(|file| file.target == Secret::FleetKey),
+        has_rescue_dir: config.own.rescue_dir.is_some(),
         fleet: config
             .coordination
             .as_ref()
@@ -165,6 +167,10 @@ async fn serve(config: Config, log: &Telemetry, host: &dyn Host) -> Result<u8, S
     if let Some(place) = history_place(&config) {
         let (history, news) = History::start(place, me).map_err(StartError::new)?;
         driver.keep_history(history, news);
+    }
+    if let Some(rescuer) = config.own.rescue_dir.clone().map(Rescuer::new) {
+        driver
+            .set_rescuer(Box::new(move |request, client| Box::pin(rescuer.clone().rescue(request, client))));
     }
     if !config.own.receivers.is_empty() {
         driver.notify(Notifier::start(&config.own.receivers, log));

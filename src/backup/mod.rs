@@ -17,6 +17,7 @@ mod peer;
 mod pipe;
 pub(crate) mod prune;
 mod rdb;
+pub(crate) mod rescue;
 pub(crate) mod restore;
 pub(crate) mod scratch;
 pub(crate) mod shards;

@@ -70,6 +70,12 @@ impl Node {
         }
     }
 
+    /// Whether it lists a replica with this port.
+    pub(super) fn lists_port(&self, port: &str) -> bool {
+        let mut replicas = fields(self.info.as_bytes()).filter(|(key, _)| key.starts_with("slave"));
+        replicas.any(|(_, value)| value.split(',').any(|pair| pair.strip_prefix("port=") == Some(port)))
+    }
+
     pub(super) fn is_in_cluster(&self) -> bool {
         self.number("cluster_enabled") > 0
     }

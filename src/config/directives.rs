@@ -31,6 +31,8 @@ pub struct Directives {
     pub(crate) admin_token_sources: Vec<IpAddr>,
     /// `history`.
     pub history: KeepHistory,
+    /// `rescue-dir`: the folder for snapshots of old primaries.
+    pub(crate) rescue_dir: Option<PathBuf>,
     /// `notify-file`: the receivers of the message after a failover.
     pub receivers: Vec<MessageReceiver>,
     /// `log-format`.
@@ -136,6 +138,7 @@ impl Directives {
             }
             ("admin-host", [name]) => self.admin_hosts.push((*name).to_owned()),
             ("admin-token-file", [path]) if !path.is_empty() => self.admin_tokens = Some(PathBuf::from(path)),
+            ("rescue-dir", [path]) if !path.is_empty() => self.rescue_dir = Some(PathBuf::from(path)),
             ("admin-token-from", words) => {
                 let source = if let [word] = words { word.parse::<IpAddr>().ok() } else { None };
                 let source = source.filter(|ip| !ip.is_unspecified()).ok_or_else(|| {
@@ -231,6 +234,7 @@ impl Directives {
             ) => {
                 return Err(format!("vedette {name} takes a master name and milliseconds"));
             }
+            ("rescue-dir", _) => return Err("vedette rescue-dir takes the path of one folder".to_owned()),
             ("notify-file", _) => {
                 return Err("vedette notify-file takes json, slack or alertmanager, and a path".to_owned());
             }

@@ -12,6 +12,7 @@ use super::{Exit, Failure};
 use crate::agent::options::address;
 use crate::types::explanation::{Explanation, grouped, millis, size, span};
 use crate::types::history::{CHECK, FailoverRecord, Reason};
+use crate::types::rescue::Discarded;
 
 /// Limit for the number of other daemons that are asked for their records.
 const MOST_DAEMONS: usize = 32;
@@ -62,29 +63,42 @@ pub(super) async fn run(args: &HistoryArgs, terminal: &mut Terminal) -> Result<E
 }
 
 /// Replaces the records of failovers that other daemons led by the records of those daemons. A record stays if its
-/// leader doesn't answer.
+/// leader doesn't answer. Adds what the old primaries have discarded: any daemon may have demoted them.
 async fn ask_leaders(records: &mut [FailoverRecord], explanations: &[Explanation], args: &HistoryArgs) {
-    let foreign = records.iter().filter(|record| record.is_led_by_another());
+    let lacks_loss =
+        |record: &FailoverRecord| args.epoch.is_some() && record.is_switched() && record.discarded.is_none();
+    let foreign = records.iter().filter(|record| record.is_led_by_another() || lacks_loss(record));
     let groups: BTreeSet<&str> = foreign.map(|record| record.group.as_str()).collect();
     let concerned = explanations.iter().filter(|one| groups.contains(one.facts.group.as_str()));
     let others = concerned.flat_map(|one| one.facts.daemons.iter().skip(1)).filter(|daemon| !daemon.down);
     let others: BTreeSet<&str> = others.map(|daemon| daemon.address.as_str()).collect();
-    let answers = join_all(others.into_iter().take(MOST_DAEMONS).map(|at| led_by(at, args))).await;
-    let led: Vec<FailoverRecord> = answers.into_iter().flatten().flatten().collect();
-    for record in records.iter_mut().filter(|record| record.is_led_by_another()) {
-        if let Some(better) = led.iter().find(|other| is_same_switch(record, other)) {
-            record.clone_from(better);
+    let answers = join_all(others.into_iter().take(MOST_DAEMONS).map(|at| records_of(at, args))).await;
+    let all: Vec<(&str, FailoverRecord)> = answers.into_iter().flatten().flatten().collect();
+    for record in records.iter_mut().filter(|record| record.is_switched()) {
+        let same: Vec<_> = all.iter().filter(|(_, other)| is_same_switch(record, other)).collect();
+        let elsewhere = same.iter().filter_map(|(at, other)| {
+            let Discarded { bytes, snapshot } = other.discarded.clone()?;
+            Some(Discarded {
+                bytes,
+                snapshot: snapshot.map(|arguments| format!("{arguments} (on the machine of {at})")),
+            })
+        });
+        let known = elsewhere.chain(record.discarded.take());
+        let discarded = known.max_by_key(|one| (one.snapshot.is_some(), one.bytes.is_some()));
+        let led = same.iter().find(|(_, other)| other.leader == FailoverRecord::OWN);
+        if let Some((at, better)) = led.filter(|_| record.is_led_by_another()) {
+            *record = FailoverRecord { leader: (*at).to_owned(), ..better.clone() };
         }
+        record.discarded = discarded;
     }
 }
 
-/// The failovers that the daemon at this address led. `None` if it doesn't answer.
-async fn led_by(at: &str, args: &HistoryArgs) -> Option<Vec<FailoverRecord>> {
+/// The failovers of the daemon at this address, each with that address. `None` if it doesn't answer.
+async fn records_of<'a>(at: &'a str, args: &HistoryArgs) -> Option<Vec<(&'a str, FailoverRecord)>> {
     let connect = ConnectArgs { at: Some(address(at).ok()?), ..args.connect.clone() };
     let mut source = Source::new(&connect).ok()?;
     let answer = tokio::time::timeout(LEADER_TIMEOUT, source.history(args.group.as_deref())).await;
-    let led = answer.ok()?.ok()??.into_iter().filter(|record| record.leader == FailoverRecord::OWN);
-    Some(led.map(|record| FailoverRecord { leader: at.to_owned(), ..record }).collect())
+    Some(answer.ok()?.ok()??.into_iter().map(|record| (at, record)).collect())
 }
 
 /// Whether `led` is the leader's record of the promotion in `seen`. The leader may still reconfigure replicas. A
@@ -177,6 +191,12 @@ fn phases(record: &FailoverRecord, terminal: &mut Terminal) -> Result<(), Failur
     let behind =
         record.behind.map_or_else(String::new, |behind| format!(", replica {} behind", size(behind)));
     terminal.line(&format!("{result}{without}{behind}"))?;
+    if let Some(discarded) = &record.discarded {
+        terminal.line(&format!("{} discarded {} of writes", record.from, discarded.amount()))?;
+        if let Some(arguments) = &discarded.snapshot {
+            terminal.line(&format!("its snapshot: {arguments}"))?;
+        }
+    }
     if record.reason == Reason::Unknown {
         let daemon = if record.leader.is_empty() { "Another daemon" } else { &record.leader };
         let text =

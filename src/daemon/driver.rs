@@ -2,6 +2,7 @@
 
 mod backup_reports;
 pub(crate) mod handle;
+mod rescues;
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
@@ -49,6 +50,7 @@ pub struct Driver {
     timer: Timer,
     server: OnceCell<Rc<dyn ClientServer>>,
     api: OnceCell<Rc<dyn Api>>,
+    rescuer: OnceCell<rescues::Rescuer>,
     journal: Rc<dyn Journal>,
     /// Limits how often events and log lines of one kind are written.
     rate_limiter: RateLimiter,
@@ -110,6 +112,7 @@ impl Driver {
                 timer: Timer::default(),
                 server: OnceCell::new(),
                 api: OnceCell::new(),
+                rescuer: OnceCell::new(),
                 journal: parts.journal,
                 rate_limiter: RateLimiter::default(),
                 saver: parts.saver,
@@ -332,6 +335,7 @@ impl Driver {
             }
             Action::RunScript { job, argv } => self.scripts.run(job, argv),
             Action::KillScript { job } => self.scripts.kill(job),
+            Action::Rescue(request) => self.rescue(*request),
             Action::SetLogLevel(level) => self.journal.set_level(level),
             Action::Observe(observation) => self.observe(&observation),
             Action::Api { call, request, limit } => self.call(call, request, limit),
@@ -390,6 +394,9 @@ impl Driver {
     fn observe(&self, observation: &Observation) {
         self.metrics.core.observe(observation);
         self.admin.observe(observation);
+        if let Observation::Discarded { group, .. } = observation {
+            self.mark_changed(group.as_str());
+        }
     }
 
     fn persist(&self, save: SaveNo) {

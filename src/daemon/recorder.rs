@@ -12,6 +12,7 @@ use crate::types::explanation::{Daemon, Facts, Node};
 use crate::types::history::{
     DaemonReport, FailoverRecord, FailoverStep, NodeReport, Reason, StepName, agreement,
 };
+use crate::types::rescue::Discarded;
 use crate::types::text::with_port;
 
 /// Finished failovers that are kept for each group.
@@ -148,6 +149,27 @@ impl Recorder {
         }
     }
 
+    /// Adds what an old primary has discarded to the last failover that replaced it. Returns the record if it has ended,
+    /// and so must be saved again.
+    pub(crate) fn add_discarded(
+        &mut self,
+        group: &str,
+        node: &str,
+        discarded: &Discarded,
+    ) -> Option<FailoverRecord> {
+        let running = self.running.get_mut(group).map(|running| &mut running.record);
+        if let Some(record) = running.filter(|record| record.from == node && record.to.is_some()) {
+            record.discarded = Some(discarded.clone());
+            return None;
+        }
+        let mut finished = self.finished.get_mut(group)?.iter_mut().rev();
+        let last = finished.find(|record| record.is_switched() && record.from == node)?;
+        let record = Arc::make_mut(last);
+        // A second report is about a later promotion that no failover made.
+        record.discarded.get_or_insert_with(|| discarded.clone());
+        Some(record.clone())
+    }
+
     /// The groups that have finished failovers. This includes groups that were removed since.
     pub(crate) fn groups(&self) -> impl Iterator<Item = &String> {
         self.finished.keys()
@@ -222,6 +244,7 @@ impl Recorder {
             without_primary_us: None,
             took_us: None,
             behind: None,
+            discarded: None,
             daemons: Vec::new(),
             nodes: Vec::new(),
             steps: Vec::new(),

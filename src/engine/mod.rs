@@ -129,6 +129,13 @@ impl Engine {
             Input::Executable { id, ok } => commands::set::checked(state, coordination, id, &ok, now, out),
             Input::ScriptStarted { job, pid } => scripts::started(job, pid, &mut state.split(now, out).0),
             Input::ScriptEnded { job, exit } => scripts::ended(job, exit, &mut state.split(now, out).0),
+            Input::Rescued(outcome) => {
+                let id = state.find(outcome.group.as_str());
+                let (mut cx, groups) = state.split(now, out);
+                if let Some(group) = id.and_then(|id| groups.get_mut(&id)) {
+                    monitor::rescue::on_outcome(group, *outcome, &mut cx);
+                }
+            }
             Input::Seen(seen) => coordination.on_seen(state, seen, now, out),
             Input::Answered(answered) => coordination.on_answer(state, answered, now, out),
             Input::Terminate => coordination.terminate(state, now, out),
@@ -263,6 +270,7 @@ impl Engine {
         monitor::pause::expire(group, &mut cx);
         commands::maintenance::advance(group, &mut *self.coordination, &mut cx);
         self.coordination.evaluate(group, &mut cx);
+        monitor::rescue::report(group, &mut cx);
         cx.shared.timers.set(Key::Group(id), cx.wake);
     }
 

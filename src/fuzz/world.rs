@@ -198,6 +198,7 @@ impl World {
                 | Action::KillScript { .. }
                 | Action::SetLogLevel(_)
                 | Action::Observe(_)
+                | Action::Rescue(_)
                 | Action::PublishOutside { .. }
                 | Action::Api { .. }
                 | Action::Ended

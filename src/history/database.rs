@@ -81,8 +81,13 @@ impl Database {
             }
             let place = places.entry((record.group.clone(), record.epoch)).or_insert(records.len());
             match records.get_mut(*place).filter(|known| known.is_same(&record)) {
-                Some(known) if known.steps.len() < record.steps.len() => *known = record,
-                Some(_) => {}
+                Some(known) => {
+                    if known.steps.len() < record.steps.len() {
+                        std::mem::swap(known, &mut record);
+                    }
+                    // The daemon that demoted the old primary needn't be the one that led.
+                    known.discarded = known.discarded.take().or(record.discarded);
+                }
                 None => {
                     *place = records.len();
                     records.push(record);

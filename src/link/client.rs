@@ -3,6 +3,7 @@
 
 use std::future::poll_fn;
 use std::io;
+use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,6 +48,8 @@ pub(crate) struct Client {
     pub(crate) passwords: Vec<Bytes>,
     /// None: without TLS.
     pub(crate) tls: Option<Arc<ClientConfig>>,
+    /// The local address. None: the system chooses it.
+    pub(super) source: Option<IpAddr>,
     connection: Option<Connection>,
 }
 
@@ -60,7 +63,7 @@ impl Client {
     /// Without login and TLS.
     pub(crate) fn new(host: &str, port: u16, limit: Duration) -> Self {
         let (socket, user, passwords, tls, connection) = (None, None, Vec::new(), None, None);
-        Self { host: host.to_owned(), port, socket, limit, user, passwords, tls, connection }
+        Self { host: host.to_owned(), port, socket, limit, user, passwords, tls, source: None, connection }
     }
 
     /// Sends a request and waits for the reply. An error reply is an [`Error::Refused`].
@@ -119,7 +122,7 @@ impl Client {
         let mut last = io::Error::from(io::ErrorKind::NotFound);
         let limit = LinkConfig::default().connect_limit;
         for address in dns::lookup(&self.host, self.port).await? {
-            match dial_with(address, None, self.tls.clone(), limit).await {
+            match dial_with(address, self.source, self.tls.clone(), limit).await {
                 Ok((stream, _)) => return Ok(stream),
                 // The server's certificate isn't signed by the CA, or the server doesn't speak TLS on this port.
                 Err(error)

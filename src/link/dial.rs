@@ -22,10 +22,7 @@ const KEEPALIVE: (Duration, Duration, u32) = (Duration::from_secs(15), Duration:
 
 /// Connects to `addr`. Returns the stream and its local address.
 pub(super) async fn dial(addr: SocketAddr, config: LinkConfig) -> io::Result<(Stream, IpAddr)> {
-    let tls = match (config.tls, config.tls_of) {
-        (None, Some(find)) => find(addr.ip())?,
-        (tls, _) => tls,
-    };
+    let tls = config.tls_for(addr.ip())?;
     dial_with(addr, config.source, tls, config.connect_limit).await
 }
 

@@ -56,6 +56,15 @@ pub struct LinkConfig {
     pub unanswered: usize,
 }
 
+impl LinkConfig {
+    fn tls_for(&self, ip: IpAddr) -> std::io::Result<Option<Arc<rustls::ClientConfig>>> {
+        match (&self.tls, &self.tls_of) {
+            (None, Some(find)) => find(ip),
+            (tls, _) => Ok(tls.clone()),
+        }
+    }
+}
+
 impl Default for LinkConfig {
     fn default() -> Self {
         Self {
@@ -197,6 +206,14 @@ impl Links {
     /// Sets how the TLS configuration for an address is found.
     pub fn set_tls_of(&self, find: TlsOf) {
         self.shared.config.borrow_mut().tls_of = Some(find);
+    }
+
+    /// A client that connects to `at` as these connections do: with their TLS and from their local address.
+    pub(crate) fn client(&self, at: SocketAddr, limit: Duration) -> std::io::Result<client::Client> {
+        let config = self.shared.config.borrow().clone();
+        let mut client = client::Client::new(&at.ip().to_string(), at.port(), limit);
+        (client.source, client.tls) = (config.source, config.tls_for(at.ip())?);
+        Ok(client)
     }
 
     /// Number of connections, including those that are being opened.

@@ -9,7 +9,7 @@ use super::wire::{CHUNK, Wire, unexpected};
 use crate::protocol::resp::Reply;
 
 /// The port that is announced. Sentinels list a replica with any other port, also with 0, and never forget it.
-const NO_PORT: &[u8] = b"65536";
+pub(crate) const NO_PORT: &str = "65536";
 /// The length of the random text that ends a snapshot without a known size.
 const MARK: usize = 40;
 
@@ -33,8 +33,10 @@ impl Snapshot {
     /// Requests a snapshot, and waits until the server begins it. Valkey must be told its own version: otherwise it
     /// uses an older format, which lacks some types.
     pub(crate) async fn request(mut wire: Wire, valkey_version: Option<&str>) -> Result<Self, Error> {
-        let required: [&[&[u8]]; 2] =
-            [&[b"REPLCONF", b"listening-port", NO_PORT], &[b"REPLCONF", b"capa", b"eof", b"capa", b"psync2"]];
+        let required: [&[&[u8]]; 2] = [
+            &[b"REPLCONF", b"listening-port", NO_PORT.as_bytes()],
+            &[b"REPLCONF", b"capa", b"eof", b"capa", b"psync2"],
+        ];
         for words in required {
             if let Reply::Error(text) = wire.ask(words).await? {
                 return Err(Error::Refused(text.into_owned()));

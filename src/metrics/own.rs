@@ -22,6 +22,9 @@ pub struct CoreMetrics {
     claims: IntCounterVec,
     service_repairs: IntCounter,
     fast_downs: IntCounter,
+    discarded_bytes: IntCounter,
+    discards: IntCounterVec,
+    rescues: IntCounterVec,
     missing_rights: IntGaugeVec,
     events: IntCounterVec,
 }
@@ -61,6 +64,22 @@ impl CoreMetrics {
                 "vedette_fast_downs_total",
                 "Primaries found down by fast-down-after-milliseconds, before down-after-milliseconds.",
             )?,
+            discarded_bytes: IntCounter::new(
+                "vedette_discarded_bytes_total",
+                "Bytes of the replication stream that old primaries had beyond the new ones when they were demoted.",
+            )?,
+            discards: counters(
+                registry,
+                "vedette_discards_total",
+                "Old primaries that were demoted with writes that the new one lacks, by whether the amount is known.",
+                &["amount"],
+            )?,
+            rescues: counters(
+                registry,
+                "vedette_rescues_total",
+                "Attempts to save a snapshot of an old primary, by result.",
+                &["result"],
+            )?,
             missing_rights: IntGaugeVec::new(
                 Opts::new(
                     "vedette_missing_right",
@@ -78,6 +97,11 @@ impl CoreMetrics {
         registry.register(Box::new(made.phases.clone()))?;
         registry.register(Box::new(made.votes.clone()))?;
         registry.register(Box::new(made.fast_downs.clone()))?;
+        registry.register(Box::new(made.discarded_bytes.clone()))?;
+        for (amount, result) in [("known", "ok"), ("unknown", "error")] {
+            made.discards.with_label_values(&[amount]);
+            made.rescues.with_label_values(&[result]);
+        }
         registry.register(Box::new(made.missing_rights.clone()))?;
         for reason in [FailoverReason::Down, FailoverReason::Manual] {
             for result in RESULTS {
@@ -120,6 +144,15 @@ impl CoreMetrics {
             Observation::ServiceRepaired => self.service_repairs.inc(),
             Observation::Vote => self.votes.inc(),
             Observation::FastDown => self.fast_downs.inc(),
+            Observation::Discarded { discarded, .. } => {
+                self.discarded_bytes.inc_by(discarded.bytes.unwrap_or(0));
+                self.discards
+                    .with_label_values(&[if discarded.bytes.is_some() { "known" } else { "unknown" }])
+                    .inc();
+            }
+            Observation::Rescue { is_saved } => {
+                self.rescues.with_label_values(&[if *is_saved { "ok" } else { "error" }]).inc();
+            }
             Observation::Late(_) => {}
         }
     }

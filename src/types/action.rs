@@ -9,6 +9,7 @@ use bytes::Bytes;
 use super::ids::{CallNo, CheckId, ClientId, ConnId, GroupName, JobId, ResolveId, SaveNo};
 use super::lease::Purpose;
 use super::objects;
+use super::rescue::{self, Discarded};
 use crate::protocol::resp::Reply;
 
 /// The ordered list that [`super::Machine::handle`] appends to.
@@ -104,6 +105,8 @@ pub enum Action {
         /// The run.
         job: JobId,
     },
+    /// Save a snapshot of an old primary. The answer is [`super::Input::Rescued`].
+    Rescue(Box<rescue::Request>),
     /// Change the log level.
     SetLogLevel(Level),
     /// Update the metrics.
@@ -231,6 +234,20 @@ pub enum Observation {
     Vote,
     /// A primary was marked down early, by the rules of `fast-down-after-milliseconds`.
     FastDown,
+    /// An old primary that was made a replica had writes that the new one lacks, or may have had.
+    Discarded {
+        /// The group.
+        group: GroupName,
+        /// The old primary, as events name it.
+        node: String,
+        /// What it had.
+        discarded: Discarded,
+    },
+    /// The attempt to save a snapshot of an old primary has ended.
+    Rescue {
+        /// Whether it succeeded.
+        is_saved: bool,
+    },
     /// The engine was called later than its deadline; the value is the delay.
     Late(Duration),
 }

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 #[cfg(feature = "daemon")]
 use super::explanation::{Finding, Severity};
 use super::explanation::{Requested, millis};
+use super::rescue::Discarded;
 
 /// The name of doctor's check whether past failovers can be read.
 #[cfg(feature = "daemon")]
@@ -69,6 +70,10 @@ pub struct FailoverRecord {
     pub took_us: Option<u64>,
     /// Bytes of the replication stream that the chosen replica lacked, by the last reports.
     pub behind: Option<u64>,
+    /// What the old primary had beyond the new one. Only a daemon that made it a replica knows that. Absent if it had
+    /// nothing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub discarded: Option<Discarded>,
     /// What the daemons reported when the replica was chosen. Only the daemon that led knows it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub daemons: Vec<DaemonReport>,

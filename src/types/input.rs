@@ -122,6 +122,8 @@ pub enum Input {
         /// The exit code, or the signal that ended it.
         exit: ScriptExit,
     },
+    /// The answer to [`super::Action::Rescue`].
+    Rescued(Box<super::rescue::Outcome>),
     /// On Kubernetes: a watch reported something.
     Seen(objects::Seen),
     /// On Kubernetes: the answer to [`super::Action::Api`].

@@ -15,6 +15,7 @@ pub(crate) mod misread;
 pub mod names;
 pub mod objects;
 pub mod outside;
+pub mod rescue;
 pub mod settings;
 #[cfg_attr(not(feature = "daemon"), allow(dead_code))]
 pub(crate) mod strict;

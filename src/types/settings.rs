@@ -165,6 +165,8 @@ pub struct Node {
     ///
     /// [`Secret::FleetKey`]: super::input::Secret::FleetKey
     pub has_fleet_key: bool,
+    /// `vedette rescue-dir`: an old primary is demoted only after its snapshot is saved.
+    pub has_rescue_dir: bool,
     /// `vedette coordination kubernetes`. `None`: the daemons vote by Sentinel's protocol.
     pub fleet: Option<Fleet>,
     /// The numbers in the configuration that contain other text.

@@ -58,6 +58,12 @@ impl AdminState {
         if let Observation::Phase { phase: Phase::Pause, took } = observation {
             self.recorder.borrow_mut().writes_were_held(*took);
         }
+        if let Observation::Discarded { group, node, discarded } = observation {
+            let changed = self.recorder.borrow_mut().add_discarded(group.as_str(), node, discarded);
+            if let (Some(record), Some(store)) = (changed, self.store.get()) {
+                store.save(record);
+            }
+        }
     }
 }
 

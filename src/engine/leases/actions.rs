@@ -9,7 +9,7 @@ use super::failover::{GroupLease, Input, Output, Role, Service, Shown, Written, 
 use super::labels::{EPOCH, epoch_of};
 use super::service::leading_service;
 use super::state::{LeaseContext, LeaseGroup};
-use super::{report, service};
+use super::{report, rescue, service};
 use crate::engine::fence::connection::{FencedConnection, ReplyOutcome};
 use crate::engine::monitor::{changes, holdings, requests};
 use crate::engine::state::addresses::Address;
@@ -62,6 +62,7 @@ pub(crate) fn carry_out(
         }
         Output::Fence { node, call, cut } => return open_connection(leased, node, call, cut, cx),
         Output::Command { node, connection, call, run_id: _, command } => {
+            let command = rescue::delay(leased, &node, command, cx);
             let limit = limit(leased, cx);
             let (group, base) = (&*cx.group, &mut *cx.base);
             let Some(connection) = leased.connections.get_mut(&connection) else {
@@ -77,6 +78,7 @@ pub(crate) fn carry_out(
             return there.then_some(Input::PromiseRecorded(epoch));
         }
         Output::Release => {
+            rescue::forget_answers(leased);
             for (_, connection) in std::mem::take(&mut leased.connections) {
                 cx.conns.remove(&connection.conn);
                 cx.base.out.push(Action::Close { conn: connection.conn });
@@ -298,8 +300,9 @@ pub(crate) fn connection_replied(
                 cx.group.last_data.is_some_and(|last| last.keys > 0 && status.offset < last.offset);
             let is_emptied = status.empty && !status.linked && status.role != Role::Primary && had_more;
             status.was_linked &= !is_emptied;
-            let input = Input::NodeAnswered(connection.node.clone(), call, Some(status));
-            process_input(leased, input, cx);
+            let node = connection.node.clone();
+            rescue::note(leased, &node, &status, cx);
+            process_input(leased, Input::NodeAnswered(node, call, Some(status)), cx);
         }
         ReplyOutcome::ForeignSentinel(name) => {
             let node = connection.node.clone();

@@ -33,6 +33,7 @@ mod opinions;
 mod outside;
 mod pause;
 mod report;
+mod rescue;
 mod roles;
 mod sentinels;
 mod service;

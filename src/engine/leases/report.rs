@@ -119,6 +119,11 @@ fn report_step(
             if let Some(text) = replica.filter(|_| is_alone).and_then(|it| holdings::warning(cx.group, it)) {
                 warn(leased, "EmptyReplicaChosen", &text, cx);
             }
+            let passed_over =
+                uid.as_ref().and_then(|uid| super::rescue::priority_warning(leased, uid, cx.group));
+            if let Some(text) = passed_over.filter(|_| !before.asked) {
+                cx.base.log(Level::Warning, Some(cx.group), text);
+            }
             if let Some(which) = &which {
                 cx.base.event(Level::Warning, "+selected-slave", cx.group, which, "");
             }

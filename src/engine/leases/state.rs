@@ -112,6 +112,7 @@ impl LeaseGroup {
             diverged: false,
             unknown_data: BTreeMap::new(),
             data_kept: BTreeSet::new(),
+            answers: BTreeMap::new(),
             veto_until: None,
             sentinels: Sentinels::default(),
             sentinel_warning: None,
@@ -242,6 +243,8 @@ pub(crate) struct LeaseGroup {
     pub(crate) unknown_data: BTreeMap<PodUid, Time>,
     /// Pods that hold data while the primary is empty. Each was logged.
     pub(crate) data_kept: BTreeSet<PodUid>,
+    /// The last answer of each node during this member's claim.
+    pub(crate) answers: BTreeMap<PodUid, super::failover::NodeStatus>,
     /// The end of a replica's veto against a failover.
     pub(crate) veto_until: Option<Time>,
     /// The hello messages of Sentinels, while this fleet only observes.

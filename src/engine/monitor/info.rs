@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use bytes::Bytes;
 
 use super::role::ReportedRole;
-use super::{fast_down, former, holdings, lineage, reboot, requests, returned, role};
+use super::{fast_down, former, holdings, lineage, reboot, requests, rescue, returned, role};
 use crate::engine::state::addresses::{Address, Lookup, address};
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
@@ -55,6 +55,7 @@ pub(crate) fn on_info_reply(
         data.role_at = cx.now;
     }
     data.history = history;
+    data.fork = info.fork;
     if info.role == Some(Role::Replica) {
         data.replica_history = history.map(|history| history.id);
         data.priority = info.priority.unwrap_or(data.priority);
@@ -75,6 +76,7 @@ pub(crate) fn on_info_reply(
     fast_down::reported(group, which, cx);
     note_run_id(group, which, info.run_id, cx);
     reboot::on_info_reply(group, which, cx.now);
+    rescue::on_info_reply(group, which, asked_at);
     if note_links(group, which, &info, cx) && had_no_link {
         returned::note_new_link(group, cx);
     }

@@ -14,6 +14,7 @@ pub(crate) mod opinions;
 pub(crate) mod pause;
 pub(crate) mod reboot;
 pub(crate) mod requests;
+pub(crate) mod rescue;
 pub(crate) mod returned;
 pub(crate) mod role;
 pub(crate) mod rounds;

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::ballot;
 use super::ballot::Ballot;
+use super::demotions::Demotions;
 use super::duties::Duties;
 use super::failover::{Adoption, Failover, FailoverState};
 use super::fast_down::FastDown;
@@ -117,6 +118,7 @@ pub(crate) struct Group {
     /// Commands of clients that wait for the replies of other instances.
     pub(crate) rounds: Rounds,
     pub(crate) refusals: Refusals,
+    pub(crate) demotions: Demotions,
     pub(crate) strict: Strict,
     pub(crate) adoption: Option<Adoption>,
     /// Hellos name a newer configuration, which is being verified.

@@ -145,6 +145,8 @@ pub(crate) struct DataNode {
     /// When the restarted process was first seen with its data loaded.
     pub(crate) loaded_at: Option<Time>,
     pub(crate) history: Option<History>,
+    /// The last offset that it has of the history before the present one.
+    pub(crate) fork: Option<u64>,
     /// The history that it held when it last reported itself as a replica.
     pub(crate) replica_history: Option<ReplId>,
     /// Primaries: why it refuses writes, by its last INFO.
@@ -210,6 +212,7 @@ impl DataNode {
             refused_writes: None,
             write_rules: None,
             history: None,
+            fork: None,
             replica_history: None,
             loading: false,
             loading_since: None,

@@ -4,6 +4,7 @@
 pub(crate) mod addresses;
 pub mod ballot;
 pub(crate) mod context;
+pub(crate) mod demotions;
 pub(crate) mod duties;
 pub(crate) mod epoch;
 pub(crate) mod failover;

@@ -100,6 +100,7 @@ pub(crate) fn add_group(state: &mut State, settings: GroupSettings, now: Time) -
         pause: Pause::restored(settings.pause, state.shared.node.began_at, now),
         rounds: Rounds::default(),
         refusals: Refusals::default(),
+        demotions: BTreeMap::new(),
         strict: Strict::default(),
         adoption: None,
         inquiry: None,

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::engine::monitor::holdings::{self, Known};
+use crate::engine::monitor::rescue::{self, Ranked};
 use crate::engine::monitor::{changes, lineage, reboot, role};
 use crate::engine::select::{Candidate, Holding};
 use crate::engine::state::context::Context;
@@ -119,7 +120,7 @@ fn last_resort(group: &Group, replica: &Instance, cx: &Context<'_>) -> Option<bo
 pub(crate) fn possible_loss(group: &Group, which: &InstanceRef, cx: &Context<'_>) -> Option<String> {
     let replica = group.get(which)?;
     if last_resort(group, replica, cx).is_none() {
-        return holdings::warning(group, replica);
+        return holdings::warning(group, replica).or_else(|| priority_warning(group, replica));
     }
     Some(format!(
         "Replica '{}' of '{}' is promoted although it had no link to the primary for {} s: no other replica \
@@ -128,6 +129,20 @@ pub(crate) fn possible_loss(group: &Group, which: &InstanceRef, cx: &Context<'_>
         group.name,
         replica.data()?.link_down_ms / 1000
     ))
+}
+
+/// See [`rescue::priority_warning`]. While the primary is up, offsets from different moments can't be compared.
+fn priority_warning<'g>(group: &'g Group, chosen: &'g Instance) -> Option<String> {
+    let ranked = |replica: &'g Instance| {
+        let data = replica.data().filter(|data| data.role == Role::Replica && group.primary.is_down())?;
+        Some(Ranked {
+            name: &replica.name,
+            priority: data.priority,
+            history: data.history?.id,
+            offset: data.offset,
+        })
+    };
+    rescue::priority_warning(group, &ranked(chosen)?, group.replicas.values().filter_map(ranked))
 }
 
 /// How long a last resort may have been disconnected, in ms. Only the replicas that lost the primary last are

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::switchover::steps;
 use super::{attempt, candidates, election};
-use crate::engine::monitor::{changes, lineage, reboot, requests, returned, role};
+use crate::engine::monitor::{changes, lineage, reboot, requests, rescue, returned, role};
 use crate::engine::state::addresses::Address;
 use crate::engine::state::context::{Context, Deferred, Saved};
 use crate::engine::state::failover::{Adoption, FailoverState};
@@ -194,7 +194,7 @@ pub(crate) fn reconf_replicas(group: &mut Group, cx: &mut Context<'_>) -> bool {
     attempt::end_phase(group, Phase::Reconfigure, cx);
     attempt::enter(group, FailoverState::UpdateConfig, cx);
     for which in ready {
-        if changes::reconfigure(group, &which, Some(&target), cx) {
+        if rescue::demote(group, &which, &target, cx) {
             cx.event(Level::Notice, "+slave-reconf-sent-be", group, &which, "");
         }
     }
@@ -224,10 +224,10 @@ fn repoint_some(group: &mut Group, promoted: &InstanceRef, target: &Address, cx:
         if busy >= limit {
             break;
         }
-        if role::has_fresh_role(group, &which, cx) && changes::reconfigure(group, &which, Some(target), cx) {
+        if role::has_fresh_role(group, &which, cx) && rescue::demote(group, &which, target, cx) {
             set_reconf(group, &which, Reconf::Sent(cx.now));
             cx.event(Level::Notice, "+slave-reconf-sent", group, &which, "");
-            requests::ask_role(group, &which, cx);
+            rescue::ask_role(group, &which, cx);
             cx.wake_at(cx.now + patience, "slave-reconf-timeout");
             busy += 1;
         }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{confirm, newer_config, outvoted};
-use crate::engine::monitor::{changes, lineage, requests, role};
+use crate::engine::monitor::{lineage, requests, rescue, role};
 use crate::engine::state::context::Context;
 use crate::engine::state::faults::Mistake;
 use crate::engine::state::group::Group;
@@ -117,7 +117,7 @@ fn demote_displaced(group: &mut Group, name: &str, cx: &mut Context<'_>) {
     let target = group.primary.address.clone();
     let displaced = group.get(&which).and_then(Instance::data).and_then(|data| data.displaced.as_ref());
     let slaveof_sent_at = displaced.and_then(|displaced| displaced.slaveof_sent_at);
-    if !changes::reconfigure(group, &which, Some(&target), cx) {
+    if !rescue::demote(group, &which, &target, cx) {
         return;
     }
     let Some(data) = group.get_mut(&which).and_then(Instance::data_mut) else { return };
@@ -129,7 +129,7 @@ fn demote_displaced(group: &mut Group, name: &str, cx: &mut Context<'_>) {
     if slaveof_sent_at.is_none() {
         cx.event(Level::Notice, "+convert-to-slave", group, &which, "");
     }
-    requests::ask_role(group, &which, cx);
+    rescue::ask_role(group, &which, cx);
 }
 
 pub(crate) fn on_replica_reports_replica(group: &mut Group, name: &str, cx: &mut Context<'_>) {
@@ -185,7 +185,7 @@ fn reconfigured(group: &mut Group, name: &str, to: Reconf, link_up: bool, cx: &m
 fn repoint(group: &mut Group, name: &str, event: &'static str, cx: &mut Context<'_>) {
     let which = InstanceRef::Replica(name.to_owned());
     let target = group.primary.address.clone();
-    if changes::reconfigure(group, &which, Some(&target), cx) {
+    if rescue::demote(group, &which, &target, cx) {
         // Restart the waits, so that a later role change of this node is not reverted too early.
         if let Some(data) = group.get_mut(&which).and_then(Instance::data_mut) {
             data.role_at = cx.now;

@@ -50,10 +50,14 @@ function reports(record) {
     h("div", {}, record.nodes && [heading(behind, "by the last reports"), table(["Node", { number: "Offset" }, { number: "Reported at ms" }], record.nodes.map((node) => row(role(node), node.offset, node.at_ms)))]));
 }
 
+const amount = (discarded) => (discarded.bytes === null ? "an unknown amount" : `up to ${number(discarded.bytes)} bytes`);
+
 /** The same as `vedette history NAME EPOCH` prints. */
 function asText(record) {
   const head = `${record.group}, ${clock(record.started_at)}: ${record.from} -> ${record.to || "no replica"}\n`
     + `${(record.result || "still runs").replaceAll("_", " ")}${record.without_primary_us === null ? "" : `, ${millis(record.without_primary_us)} without a primary`}\n`
+    + (record.discarded ? `${record.from} discarded ${amount(record.discarded)} of writes\n` : "")
+    + (record.discarded?.snapshot ? `its snapshot: ${record.discarded.snapshot}\n` : "")
     + `${record.requested?.by ? `by ${record.requested.by}` : record.reason.replace("_", " ")}${record.requested?.why ? `: ${record.requested.why}` : ""}\n`
     + `${record.leader ? `${record.reason === "unknown" ? "announced" : "led"} by ${record.leader}\n` : ""}\n`;
   return head + record.steps.map((step) => `  ${step.phase.padEnd(12)}${tenths(step.at_us).padStart(10)}${(step.took_us === null ? "..." : tenths(step.took_us)).padStart(10)}  ${step.detail}\n`).join("");
@@ -74,6 +78,8 @@ export function one(main, name, epoch) {
     } }, "Copy as text");
     const facts = [["Old and new primary", `${record.from} → ${record.to || "none"}`], [record.reason === "unknown" ? "Announced by" : "Led by", record.leader || "unknown"],
       ...(record.leader && record.leader !== "this daemon" ? [["Full record", `on the page of ${record.leader}, or by ‘vedette history’`]] : []),
+      ...(record.discarded ? [["Writes that the old primary discarded", amount(record.discarded)]] : []),
+      ...(record.discarded?.snapshot ? [["Its snapshot, for ‘vedette restore’", record.discarded.snapshot]] : []),
       ...(record.requested ? [["Requested by", [record.requested.by || "unknown", record.requested.why].filter(Boolean).join(": ")]] : [])];
     main.replaceChildren(
       h("p", { class: "crumbs" }, h("a", { href: "/failovers" }, "Failovers"), " / ", h("a", { href: path("groups", name) }, name), ` / ${epoch}`),

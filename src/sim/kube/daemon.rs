@@ -256,6 +256,7 @@ impl World {
                 | Action::KillScript { .. }
                 | Action::SetLogLevel(_)
                 | Action::Observe(_)
+                | Action::Rescue(_)
                 | Action::Crash => {}
             }
         }

@@ -388,6 +388,7 @@ impl World {
                 Action::KillScript { .. }
                 | Action::SetLogLevel(_)
                 | Action::Observe(_)
+                | Action::Rescue(_)
                 | Action::PublishOutside { .. }
                 | Action::Api { .. }
                 | Action::Ended => {}

@@ -15,4 +15,5 @@ mod mixed;
 mod one_way;
 mod partitions;
 mod report;
+mod rescue;
 mod upgrade;

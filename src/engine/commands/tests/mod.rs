@@ -138,6 +138,7 @@ impl Harness {
                 | Action::Send { .. }
                 | Action::KillScript { .. }
                 | Action::Observe(_)
+                | Action::Rescue(_)
                 | Action::PublishOutside { .. }
                 | Action::Api { .. }
                 | Action::Ended

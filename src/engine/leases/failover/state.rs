@@ -1,6 +1,6 @@
 //! What one member knows about one group's Lease and its failover.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::held_lease::{After, HeldLease, Pending, Stage};
@@ -62,6 +62,7 @@ impl FailoverMachine {
             nodes: BTreeMap::new(),
             gathered: None,
             may_promote_empty: false,
+            held_back: BTreeSet::new(),
             awaits_last_primary: false,
             is_paused: false,
             roles_differ: false,
@@ -343,6 +344,8 @@ pub struct FailoverMachine {
     pub(crate) gathered: Option<(Gathered, Time)>,
     /// The primary's return is no longer awaited, even if all replicas are empty.
     pub(crate) may_promote_empty: bool,
+    /// Old primaries whose snapshots are being saved. The other nodes follow first.
+    pub(crate) held_back: BTreeSet<PodUid>,
     /// After a restart of all nodes, the recorded primary is awaited without a limit.
     pub(crate) awaits_last_primary: bool,
     /// Automatic failovers are paused.

@@ -326,6 +326,7 @@ fn reconfigure(machine: &mut FailoverMachine, primary: &Primary, now: Time, out:
         }
         return;
     }
+    to_follow.sort_by_key(|(other, _)| machine.held_back.contains(other));
     let room = machine.config.parallel_syncs.max(1).saturating_sub(syncing);
     for (other, run_id) in to_follow.into_iter().take(room) {
         machine.send_command(&other, &run_id, Command::Follow(address.clone()), now, out);

@@ -140,7 +140,7 @@ fn families(text: &str) -> BTreeSet<String> {
     helps.map(|line| line.split(' ').next().unwrap().to_owned()).collect()
 }
 
-/// Every metric, with the test in this file that checks it. A new metric must be added here, with a test.
+/// Every metric, with the test that checks it. A new metric must be added here, with a test.
 const COVERED: &[(&str, &[&str])] = &[
     (
         "metrics_of_groups_show_settings_and_state",
@@ -176,6 +176,7 @@ const COVERED: &[(&str, &[&str])] = &[
             "vedette_history_waiting",
         ],
     ),
+    ("fleets::rescue", &["vedette_discards_total", "vedette_discarded_bytes_total", "vedette_rescues_total"]),
     (
         "metrics_of_the_process_and_its_clients_change",
         &[
