@@ -15,10 +15,11 @@ use super::refusal::{Cause, Refusal};
 use super::sentinel_lines::Queued;
 use super::system::System;
 use super::values::Values;
-use super::{Config, Identity, grammar, include, numbers, pause_line, sentinel_lines, table};
+use super::{Config, Identity, grammar, include, numbers, pause_line, sentinel_lines, strict_line, table};
 use crate::files::text::decode;
 use crate::types::action::Level;
 use crate::types::maintenance::SavedPause;
+use crate::types::strict::Share;
 use crate::types::text::cut;
 
 /// The sources that the command line specifies.
@@ -107,6 +108,7 @@ struct Reader<'a> {
     no_effect: NoEffect,
     /// By the names of the groups.
     pauses: BTreeMap<String, SavedPause>,
+    shares: BTreeMap<String, Share>,
 }
 
 /// The line that is being read.
@@ -145,6 +147,7 @@ impl<'a> Reader<'a> {
             usage: Usage::default(),
             no_effect: NoEffect::default(),
             pauses: BTreeMap::new(),
+            shares: BTreeMap::new(),
         }
     }
 
@@ -186,6 +189,7 @@ impl<'a> Reader<'a> {
         })?;
         for group in &mut settings.groups {
             group.pause = self.pauses.remove(group.name.as_str()).unwrap_or_default();
+            group.share = self.shares.remove(group.name.as_str()).unwrap_or_default();
         }
         let mut coordination = self.coordination()?;
         match (self.check_state_file(path.as_deref()), &mut coordination) {
@@ -244,6 +248,8 @@ impl<'a> Reader<'a> {
             let line = Line { number: index + 1, text: grammar::trim(raw) };
             if depth == 0 && pause_line::is_pause(line.text) {
                 self.read_pause(&line);
+            } else if depth == 0 && strict_line::is_record(line.text) {
+                self.read_record(&line);
             }
             if line.text.is_empty() || line.text[0] == b'#' {
                 continue;
@@ -265,6 +271,17 @@ impl<'a> Reader<'a> {
             }
         }
         Ok(())
+    }
+
+    /// A damaged line doesn't prevent the start: the other daemons send the record again.
+    fn read_record(&mut self, line: &Line<'_>) {
+        if let Some((group, share)) = strict_line::read(line.text) {
+            self.shares.insert(group, share);
+        } else {
+            let text =
+                format!("Line {} is ignored: the record in '{}' is damaged", line.number, line.shown());
+            self.notes.push((Level::Warning, text));
+        }
     }
 
     /// A damaged line doesn't prevent the start: the other daemons send the pause again.

@@ -20,6 +20,7 @@ pub mod rewrite;
 mod rewrite_sentinel;
 pub mod sentinel_lines;
 pub mod store;
+mod strict_line;
 pub mod system;
 pub mod table;
 pub mod value;

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::grammar::quote;
-use super::pause_line;
 use super::rewrite::{Draft, word};
+use super::{pause_line, strict_line};
 use crate::types::settings::{
     DEFAULT_DOWN_AFTER, DEFAULT_FAILOVER_TIMEOUT, DEFAULT_PARALLEL_SYNCS, GroupSettings, Settings,
 };
@@ -82,6 +82,7 @@ pub(super) fn lines(draft: &mut Draft<'_>, settings: &Settings) {
         emit(draft, "sentinel-pass", &word(pass));
     }
     draft.blank_unused(pause_line::START);
+    draft.blank_unused(strict_line::START);
     for directive in KEYS {
         draft.blank_unused(&key(directive));
     }
@@ -155,6 +156,9 @@ fn group_lines(draft: &mut Draft<'_>, group: &GroupSettings) {
     }
     for (old, new) in &group.renamed_commands {
         emit(draft, "rename-command", &format!("{name} {} {}", word(old), word(new)));
+    }
+    if group.share.granted.number > 0 {
+        draft.emit(strict_line::START, strict_line::write(group.name.as_str(), &group.share), true);
     }
     if group.pause.serial > 0 {
         draft.emit(pause_line::START, pause_line::write(group.name.as_str(), group.pause), true);

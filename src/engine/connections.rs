@@ -3,7 +3,9 @@
 
 use super::coordination::Coordination;
 use super::monitor::role::ReportedRole;
-use super::monitor::{self, access, changes, fast_down, info, opinions, pause, requests, role, rounds};
+use super::monitor::{
+    self, access, changes, fast_down, info, opinions, pause, requests, role, rounds, wishes,
+};
 use super::state::State;
 use super::state::context::Context;
 use super::state::group::Group;
@@ -120,6 +122,7 @@ fn answered(
         | Tag::IsDown(about, _)
         | Tag::Coordination(about, _)
         | Tag::Pause(about)
+        | Tag::Wish(about)
         | Tag::Round(about, _) => state.user(id, *about).map(|which| (*about, which)).into_iter().collect(),
     };
     // Without the subscription a data node is only half monitored. After an error it shows as `disconnected`.
@@ -172,6 +175,10 @@ fn answered(
             Tag::Pause(_) => {
                 pause::on_reply(group, &which, reply, &mut cx);
                 false
+            }
+            Tag::Wish(_) => {
+                wishes::on_reply(group, &which, reply, &mut cx);
+                true
             }
             Tag::Round(_, number) => {
                 rounds::on_reply(group, &which, number, reply, &mut cx);

@@ -18,6 +18,7 @@ use crate::types::history::FailoverRecord;
 use crate::types::ids::{ClientId, ConnId, GroupId};
 use crate::types::objects::{Answered, Seen, Service};
 use crate::types::outside::OutsideAddresses;
+use crate::types::strict::Ask;
 use crate::types::time::Time;
 
 /// What a coordination knows about a group, for its explanation.
@@ -99,6 +100,11 @@ pub(crate) trait Coordination: std::fmt::Debug {
         groups: &mut Groups,
         cx: &mut Context<'_>,
     );
+
+    /// SENTINEL STRICT with a request of another daemon's claim. Returns whether it is accepted.
+    fn on_claim(&self, _group: &mut Group, _ask: &Ask, _cx: &mut Context<'_>) -> bool {
+        false
+    }
 
     /// SENTINEL CKQUORUM: whether the group could fail over now.
     fn check_quorum(&self, group: &Group, now: Time) -> Reply;

@@ -26,7 +26,7 @@ use std::time::Duration;
 use self::coordination::Coordination;
 use self::leases::state::Leases;
 use self::monitor::access;
-use self::state::context::Deferred;
+use self::state::context::{Deferred, Saved};
 use self::state::resolved::take_address;
 use self::state::tilt::BEAT;
 use self::state::timers::Key;
@@ -74,7 +74,7 @@ impl Engine {
         let mut state = State::new(&settings, node, seed, log_level);
         let coordination: Box<dyn Coordination> = match state.shared.node.fleet.clone() {
             Some(fleet) => Box::new(Leases::new(fleet, &mut state.shared)),
-            None => Box::new(Votes),
+            None => Box::new(Votes::default()),
         };
         for group in settings.groups {
             registry::add_group(&mut state, group, now);
@@ -155,6 +155,7 @@ impl Engine {
                 Deferred::Answer { client, saved, failed } => {
                     cx.reply(client, if ok { saved } else { failed });
                 }
+                Deferred::Continue(_, Saved::Share(..)) if !ok => {}
                 Deferred::Continue(group, what) => {
                     if let Some(group) = groups.get_mut(&group) {
                         self.coordination.on_saved(group, what, &mut cx);
@@ -268,6 +269,7 @@ impl Engine {
             monitor::poll(group, &which, &mut cx);
         }
         monitor::pause::expire(group, &mut cx);
+        monitor::wishes::ask_peers(group, &mut cx);
         commands::maintenance::advance(group, &mut *self.coordination, &mut cx);
         self.coordination.evaluate(group, &mut cx);
         monitor::rescue::report(group, &mut cx);

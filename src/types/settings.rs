@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use super::ids::{GroupName, RunId};
 use super::maintenance::SavedPause;
+use super::strict::Share;
 use super::text::with_port;
 
 /// Sentinel's default for `down-after-milliseconds`.
@@ -88,6 +89,8 @@ pub struct GroupSettings {
     pub renamed_commands: Vec<(String, String)>,
     /// The last pause or resume of automatic failovers.
     pub pause: SavedPause,
+    /// This daemon's share of the record of strict mode.
+    pub share: Share,
 }
 
 impl GroupSettings {
@@ -112,6 +115,7 @@ impl GroupSettings {
             known_sentinels: Vec::new(),
             renamed_commands: Vec::new(),
             pause: SavedPause::default(),
+            share: Share::default(),
         }
     }
 }

@@ -106,20 +106,69 @@ impl Stored {
         (&self.ticket, self.serial) > (&other.ticket, other.serial)
     }
 
-    /// Checks the limits of a value from a file or from another daemon.
-    pub(crate) fn check(&self) -> Result<(), String> {
-        self.ticket.check()?;
-        self.record.as_ref().map_or(Ok(()), Record::check)
+    fn is_valid(&self) -> bool {
+        self.ticket.is_valid() && self.record.as_ref().is_none_or(|record| record.check().is_ok())
     }
 }
 
 impl Ticket {
-    /// Checks the limits of a value from a file or from another daemon.
-    pub(crate) fn check(&self) -> Result<(), String> {
-        if self.number >= ABSURD_EPOCH || self.daemon.len() > LONGEST_TEXT {
-            return Err(format!("the claim {} is out of range", self.number));
+    fn is_valid(&self) -> bool {
+        self.number < ABSURD_EPOCH && self.daemon.len() <= LONGEST_TEXT
+    }
+}
+
+/// A request of a claim, in SENTINEL STRICT.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Ask {
+    Claim(Ticket),
+    Store(Stored),
+    Release(Ticket),
+}
+
+impl Ask {
+    /// What the signature covers besides the request.
+    pub(crate) fn about(group: &str) -> String {
+        format!("strict {group}")
+    }
+
+    pub(crate) const fn ticket(&self) -> &Ticket {
+        match self {
+            Self::Claim(ticket) | Self::Release(ticket) | Self::Store(Stored { ticket, .. }) => ticket,
         }
-        Ok(())
+    }
+
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        serde_json::from_str(text).ok().filter(|ask| match ask {
+            Self::Claim(ticket) | Self::Release(ticket) => ticket.is_valid(),
+            Self::Store(stored) => stored.is_valid(),
+        })
+    }
+
+    pub(crate) fn print(&self) -> String {
+        serde_json::to_string(self).unwrap_or_default()
+    }
+}
+
+/// The reply to SENTINEL STRICT.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Answer {
+    /// The daemon's `vedette strict`.
+    pub(crate) wants: u32,
+    /// It has accepted the request, and has saved that.
+    #[serde(rename = "accepted")]
+    pub(crate) is_accepted: bool,
+    #[serde(flatten)]
+    pub(crate) share: Share,
+}
+
+impl Answer {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        serde_json::from_str(text).ok().filter(|answer: &Self| answer.share.is_valid())
+    }
+
+    pub(crate) fn print(&self) -> String {
+        serde_json::to_string(self).unwrap_or_default()
     }
 }
 
@@ -133,6 +182,11 @@ pub struct Share {
 }
 
 impl Share {
+    /// Whether a value from a file or from another daemon is within the limits.
+    pub(crate) fn is_valid(&self) -> bool {
+        self.granted.is_valid() && self.stored.is_valid()
+    }
+
     /// Grants a claim if it is newer than all before it. No ticket is granted twice, so a daemon that has restarted
     /// can't write two different records under one ticket.
     pub(crate) fn grant(&mut self, ticket: &Ticket) -> bool {

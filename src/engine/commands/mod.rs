@@ -16,6 +16,7 @@ mod query;
 mod room;
 mod rows;
 pub(crate) mod set;
+mod strict;
 #[cfg(test)]
 mod tests;
 mod words;
@@ -78,6 +79,7 @@ pub(crate) fn command(
         | "sentinel|set-others"
         | "sentinel|check-failover" => maintenance::command(state, coordination, client, words, now, out),
         "sentinel|check-set" => maintenance::check_set(state, coordination, words).into(),
+        "sentinel|strict" => strict::strict(state, coordination, client, words, now, out),
         "sentinel|config" => config::config(state, client, words, now, out),
         "sentinel|debug" => debug::debug(state, words).into(),
         "sentinel|simulate-failure" => debug::simulate_failure(state, words, now, out).into(),

@@ -6,6 +6,7 @@ use super::outcome::{BUSY, Outcome, when_saved};
 use super::words::Words;
 use super::{forget, outcome};
 use crate::engine::coordination::Coordination;
+use crate::engine::monitor::strict;
 use crate::engine::state::addresses::Lookup;
 use crate::engine::state::instance::InstanceRef;
 use crate::engine::state::waiting::{MAX_WAITING, WaitingMonitor};
@@ -14,7 +15,7 @@ use crate::engine::switchover::{Order, Wanted};
 use crate::protocol::glob;
 use crate::protocol::resp::Reply;
 use crate::types::action::{Actions, Level};
-use crate::types::ids::{ClientId, GroupName};
+use crate::types::ids::{ClientId, GroupId, GroupName};
 use crate::types::settings::{GroupSettings, HostPort};
 use crate::types::text::cut;
 use crate::types::time::Time;
@@ -147,7 +148,25 @@ pub(crate) fn failover_named(
         Err(refusal) => return refusal,
     };
     let Some(id) = outcome::named_id(state, words, 2) else { return Reply::NO_SUCH_GROUP };
+    if let Some(refusal) = strict_refusal(state, id, &order, now, out) {
+        return Reply::error(format!("NOGOODSLAVE {refusal}"));
+    }
     coordination.start_failover(state, id, order, now, out).map_or_else(Reply::err, |()| Reply::OK)
+}
+
+/// Why strict mode would refuse the order. The target of a working primary gets all its data first.
+fn strict_refusal(
+    state: &mut State,
+    id: GroupId,
+    order: &Order,
+    now: Time,
+    out: &mut Actions,
+) -> Option<String> {
+    let (cx, groups) = state.split(now, out);
+    let group = groups.get(&id)?;
+    let target =
+        strict::target(group, order, cx.shared).filter(|_| order.accepts_loss || !group.primary_works());
+    strict::refusal(group, target.as_ref(), &cx)
 }
 
 /// Reads the options after the group's name.
@@ -167,6 +186,10 @@ fn order(state: &State, words: &Words<'_>) -> Result<Order, Reply> {
                 let group = outcome::named(state, words, 2).ok_or(Reply::NO_SUCH_GROUP)?;
                 match forget::find(group, &value(), &state.shared.names) {
                     Some(InstanceRef::Replica(name)) => order.to = Some(name),
+                    // After a restart the primary of a strict group is parked, and may be the only node left.
+                    Some(InstanceRef::Primary) if group.is_strict() && !group.primary_works() => {
+                        order.to = Some(group.primary.address.shown_with_port(false));
+                    }
                     _ => {
                         let text = format!("ERR '{}' has no replica '{}'", group.name, value());
                         return Err(Reply::error(text));

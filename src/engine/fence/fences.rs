@@ -88,10 +88,10 @@ impl<K: Ord + Clone> Fences<K> {
         self.details.get(node).copied().unwrap_or_default()
     }
 
-    /// The number of the node's fenced connection.
-    pub(crate) fn connection(&self, node: &K) -> Option<CallNo> {
+    /// The number of the node's fenced connection, and the time of its last answer.
+    pub(crate) fn connection(&self, node: &K) -> Option<(CallNo, Time)> {
         match self.nodes.get(node)? {
-            NodeFence::Open { connection, .. } => Some(*connection),
+            NodeFence::Open { connection, answered_at, .. } => Some((*connection, *answered_at)),
             NodeFence::Opening { .. } | NodeFence::Shut { .. } => None,
         }
     }

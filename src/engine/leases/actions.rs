@@ -5,19 +5,17 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use super::calls::{CallKind, LIMIT, Recipient};
-use super::failover::{GroupLease, Input, Output, Role, Service, Shown, Written, machine};
+use super::failover::{GroupLease, Input, Output, Service, Shown, Written, machine};
 use super::labels::{EPOCH, epoch_of};
 use super::service::leading_service;
 use super::state::{LeaseContext, LeaseGroup};
 use super::{report, rescue, service};
 use crate::engine::fence::connection::{FencedConnection, ReplyOutcome};
-use crate::engine::monitor::{changes, holdings, requests};
-use crate::engine::state::addresses::Address;
-use crate::engine::state::group::Group;
-use crate::engine::state::instance::{InstanceRef, Kind};
-use crate::engine::state::refusals::{Change, is_wrong_password};
+use crate::engine::monitor::{fencing, holdings, requests};
+use crate::engine::state::instance::InstanceRef;
+use crate::engine::state::refusals::is_wrong_password;
 use crate::protocol::resp::Reply;
-use crate::types::action::{Action, Level, LinkRole};
+use crate::types::action::{Action, Level};
 use crate::types::ids::{CallNo, PodUid};
 use crate::types::objects::AWAIT_PRIMARY;
 use crate::types::objects::{self, About, Answer, Call, Lease, Object, POD_KEY};
@@ -68,10 +66,7 @@ pub(crate) fn carry_out(
             let Some(connection) = leased.connections.get_mut(&connection) else {
                 return Some(Input::NodeAnswered(node, call, None));
             };
-            let word = |word: &'static str| group.renamed(word).to_owned();
-            for args in connection.command((call, base.now + limit), &command, word) {
-                base.out.push(Action::Send { conn: connection.conn, args });
-            }
+            fencing::send(connection, (call, base.now + limit), &command, group, base);
         }
         Output::Promise(epoch) => {
             let there = cx.membership.promise(&cx.group.name, epoch, cx.base.now);
@@ -229,10 +224,8 @@ fn open_connection(
 ) -> Option<Input> {
     let (group, base) = (&*cx.group, &*cx.base);
     let instance = leased.which(&node, group).and_then(|which| group.get(&which));
-    let link = instance.and_then(|instance| base.shared.links.get(instance.link));
-    let former = link.is_some_and(|link| link.password.former);
-    let has_other = requests::has_former_password(group, base);
-    log_in(leased, node, call, cut, (former, has_other), cx)
+    let password = fencing::password(group, instance, base);
+    log_in(leased, node, call, cut, password, cx)
 }
 
 fn log_in(
@@ -243,24 +236,20 @@ fn log_in(
     (former, may_try_other): (bool, bool),
     cx: &mut LeaseContext<'_, '_>,
 ) -> Option<Input> {
-    let Some((address, ip)) =
-        leased.pods.get(&node).and_then(|place| Some((place.address.clone(), place.address.ip?)))
-    else {
+    let Some(address) = leased.pods.get(&node).map(|place| place.address.clone()) else {
         return Some(Input::NodeAnswered(node, call, None));
     };
     let limit = limit(leased, cx);
     let (group, base) = (&*cx.group, &mut *cx.base);
-    let (conn, port) = (base.shared.links.number(), address.port);
+    let conn = base.shared.links.number();
     let mut connection = FencedConnection::new((conn, call), (node, address), cx.life, cut, base.now + limit)
         .with_password(former, may_try_other);
     if leased.machine.is_creating_lease() {
         let peers = group.peers.names().cloned();
         connection = connection.without_sentinels(peers.chain([cx.me.to_string()]).collect());
     }
-    base.out.push(Action::Connect { conn, ip, port, role: LinkRole::Claim, first: true });
-    let auth = requests::auth(group, Kind::Replica, former, base);
-    for args in connection.open(auth, group.renamed("CLIENT"), group.renamed("INFO")) {
-        base.out.push(Action::Send { conn, args });
+    if !fencing::connect(&mut connection, group, base) {
+        return Some(Input::NodeAnswered(connection.node, call, None));
     }
     cx.conns.insert(conn, (group.id, call));
     leased.connections.insert(call, connection);
@@ -274,34 +263,13 @@ pub(crate) fn connection_replied(
     reply: &Reply,
     cx: &mut LeaseContext<'_, '_>,
 ) {
-    let group = &*cx.group;
     let Some(connection) = leased.connections.get_mut(&fence) else { return };
-    let outcome = connection.handle_reply(reply, group.renamed("CLIENT"), group.renamed("INFO"));
-    if let Some((change, reply)) = connection.take_change_reply() {
-        if change == Change::Role && !matches!(reply, Reply::Error(_)) {
-            let conn = connection.conn;
-            cx.base
-                .out
-                .extend(connection.complete_change().into_iter().map(|args| Action::Send { conn, args }));
-        }
-        if let Some(which) = node_at(cx.group, &connection.address) {
-            changes::on_reply(cx.group, &which, change, &reply, cx.base);
-        }
-    }
-    match outcome {
-        ReplyOutcome::Nothing => {}
-        ReplyOutcome::Send(requests) => {
-            let conn = connection.conn;
-            cx.base.out.extend(requests.into_iter().map(|args| Action::Send { conn, args }));
-        }
-        ReplyOutcome::Answer(call, mut status, _) => {
-            // A replica whose full synchronization broke off has deleted its data, although it had a link before.
-            let had_more =
-                cx.group.last_data.is_some_and(|last| last.keys > 0 && status.offset < last.offset);
-            let is_emptied = status.empty && !status.linked && status.role != Role::Primary && had_more;
-            status.was_linked &= !is_emptied;
+    match fencing::on_reply(connection, reply, cx.group, cx.base) {
+        ReplyOutcome::Nothing | ReplyOutcome::Send(_) => {}
+        ReplyOutcome::Answer(call, status, details) => {
             let node = connection.node.clone();
-            rescue::note(leased, &node, &status, cx);
+            leased.machine.change_hold(|hold| hold.fences.note_details(&node, details));
+            leased.answers.insert(node.clone(), status.clone());
             process_input(leased, Input::NodeAnswered(node, call, Some(status)), cx);
         }
         ReplyOutcome::ForeignSentinel(name) => {
@@ -328,12 +296,6 @@ pub(crate) fn connection_replied(
             close_connection(leased, fence, true, cx);
         }
     }
-}
-
-/// The group's node at an address.
-fn node_at(group: &Group, address: &Address) -> Option<InstanceRef> {
-    let mut all = group.instance_refs().into_iter();
-    all.find(|which| group.get(which).is_some_and(|node| node.address.same(address)))
 }
 
 /// Warns once. Sentinels and this fleet each have a quorum of their own: together they could promote two

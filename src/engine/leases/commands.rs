@@ -151,7 +151,7 @@ pub(crate) fn start_failover(
             && order.to.as_ref().is_none_or(|to| *to == replica.name)
             && (priority != 0 || order.accepts_loss)
     };
-    if !group.replicas.values().any(usable) {
+    if !group.is_strict() && !group.replicas.values().any(usable) {
         return Err(NO_SUITABLE_REPLICA);
     }
     let pod = |name: &String| leased.pods.iter().find(|(_, place)| place.shown == *name).map(|(uid, _)| uid);

@@ -39,6 +39,7 @@ mod sentinels;
 mod service;
 mod service_repair;
 pub(crate) mod state;
+mod strict;
 #[cfg(test)]
 mod tests;
 
@@ -239,6 +240,7 @@ fn reconcile(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
         actions::process_input(leased, input, cx);
     }
     send_listed(leased, cx);
+    strict::update(leased, cx);
     opinions::gather(leased, cx);
     if !cx.group.duties.observe {
         roles::request_repair(leased, cx);
@@ -249,6 +251,7 @@ fn reconcile(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
     if leased.machine.next_deadline().is_some_and(|at| at <= now) {
         actions::process_input(leased, Input::Tick, cx);
     }
+    strict::announce(leased, cx);
     report::report(leased, cx);
     // The steps above may have led to a commit.
     apply_committed_primary(leased, cx);

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use super::failover::{Input, is_recorded, start_after};
-use super::state::{LeaseContext, LeaseGroup};
-use super::{actions, opinions};
+use super::state::{LeaseContext, LeaseGroup, WrongRoles};
+use super::{actions, opinions, strict};
 use crate::engine::fence::node_status;
 use crate::engine::state::instance::{Instance, InstanceRef};
 use crate::engine::state::links::Link;
@@ -36,6 +36,10 @@ pub(crate) fn request_repair(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, 
         }
         return;
     };
+    // A restart in a strict group takes several repairs, and the group isn't protected until the last one.
+    if cx.group.is_strict_or_wanted() && leased.wrong_roles.reason != reason {
+        leased.wrong_roles = WrongRoles { reason: reason.clone(), ..WrongRoles::default() };
+    }
     let since = *leased.wrong_roles.since.get_or_insert(now);
     let Some(primary) = leased.machine.committed() else { return };
     let count = opinions::count(primary, cx);
@@ -62,9 +66,12 @@ fn roles_are_wrong(leased: &LeaseGroup, cx: &LeaseContext<'_, '_>) -> Option<Str
         return None;
     };
     // While a claim is held, roles are expected to differ: its holder is still changing them.
-    if observed.lease.holder.is_some() || leased.machine.claimed().is_some() || group.down_evidence.is_some()
-    {
+    if observed.lease.holder.is_some() || leased.machine.claimed().is_some() {
         return None;
+    }
+    let work = strict::work(leased, cx);
+    if work.is_some() || group.down_evidence.is_some() {
+        return work;
     }
     let fresh = |instance: &Instance| {
         let is_recent =

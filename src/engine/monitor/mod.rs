@@ -6,6 +6,7 @@
 pub(crate) mod access;
 pub(crate) mod changes;
 pub(crate) mod fast_down;
+pub(crate) mod fencing;
 pub(crate) mod former;
 pub(crate) mod holdings;
 pub(crate) mod info;
@@ -13,12 +14,14 @@ pub(crate) mod lineage;
 pub(crate) mod opinions;
 pub(crate) mod pause;
 pub(crate) mod reboot;
+pub(crate) mod record;
 pub(crate) mod requests;
 pub(crate) mod rescue;
 pub(crate) mod returned;
 pub(crate) mod role;
 pub(crate) mod rounds;
 pub(crate) mod strict;
+pub(crate) mod wishes;
 
 use std::time::Duration;
 

@@ -49,6 +49,9 @@ pub(crate) enum Saved {
     Commit(u64),
     /// A newer configuration: it may be followed.
     Adoption,
+    /// This daemon's acceptance of its own claim's request, by the numbers of the ticket and the write. It counts only
+    /// if the save has succeeded.
+    Share(u64, u64),
 }
 
 #[derive(Debug)]

@@ -60,6 +60,27 @@ pub(crate) struct Failover {
     pub(crate) switchover: Option<Switchover>,
 }
 
+impl Failover {
+    /// An attempt that begins now.
+    pub(crate) const fn new(epoch: u64, forced: bool, now: Time) -> Self {
+        Self {
+            state: FailoverState::WaitStart,
+            state_at: now,
+            epoch,
+            forced,
+            promoted: None,
+            own_vote_saved: false,
+            election_at: now,
+            lost_elections: 0,
+            again_at: None,
+            committing: None,
+            phase_at: now,
+            timed_out: false,
+            switchover: None,
+        }
+    }
+}
+
 /// A newer configuration that is being saved. After that this daemon follows it and announces it.
 #[derive(Debug)]
 pub(crate) struct Adoption {

@@ -44,6 +44,8 @@ pub(crate) enum Tag {
     Coordination(GroupId, Request),
     /// SENTINEL PAUSE-STATE about that group.
     Pause(GroupId),
+    /// SENTINEL STRICT about that group, without a request of a claim.
+    Wish(GroupId),
     /// The request of that group's round with this number.
     Round(GroupId, u64),
 }
@@ -71,6 +73,8 @@ pub(crate) enum Request {
     ConfigEpoch,
     /// SENTINEL GET-MASTER-ADDR-BY-NAME, sent right after `ConfigEpoch`.
     ConfigAddress,
+    /// SENTINEL STRICT with a request of a claim: the number of its ticket, and of its write.
+    Share(u64, u64),
     /// A step of the planned switchover at that epoch.
     Switchover { epoch: u64, ask: Ask },
 }

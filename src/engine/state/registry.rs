@@ -26,6 +26,7 @@ use crate::types::action::{Actions, Level};
 use crate::types::ids::GroupId;
 use crate::types::maintenance::SavedPause;
 use crate::types::settings::{GroupSettings, HostPort, KnownSentinel, Settings};
+use crate::types::strict::Share;
 use crate::types::time::Time;
 
 /// Adds a group with its known replicas and peers, from the configuration file or from SENTINEL MONITOR.
@@ -44,6 +45,7 @@ pub(crate) fn add_group(state: &mut State, settings: GroupSettings, now: Time) -
             known_replicas: Vec::new(),
             known_sentinels: Vec::new(),
             pause: SavedPause::default(),
+            share: Share::default(),
             ..settings
         };
     }
@@ -101,7 +103,7 @@ pub(crate) fn add_group(state: &mut State, settings: GroupSettings, now: Time) -
         rounds: Rounds::default(),
         refusals: Refusals::default(),
         demotions: BTreeMap::new(),
-        strict: Strict::default(),
+        strict: Strict { record: settings.share.stored.record.clone(), share: settings.share, ..Strict::default() },
         adoption: None,
         inquiry: None,
         refuted_at: None,
@@ -232,6 +234,7 @@ fn saved(group: &Group, hostnames: bool, names: bool, began_at: u64) -> GroupSet
         known_sentinels: known_sentinels.filter(|known| is_loadable(&known.addr)).collect(),
         renamed_commands: options.renamed.clone(),
         pause: group.pause.saved(began_at),
+        share: group.strict.share.clone(),
     }
 }
 

@@ -14,6 +14,8 @@ pub(crate) struct Strict {
     pub(crate) changed_at: Time,
     /// With votes: this daemon's share of the record.
     pub(crate) share: Share,
+    /// With votes: the highest number of a claim that another daemon has reported.
+    pub(crate) highest_ticket: u64,
     /// With votes: the daemon whose claim was granted last is at work until this time, unless it reports again.
     pub(crate) held_until: Option<Time>,
     /// With Leases: the addresses of the Pods, by their names. With votes a node's name is its address.

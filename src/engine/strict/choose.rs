@@ -26,7 +26,7 @@ pub(crate) enum Insistence {
     AcceptsLoss,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Choice {
     pub(crate) name: String,
     /// The node may lack confirmed writes.

@@ -6,6 +6,11 @@
 //! A coordination provides a claim that reads the newest record, and a write that succeeds only for the newest claim.
 //! [`run::Run`] is the work under such a claim. `src/sim/strict_model` checks the rules.
 
+mod admit;
 pub(crate) mod choose;
+mod follow;
+mod hand_over;
 pub(crate) mod node;
 pub(crate) mod refusal;
+pub(crate) mod run;
+pub(crate) mod step;

@@ -1,8 +1,10 @@
 //! A data node, as strict mode sees it.
 
+use crate::engine::fence::fences::Fences;
 use crate::engine::fence::messages::{Details, NodeStatus, Role};
 use crate::types::ids::CallNo;
 use crate::types::strict::{PARKED, Record};
+use crate::types::time::Time;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Node {
@@ -13,6 +15,8 @@ pub(crate) struct Node {
     /// `None` if it has not answered, or while a command is pending.
     pub(crate) status: Option<NodeStatus>,
     pub(crate) details: Details,
+    /// When it reported this status to the claim.
+    pub(crate) answered_at: Time,
     /// The claim's fenced connection to it.
     pub(crate) connection: Option<CallNo>,
     /// Monitoring considers it down.
@@ -26,6 +30,13 @@ pub(crate) struct Node {
 }
 
 impl Node {
+    /// Adds what the node has reported over the claim's connection.
+    pub(crate) fn with_answer<K: Ord + Clone>(self, fences: &Fences<K>, key: &K) -> Self {
+        let (connection, answered_at) = fences.connection(key).unzip();
+        let (status, details) = (fences.status(key).cloned(), fences.details(key));
+        Self { status, details, connection, answered_at: answered_at.unwrap_or_default(), ..self }
+    }
+
     /// Whether a command to it has no reply yet.
     pub(crate) const fn is_pending(&self) -> bool {
         self.connection.is_some() && self.status.is_none()

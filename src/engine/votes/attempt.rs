@@ -150,7 +150,8 @@ pub(crate) fn release_writes(group: &mut Group, cx: &mut Context<'_>) {
 /// own FAILOVER. They ask for the address again, and get that of the new one.
 pub(crate) fn disconnect_clients(group: &mut Group, cx: &mut Context<'_>) {
     let is_demoted = is_planned(group) || group.primary.data().is_some_and(|data| data.role == Role::Replica);
-    if !is_demoted || cx.local_ip(group.primary.link).is_none() {
+    // In a strict group the claim does this.
+    if !is_demoted || group.is_strict() || cx.local_ip(group.primary.link).is_none() {
         return;
     }
     changes::disconnect_clients(group, &group.primary, cx);

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use super::{attempt, candidates, epochs, newer_config, turns};
+use super::{attempt, candidates, epochs, newer_config, share, turns};
 use crate::engine::monitor::opinions::{self, Question};
 use crate::engine::monitor::{access, requests, returned};
 use crate::engine::state::Groups;
@@ -89,21 +89,7 @@ pub(crate) fn start(group: &mut Group, forced: bool, switchover: Option<Switchov
     if !forced {
         group.order = Order::default();
     }
-    group.failover = Some(Failover {
-        state: FailoverState::WaitStart,
-        state_at: cx.now,
-        epoch,
-        forced,
-        promoted: None,
-        own_vote_saved: false,
-        election_at: cx.now,
-        lost_elections: 0,
-        again_at: None,
-        committing: None,
-        phase_at: cx.now,
-        timed_out: false,
-        switchover,
-    });
+    group.failover = Some(Failover { switchover, ..Failover::new(epoch, forced, cx.now) });
     cx.event(Level::Warning, "+try-failover", group, &InstanceRef::Primary, "");
     group.attempt_at = Some(jittered_now(cx));
     group.own_attempt_at = group.attempt_at;
@@ -193,7 +179,8 @@ pub(crate) fn asked(question: &Question<'_>, client: ClientId, groups: &mut Grou
     let is_known =
         group.peers.contains(run_id) || cx.shared.introductions.names(run_id) || run_id == cx.shared.my_id;
     // If the fleet has a key, only signed requests get a vote. During a pause the candidate has missed the pause.
-    if is_known && question.is_signed && !group.pause.holds(cx.now) {
+    // In a strict group it doesn't know the record.
+    if is_known && question.is_signed && !group.pause.holds(cx.now) && !group.is_strict() {
         vote(group, question.epoch, run_id, cx);
     }
     // After a restart only the epoch of the last vote is known.
@@ -221,6 +208,7 @@ pub(crate) fn vote(group: &mut Group, epoch: u64, run_id: &str, cx: &mut Context
         cx.own_event(Level::Warning, "+new-epoch", cx.shared.current_epoch.to_string());
     }
     if cast.voted {
+        share::note_vote(group);
         cx.group_event(Level::Warning, "+vote-for-leader", group, format!("{run_id} {epoch}"));
         cx.observe(Observation::Vote);
         // Only the first vote of an outage starts the longest delay. Otherwise repeated requests could

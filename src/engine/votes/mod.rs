@@ -13,10 +13,13 @@ mod introductions;
 mod misnamed;
 mod newer_config;
 mod outvoted;
+mod share;
 mod strays;
+mod strict;
 mod switchover;
 mod turns;
 
+use self::strict::Claims;
 use self::switchover::steps;
 use super::coordination::{Coordination, Plan};
 use super::monitor::opinions::{self, Question};
@@ -30,19 +33,23 @@ use super::state::{Groups, State};
 use super::switchover::Order;
 use crate::protocol::resp::Reply;
 use crate::protocol::role::Role;
-use crate::types::action::Actions;
+use crate::types::action::{Actions, FailoverResult};
 use crate::types::ids::{ClientId, ConnId, GroupId};
+use crate::types::strict::Ask;
 use crate::types::time::Time;
 
 #[cfg(test)]
 pub(crate) use self::turns::RANK_STEP_MS;
 
-/// The coordination by votes. It keeps nothing for itself: everything is in the state of the groups.
-#[derive(Debug)]
-pub(crate) struct Votes;
+/// The coordination by votes. Except for its claims on strict groups, everything is in the state of the groups.
+#[derive(Debug, Default)]
+pub(crate) struct Votes {
+    claims: Claims,
+}
 
 impl Coordination for Votes {
     fn prepare(&mut self, state: &mut State, now: Time, out: &mut Actions) {
+        self.claims.forget_removed(state, out);
         introductions::expire(&mut state.split(now, out).0);
     }
 
@@ -50,15 +57,20 @@ impl Coordination for Votes {
         newer_config::verify(group, cx);
         pause::share(group, cx);
         if cx.shared.tilt.active() {
+            self.claims.end(group, FailoverResult::Superseded, cx);
             return opinions::ask_peers(group, None, cx);
         }
-        misnamed::follow_reported_primary(group, cx);
-        outvoted::check(group, cx);
+        if !group.is_strict() {
+            misnamed::follow_reported_primary(group, cx);
+            outvoted::check(group, cx);
+        }
         election::count_opinions(group, cx);
-        attempt::end_if_paused(group, cx);
-        election::start_if_due(group, cx);
-        // Each round enters a later state, so there are few rounds.
-        while take_step(group, cx) {}
+        if !self.claims.evaluate(group, cx) {
+            attempt::end_if_paused(group, cx);
+            election::start_if_due(group, cx);
+            // Each round enters a later state, so there are few rounds.
+            while take_step(group, cx) {}
+        }
         opinions::ask_peers(group, None, cx);
         former::resume_discovery(group, cx);
     }
@@ -69,7 +81,8 @@ impl Coordination for Votes {
         if cx.shared.tilt.active() || attempt::is_adopting(group, cx) || newer_config::is_pending(group, cx) {
             return;
         }
-        let InstanceRef::Replica(name) = which else { return };
+        // In a strict group only a claim changes nodes.
+        let (InstanceRef::Replica(name), false) = (which, group.is_strict()) else { return };
         match role {
             Role::Primary if group.promoted() == Some(name) => attempt::commit(group, cx),
             Role::Primary => strays::on_replica_reports_primary(group, name, cx),
@@ -107,6 +120,10 @@ impl Coordination for Votes {
             }
             Request::Confirmation(asked_at) => confirm::on_confirmation(group, which, asked_at, reply, cx),
             Request::LastVote(asked_at) => confirm::on_last_vote(group, which, asked_at, reply, cx),
+            Request::Share(ticket, serial) => {
+                self.claims.on_reply(group, which, (ticket, serial), reply, cx);
+                false
+            }
             Request::Switchover { epoch, ask } => {
                 switchover::on_reply(group, ask, epoch, reply, cx);
                 false
@@ -124,13 +141,18 @@ impl Coordination for Votes {
     }
 
     fn on_own_reply(&mut self, state: &mut State, conn: ConnId, reply: &Reply, now: Time, out: &mut Actions) {
+        if self.claims.on_connection(state, (conn, Some(reply)), now, out) {
+            return;
+        }
         for text in introductions::answered(state, conn, reply, now, out) {
             hello::hello(state, None, &text, now, out);
         }
     }
 
-    fn on_own_disconnect(&mut self, state: &mut State, conn: ConnId, _: Time, _: &mut Actions) {
-        introductions::lost(state, conn);
+    fn on_own_disconnect(&mut self, state: &mut State, conn: ConnId, now: Time, out: &mut Actions) {
+        if !self.claims.on_connection(state, (conn, None), now, out) {
+            introductions::lost(state, conn);
+        }
     }
 
     fn on_saved(&mut self, group: &mut Group, what: Saved, cx: &mut Context<'_>) {
@@ -138,7 +160,15 @@ impl Coordination for Votes {
             Saved::OwnVote(epoch) => election::own_vote_saved(group, epoch, cx),
             Saved::Commit(epoch) => attempt::committed(group, epoch, cx),
             Saved::Adoption => hello::adopted(group, cx),
+            Saved::Share(ticket, serial) => {
+                self.claims.answered(group.id, &cx.shared.my_id, (ticket, serial), true);
+                cx.shared.marked.insert(group.id);
+            }
         }
+    }
+
+    fn on_claim(&self, group: &mut Group, ask: &Ask, cx: &mut Context<'_>) -> bool {
+        share::receive(group, ask, cx)
     }
 
     fn on_question(
@@ -173,12 +203,17 @@ impl Coordination for Votes {
         out: &mut Actions,
     ) -> Result<(), &'static str> {
         let (mut cx, groups) = state.split(now, out);
-        groups.get_mut(&id).map_or(Ok(()), |group| switchover::manual_failover(group, order, &mut cx))
+        match groups.get_mut(&id) {
+            Some(group) if group.is_strict() => self.claims.order(group, order, &mut cx),
+            Some(group) => switchover::manual_failover(group, order, &mut cx),
+            None => Ok(()),
+        }
     }
 
     fn end_failover(&mut self, group: &mut Group, cx: &mut Context<'_>) {
         failover::keep_promotion(group, cx);
         attempt::supersede(group, cx);
+        self.claims.end(group, FailoverResult::Superseded, cx);
     }
 }
 

@@ -263,4 +263,13 @@ const SUBCOMMANDS: [CommandSpec; 35] = [
         .doc("2.8.0", "O(N), N replicas", "Show the state of a group's replicas")
         .replaced("5.0.0", "`SENTINEL REPLICAS`")
         .arguments(&[text("master-name")]),
+    sentinel("sentinel|strict", -3)
+        .doc("8.0.0", "O(N), N data nodes", "Exchange the record of a strict group with another Sentinel")
+        .arguments(&[text("master-name"), text("request").optional()])
+        .help(&[
+            "STRICT <master-name> [<request>]",
+            "    Show this Sentinel's share of the record of strict mode. Other Sentinels",
+            "    add the request of a claim.",
+        ])
+        .listed_by(Listing::Own, "sentinel|is-master-down-by-addr"),
 ];

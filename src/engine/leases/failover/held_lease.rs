@@ -1,15 +1,17 @@
 //! The claim that this member holds or tries to get.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::fences::Fences;
 use super::instance::Instance;
-use super::lease::{GroupLease, Replicas};
-use super::messages::Target;
+use super::lease::{GroupLease, Primary, Replicas};
+use super::lineage;
+use super::messages::{Listed, NodeStatus, Target};
 use super::observed::acts_until;
-use super::progress::Failover;
+use super::progress::{Failover, Step};
+use crate::engine::strict::run::Run;
 use crate::engine::switchover::HandOver;
-use crate::types::ids::{CallNo, ClaimId, RunId, Version};
+use crate::types::ids::{CallNo, ClaimId, PodUid, RunId, Version};
 use crate::types::lease::Purpose;
 use crate::types::time::Time;
 
@@ -87,6 +89,8 @@ pub(crate) struct HeldLease {
     pub(crate) not_promoted: BTreeSet<RunId>,
     /// When a Sentinel was last seen at a data node.
     pub(crate) sentinel_seen_at: Option<Time>,
+    /// The work by the rules of strict mode. It takes the place of the stages.
+    pub(crate) run: Option<Box<Run>>,
     /// When to continue if there is no input.
     pub(crate) next_check: Option<Time>,
 }
@@ -122,5 +126,31 @@ impl HeldLease {
             failover.times.insert(failover.step.word().to_owned(), ms);
         }
         lease
+    }
+
+    /// The Lease that commits a promoted node, without a record of strict mode.
+    pub(crate) fn committed(
+        &self,
+        nodes: &BTreeMap<PodUid, Listed>,
+        status: &NodeStatus,
+        candidate: Instance,
+        now: Time,
+    ) -> GroupLease {
+        let mut lease = self.with_progress(now, |failover| failover.step = Step::Committed);
+        let epoch = lease.failover.as_ref().map_or_else(|| lease.epoch(), |failover| failover.epoch);
+        if let Some(replicas) = &self.founding_replicas {
+            lease.replicas = replicas.clone();
+        }
+        lease.replicas =
+            lineage::allowed_replicas((&candidate.uid, status), false, &lease, &self.fences, nodes);
+        let rest = lease.primary.take().map(|primary| primary.rest).unwrap_or_default();
+        lease.primary = Some(Primary {
+            instance: Instance { run_id: status.run_id.clone(), ..candidate },
+            replication_id: status.replication_id.clone(),
+            offset: status.offset,
+            epoch,
+            rest,
+        });
+        lease.with_strict_record(None)
     }
 }

@@ -11,6 +11,7 @@ use super::instance::Instance;
 use super::progress::{Failover, Past};
 use crate::types::ids::{ClaimId, GroupName, PodUid, RunId};
 use crate::types::lease::{Error, FORM, LeaseFields, NEWEST_FORM, PRIMARY, api_number};
+use crate::types::strict::{ANNOTATION as STRICT, Record};
 
 const GROUP: &str = "vedette.dev/group";
 const REPLICAS: &str = "vedette.dev/replicas";
@@ -46,7 +47,7 @@ pub struct Replicas {
     /// Names of Pods that held the group's data. A Pod that is recreated under such a name gets the same
     /// data.
     pub names: BTreeSet<String>,
-    /// The recorded `min-replicas-to-write`: never higher than the primary's real setting.
+    /// Decides nothing. Earlier versions refuse a Lease without it.
     pub min_replicas: u64,
     /// Keys that this version doesn't know.
     pub rest: Rest,
@@ -71,7 +72,7 @@ pub struct GroupLease {
     pub failover: Option<Failover>,
     /// The last finished failovers, the newest last.
     pub history: Vec<Past>,
-    /// Annotations that this version doesn't know.
+    /// The other annotations: the record of strict mode, and those that this version doesn't know.
     pub unknown: BTreeMap<String, String>,
 }
 
@@ -104,6 +105,18 @@ impl GroupLease {
         self.primary.as_ref().is_some_and(|primary| primary.instance.is(uid, run_id))
     }
 
+    /// The record of strict mode. A failover without strict mode has made one of another epoch void.
+    pub(crate) fn strict_record(&self) -> Option<Record> {
+        let record = Record::parse(self.unknown.get(STRICT)?).ok()?;
+        self.primary.as_ref().is_some_and(|primary| primary.epoch == record.epoch).then_some(record)
+    }
+
+    pub(crate) fn with_strict_record(mut self, record: Option<&Record>) -> Self {
+        self.unknown.remove(STRICT);
+        self.unknown.extend(record.map(|record| (STRICT.to_owned(), record.print())));
+        self
+    }
+
     /// Parses a Lease.
     ///
     /// # Errors
@@ -129,6 +142,10 @@ impl GroupLease {
             for (place, value) in fields::items(HISTORY, fields::json(HISTORY, &text)?, HISTORY_LENGTH)? {
                 history.push(Past::parse(Fields::of(&place, value)?)?);
             }
+        }
+        if let Some(text) = unknown.get(STRICT) {
+            Record::parse(text)
+                .map_err(|error| Error::new(STRICT, &error, "is why the record can't be read"))?;
         }
         let holder = Some(fields.holder.as_str()).filter(|id| !id.is_empty()).map(ClaimId::from);
         let group = GroupName::from(group);

@@ -217,7 +217,9 @@ fn prepare_creation(machine: &mut FailoverMachine, due: Time, now: Time, out: &m
 
 fn may_fail_over(machine: &FailoverMachine, lease: &GroupLease, now: Time) -> bool {
     let Some(primary) = &lease.primary else { return false };
-    let is_ready = |(gathered, at): &(Gathered, Time)| gathered.is_about(primary) && now >= *at;
+    let is_ready = |(gathered, at): &(Gathered, Time)| {
+        gathered.is_about(primary) && now >= *at && !machine.strict.is_refused
+    };
     machine.has_request(now)
         || machine.gathered.as_ref().is_some_and(is_ready) && machine.retry_at().is_none_or(|at| now >= at)
 }
@@ -312,6 +314,7 @@ fn claim(
         promote_sent: None,
         not_promoted: BTreeSet::new(),
         sentinel_seen_at: None,
+        run: None,
         next_check: None,
     });
     if kind == Purpose::Repair && !machine.config.rules.applies(Rule::Repair) {

@@ -28,6 +28,7 @@ mod rules;
 mod service;
 mod state;
 mod steps;
+mod strict;
 mod switchover;
 #[cfg(test)]
 mod tests_claimant;

@@ -11,6 +11,7 @@ use super::progress::{FORCED, Failover, Outcome, Past, SWITCHOVER};
 use super::request::FailoverRequest;
 use super::rules::{Rule, Rules};
 use super::service::Router;
+use crate::engine::strict::step::Note;
 use crate::engine::switchover::HandOver;
 use crate::types::ids::{CallNo, ClaimId, GroupName, PodUid, RunId, Version};
 use crate::types::lease::Purpose;
@@ -65,6 +66,7 @@ impl FailoverMachine {
             held_back: BTreeSet::new(),
             awaits_last_primary: false,
             is_paused: false,
+            strict: StrictFacts::default(),
             roles_differ: false,
             request: None,
             terminating: false,
@@ -206,7 +208,8 @@ impl FailoverMachine {
             .chain(self.router.next_deadline())
             .min(),
             None => {
-                let gathered = self.gathered.as_ref().filter(|_| !self.config.observe);
+                let gathered =
+                    self.gathered.as_ref().filter(|_| !self.config.observe && !self.strict.is_refused);
                 let start = gathered.map(|(_, at)| (*at).max(self.retry_at().unwrap_or(*at)));
                 [view, start, self.router.next_deadline()].into_iter().flatten().min()
             }
@@ -334,6 +337,18 @@ pub enum Admission {
     Any,
 }
 
+/// What monitoring knows about a strict group, and what the claim has to report.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct StrictFacts {
+    /// The setting, if the members agree on one.
+    pub(crate) wanted: Option<u32>,
+    pub(crate) daemons: usize,
+    pub(crate) max_lag: Duration,
+    /// Too few nodes would count, so no claim for an automatic failover begins.
+    pub(crate) is_refused: bool,
+    pub(crate) notes: Vec<Note>,
+}
+
 /// The failover state machine of one group, as one member runs it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct FailoverMachine {
@@ -350,6 +365,7 @@ pub struct FailoverMachine {
     pub(crate) awaits_last_primary: bool,
     /// Automatic failovers are paused.
     pub(crate) is_paused: bool,
+    pub(crate) strict: StrictFacts,
     pub(crate) roles_differ: bool,
     /// A requested failover or switchover that hasn't begun yet.
     pub(crate) request: Option<FailoverRequest>,

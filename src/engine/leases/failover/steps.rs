@@ -11,13 +11,13 @@ use super::choose::Choice;
 use super::founding::Found;
 use super::held_lease::{After, HeldLease, Stage};
 use super::instance::Instance;
-use super::lease::{GroupLease, HISTORY_LENGTH, Primary};
+use super::lease::{HISTORY_LENGTH, Primary};
 use super::lineage::ReplicaAction;
-use super::messages::{Command, Listed, NodeStatus, Output, Role};
+use super::messages::{Command, Listed, Output, Role};
 use super::progress::{Fence, MOST_TRIED, Outcome, Past, Step};
 use super::rules::Rule;
 use super::state::FailoverMachine;
-use super::{choose, founding, lineage, switchover};
+use super::{choose, founding, lineage, strict, switchover};
 use crate::types::ids::CallNo;
 use crate::types::lease::Purpose;
 use crate::types::time::Time;
@@ -45,6 +45,9 @@ pub(crate) fn step(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Outpu
         hold.next_check = None;
     }
     machine.calls = calls;
+    if machine.hold.as_ref().is_some_and(strict::applies) {
+        return step_strictly(machine, now, out);
+    }
     if machine.hold.as_ref().is_some_and(|hold| hold.stage == Stage::HandOver) {
         switchover::hand_over(machine, now, out);
     }
@@ -53,6 +56,12 @@ pub(crate) fn step(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Outpu
         Some(Stage::Promote) => promote(machine, now, out),
         Some(Stage::Follow) => follow(machine, now, out),
         Some(Stage::HandOver) | None => {}
+    }
+}
+
+fn step_strictly(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Output>) {
+    if let Some(outcome) = strict::step(machine, now, out) {
+        close(machine, outcome, now, out);
     }
 }
 
@@ -193,7 +202,7 @@ fn promote(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Output>) {
             return ask_again(machine, now, out);
         }
         let demoted = switchover::demoted_primary(machine, hold);
-        let lease = commit(machine, hold, status, candidate, now);
+        let lease = hold.committed(&machine.nodes, status, candidate, now);
         machine.change_hold(|hold| hold.demoted_primary = demoted);
         machine.router.committing();
         return machine.put(lease, After::Go(Stage::Follow), now, out);
@@ -225,31 +234,6 @@ fn promote(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Output>) {
 fn others_may_hold_data(hold: &HeldLease, candidate: &Instance) -> bool {
     let mut others = hold.fences.statuses().filter(|(uid, _)| **uid != candidate.uid);
     others.any(|(_, status)| super::messages::may_hold_data(status))
-}
-
-fn commit(
-    machine: &FailoverMachine,
-    hold: &HeldLease,
-    status: &NodeStatus,
-    candidate: Instance,
-    now: Time,
-) -> GroupLease {
-    let mut lease = hold.with_progress(now, |failover| failover.step = Step::Committed);
-    let epoch = lease.failover.as_ref().map_or_else(|| lease.epoch(), |failover| failover.epoch);
-    if let Some(replicas) = &hold.founding_replicas {
-        lease.replicas = replicas.clone();
-    }
-    lease.replicas =
-        lineage::allowed_replicas((&candidate.uid, status), false, &lease, &hold.fences, &machine.nodes);
-    let rest = lease.primary.take().map(|primary| primary.rest).unwrap_or_default();
-    lease.primary = Some(Primary {
-        instance: Instance { run_id: status.run_id.clone(), ..candidate },
-        replication_id: status.replication_id.clone(),
-        offset: status.offset,
-        epoch,
-        rest,
-    });
-    lease
 }
 
 // === Reconfigure and close ===
@@ -321,6 +305,9 @@ fn reconfigure(machine: &mut FailoverMachine, primary: &Primary, now: Time, out:
         machine.nodes.keys().filter(|other| *other != uid && hold.fences.awaits_answer(other)).count();
     if to_follow.is_empty() {
         if pending == 0 && choose::all_answered_or_skipped(machine, hold, now) {
+            if strict::is_to_begin(machine, hold) {
+                return step_strictly(machine, now, out);
+            }
             out.extend(reports);
             close(machine, Outcome::Done, now, out);
         }

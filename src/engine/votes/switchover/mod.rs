@@ -31,7 +31,7 @@ use crate::protocol::role::Role;
 use crate::types::action::{Action, FailoverResult};
 
 /// How long the two nodes may take to be ready, before anything is changed.
-const READY_LIMIT: Duration = Duration::from_secs(5);
+pub(super) const READY_LIMIT: Duration = Duration::from_secs(5);
 
 /// SENTINEL FAILOVER. The error is the reply's text.
 pub(crate) fn manual_failover(
@@ -79,7 +79,7 @@ fn unblock_connection(group: &Group, cx: &mut Context<'_>) {
 
 /// Whether the primary may be able to hand its role over. Unlike on Leases, replies may be overdue on an open
 /// connection: a hello blocks it while a stop hook pauses the writes.
-fn primary_is_reachable(group: &Group, cx: &Context<'_>) -> bool {
+pub(super) fn primary_is_reachable(group: &Group, cx: &Context<'_>) -> bool {
     let Some(link) = cx.shared.links.get(group.primary.link) else { return false };
     let is_primary = group.primary.data().is_some_and(|data| data.role == Role::Primary);
     let is_connected = link.is_established() && is_primary && !group.primary.is_down();

@@ -1,0 +1,68 @@
+//! Connects strict mode with a group's Lease and its Pods.
+
+use super::failover::Input;
+use super::state::{LeaseContext, LeaseGroup};
+use super::{actions, report};
+use crate::engine::monitor::{record, strict, wishes};
+use crate::engine::state::instance::InstanceRef;
+use crate::engine::strict::step::Note;
+use crate::types::action::Level;
+use crate::types::lease::Purpose;
+
+/// Takes the record from the Lease, and gives the state machine what monitoring knows.
+pub(crate) fn update(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
+    let observed = leased.machine.observed();
+    let record = observed.and_then(|observed| observed.lease.strict_record());
+    let group = &mut *cx.group;
+    if record.is_none() && !group.is_strict_or_wanted() {
+        (leased.machine.strict.wanted, leased.machine.strict.is_refused) = (None, false);
+        return;
+    }
+    let mut pods: Vec<_> = leased.pods.values().collect();
+    pods.sort_by_key(|place| place.address.same(&group.primary.address));
+    group.strict.pods =
+        Some(pods.into_iter().map(|place| (place.pod.clone(), place.address.clone())).collect());
+    group.strict.fleet_size = Some(cx.config.size);
+    record::set(group, record, cx.base);
+    group.strict.changed_at = observed.map_or(cx.base.now, |observed| observed.changed_at);
+    let is_held = observed.is_some_and(|observed| observed.lease.holder.is_some());
+    let facts = &mut leased.machine.strict;
+    (facts.wanted, facts.daemons) = (wishes::agreed(group, cx.base), cx.config.size);
+    facts.max_lag = strict::max_lag(group);
+    // The nodes of a claim that is at work reconnect, and their reports are outdated.
+    let refusal =
+        group.primary.down_since.filter(|_| !is_held).and_then(|_| strict::refusal(group, None, cx.base));
+    let was_refused = std::mem::replace(&mut facts.is_refused, refusal.is_some());
+    let refusal = refusal.filter(|_| group.odown_since.is_some());
+    if !is_held && let Some(text) = record::refuse(group, refusal, cx.base) {
+        report::write_event(leased, true, "FailoverRefused", &text, cx);
+    }
+    if was_refused && !leased.machine.strict.is_refused {
+        actions::process_input(leased, Input::Tick, cx);
+    }
+}
+
+/// What a repair has to do for strict mode.
+pub(crate) fn work(leased: &LeaseGroup, cx: &LeaseContext<'_, '_>) -> Option<String> {
+    cx.group
+        .is_strict_or_wanted()
+        .then(|| strict::work(cx.group, leased.machine.strict.wanted, cx.base))
+        .flatten()
+}
+
+/// Reports the progress of this member's claim.
+pub(crate) fn announce(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
+    for note in std::mem::take(&mut leased.machine.strict.notes) {
+        let repair =
+            leased.progress.as_mut().filter(|it| it.kind == Purpose::Repair && note == Note::Replaces);
+        if let Some(progress) = repair {
+            progress.kind = Purpose::Failover;
+            for event in ["+try-failover", "+elected-leader"] {
+                cx.base.event(Level::Warning, event, cx.group, &InstanceRef::Primary, "");
+            }
+        }
+        if let Some((reason, text)) = record::announce(cx.group, &note, cx.base) {
+            report::write_event(leased, true, reason, &text, cx);
+        }
+    }
+}

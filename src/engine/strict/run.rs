@@ -1,0 +1,341 @@
+//! The work under one claim of a strict group: connect, park, count, choose, wait, promote, commit. After that
+//! [`super::follow`] and [`super::admit`] repair the group and its record.
+//!
+//! Each step decides from the nodes' answers. So a claim continues what an earlier one has left, with the same code.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::admit::Admission;
+use super::choose::{self, Choice, Insistence, Target};
+use super::hand_over::{self, Outcome};
+use super::node::{self, Node};
+use super::step::{Note, Step, Stop, View};
+use super::{admit, follow};
+use crate::engine::fence::messages::Command;
+use crate::engine::switchover::HandOver;
+use crate::types::ids::{CallNo, RunId};
+use crate::types::strict::{PARKED, Record};
+use crate::types::time::Time;
+
+/// How long a node that isn't down is waited for.
+const PATIENCE: Duration = Duration::from_millis(500);
+/// How long nodes may take to be parked, or to follow the primary.
+const COMMAND_LIMIT: Duration = Duration::from_secs(3);
+/// A primary counts a lost replica for `min-replicas-max-lag` and up to two of its one-second timers. The rest is a
+/// margin.
+pub(crate) const STARVE_MARGIN: Duration = Duration::from_millis(2500);
+/// The time between two steps if nothing arrives.
+const POLL: Duration = Duration::from_millis(25);
+/// Most promotions that one claim tries.
+const MOST_PROMOTIONS: u8 = 3;
+
+/// What an administrator has requested.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct Request {
+    pub(crate) target: Option<Target>,
+    /// For a planned switchover.
+    pub(crate) hand_over: Option<HandOver>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+enum Stage {
+    Connect,
+    /// A planned switchover. Holds the candidate once it is chosen.
+    HandOver(Option<String>),
+    Park,
+    Promote(String, RunId),
+    /// Holds the nodes that were told to follow.
+    Follow(BTreeSet<String>),
+    Admit(Admission),
+    End,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Run {
+    request: Option<Request>,
+    stage: Stage,
+    entered_at: Time,
+    /// The connections that were open before the last write. That write showed that no newer claim had them.
+    confirmed: BTreeMap<String, CallNo>,
+    /// Since when enough nodes are parked, and what keeps the old primary from accepting writes.
+    stopped: Option<(Time, Stop)>,
+    /// When the wait for the old primary ends.
+    waits_until: Option<Time>,
+    promotions: u8,
+    has_committed: bool,
+    /// The node whose writes a switchover has paused.
+    paused: Option<String>,
+    /// The command that ends this pause is due.
+    release: Option<Command>,
+    notes: Vec<Note>,
+}
+
+impl Run {
+    pub(crate) const fn new(request: Option<Request>, now: Time) -> Self {
+        Self {
+            request,
+            stage: Stage::Connect,
+            entered_at: now,
+            confirmed: BTreeMap::new(),
+            stopped: None,
+            waits_until: None,
+            promotions: 0,
+            has_committed: false,
+            paused: None,
+            release: None,
+            notes: Vec::new(),
+        }
+    }
+
+    /// Whether this claim has promoted a node, and has asked for its commit.
+    pub(crate) const fn has_committed(&self) -> bool {
+        self.has_committed
+    }
+
+    /// What has happened since the last call.
+    pub(crate) fn take_notes(&mut self) -> Vec<Note> {
+        std::mem::take(&mut self.notes)
+    }
+
+    /// Whether nodes are being told to follow the primary.
+    pub(crate) const fn is_reconfiguring(&self) -> bool {
+        matches!(self.stage, Stage::Follow(_))
+    }
+
+    /// Why the old primary accepts no writes, once a node is chosen.
+    pub(crate) fn stop(&self) -> Option<Stop> {
+        self.stopped.map(|(_, stop)| stop)
+    }
+
+    /// When [`Self::next`] is due if no answer comes first.
+    pub(crate) fn deadline(&self, now: Time) -> Time {
+        self.waits_until.filter(|until| *until > now).map_or(now + POLL, |until| until.min(now + POLL))
+    }
+
+    /// The next step. After a step that writes, the caller asks again only when the write has landed.
+    pub(crate) fn next(&mut self, view: &View<'_>, now: Time) -> Step {
+        let step = loop {
+            let is_new =
+                |node: &Node| node.connection.is_some_and(|it| self.confirmed.get(&node.name) != Some(&it));
+            if self.stage == Stage::End {
+                break Step::End;
+            } else if self.stage == Stage::Connect && self.awaits_any(view, now) {
+                break Step::Wait;
+            } else if view.nodes.iter().any(is_new) {
+                break Step::Confirm;
+            } else if let Some(step) = self.end_pause(view).or_else(|| self.advance(view, now)) {
+                break step;
+            }
+        };
+        if matches!(step, Step::Confirm | Step::Commit(_)) {
+            let open = view.nodes.iter().filter_map(|node| Some((node.name.clone(), node.connection?)));
+            self.confirmed = open.collect();
+        }
+        step
+    }
+
+    /// `None`: another stage was entered.
+    fn advance(&mut self, view: &View<'_>, now: Time) -> Option<Step> {
+        match (&mut self.stage, view.record) {
+            (Stage::Admit(admission), _) => {
+                let step = admit::step(admission, view, self.entered_at, now);
+                if matches!(step, Step::Commit(_) | Step::End) {
+                    self.stage = Stage::End;
+                }
+                Some(step)
+            }
+            (Stage::Connect, None) => self.enter(Stage::Admit(Admission::default()), now),
+            (Stage::End, _) | (_, None) => self.enter(Stage::End, now),
+            (Stage::Connect, Some(record)) => self.decide(record, view, now),
+            (Stage::HandOver(_), Some(record)) => self.hand_over(record, view, now),
+            (Stage::Park, Some(record)) => self.park(record, view, now),
+            (Stage::Promote(name, run_id), Some(record)) => {
+                let chosen = (name.clone(), run_id.clone());
+                self.commit(record, chosen, view, now)
+            }
+            (Stage::Follow(told), Some(record)) => match follow::step(told, record, view) {
+                Some(Step::Wait) if now >= self.entered_at + COMMAND_LIMIT => self.enter(Stage::End, now),
+                Some(step) => Some(step),
+                None => self.enter(Stage::Admit(Admission::default()), now),
+            },
+        }
+    }
+
+    fn enter(&mut self, stage: Stage, now: Time) -> Option<Step> {
+        (self.stage, self.entered_at) = (stage, now);
+        None
+    }
+
+    fn awaits_any(&self, view: &View<'_>, now: Time) -> bool {
+        let may_answer = |node: &Node| !node.is_down && now < self.entered_at + PATIENCE;
+        view.nodes.iter().any(|node| node.status.is_none() && may_answer(node))
+    }
+
+    fn end_pause(&mut self, view: &View<'_>) -> Option<Step> {
+        let node = node::find(view.nodes, self.paused.as_ref()?).filter(|node| node.status.is_some())?;
+        let command = self.release.take()?;
+        self.paused = None;
+        Some(Step::Send(vec![(node.name.clone(), command)]))
+    }
+
+    /// Whether the recorded primary stays.
+    fn decide(&mut self, record: &Record, view: &View<'_>, now: Time) -> Option<Step> {
+        let primary = node::find(view.nodes, &record.primary);
+        if primary.is_some_and(Node::is_pending) {
+            return Some(Step::Wait);
+        }
+        let primary = primary.filter(|node| node.status.is_some());
+        let leads = primary.is_some_and(|node| node.leads(record));
+        if view.wanted == Some(0) && !leads {
+            self.stage = Stage::End;
+            return Some(Step::Commit(None));
+        }
+        let is_planned = self.request.as_ref().is_some_and(|request| request.hand_over.is_some());
+        if is_planned && leads {
+            self.notes.push(Note::Replaces);
+            return self.enter(Stage::HandOver(None), now);
+        }
+        // A primary that doesn't answer this daemon may well answer clients.
+        self.request.take_if(|_| is_planned && primary.is_none());
+        // A pause of failovers doesn't hold up one that has already parked the primary.
+        let is_lost = primary.is_some_and(|node| !leads && (!view.is_paused || node.is_recorded(record)));
+        if self.request.is_some() || view.is_down || is_lost {
+            self.notes.push(Note::Replaces);
+            return self.enter(Stage::Park, now);
+        }
+        self.enter(Stage::Follow(BTreeSet::new()), now)
+    }
+
+    fn hand_over(&mut self, record: &Record, view: &View<'_>, now: Time) -> Option<Step> {
+        let (Stage::HandOver(candidate), Some(Request { target, hand_over: Some(planned) })) =
+            (&mut self.stage, &mut self.request)
+        else {
+            return self.enter(Stage::End, now);
+        };
+        let outcome = hand_over::step(planned, candidate, target.as_ref(), record, view.nodes, now);
+        self.paused = planned.blocked_at.map(|_| record.primary.clone());
+        match outcome {
+            Outcome::Step(step) => return Some(step),
+            Outcome::Stopped(name) => {
+                let accepted = target.take().filter(|it| it.insistence == Insistence::AcceptsLoss);
+                *target = accepted.or(Some(Target { name, insistence: Insistence::Prefers }));
+                return self.enter(Stage::Park, now);
+            }
+            Outcome::Refused(refusal) => self.notes.push(Note::Refused(refusal)),
+            Outcome::Undone => self.notes.push(Note::Undone),
+        }
+        (self.request, self.release) = (None, Some(Command::UnblockWrites));
+        self.enter(Stage::Connect, now)
+    }
+
+    /// Parks the nodes that answer, chooses one, and promotes it when the old primary accepts no more writes.
+    fn park(&mut self, record: &Record, view: &View<'_>, now: Time) -> Option<Step> {
+        let target = self.request.as_ref().and_then(|request| request.target.as_ref());
+        let is_late = now >= self.entered_at + COMMAND_LIMIT;
+        let is_pending = view.nodes.iter().any(Node::is_pending);
+        // If too few nodes would count, none is changed.
+        if let Err(refusal) = choose::choose(record, view.nodes, target) {
+            if is_pending && !is_late || self.awaits_any(view, now) {
+                return Some(Step::Wait);
+            }
+            self.notes.push(Note::Refused(refusal));
+            return self.enter(Stage::End, now);
+        }
+        let is_stopped = |node: &Node| node.is_parked() || choose::is_uncommitted(record, node);
+        let must_stop = |node: &&Node| {
+            let can_stop = node.status.as_ref().is_some_and(|status| !status.loading) && !node.is_foreign;
+            can_stop && record.nodes.contains_key(&node.name) && !is_stopped(node)
+        };
+        let running: Vec<&Node> = view.nodes.iter().filter(must_stop).collect();
+        let stopped: Vec<Node> = view.nodes.iter().filter(|node| is_stopped(node)).cloned().collect();
+        let choice = choose::choose(record, &stopped, target);
+        // A node that doesn't obey is left out after a short time.
+        let is_patient = now < self.entered_at + PATIENCE || choice.is_err() && !is_late;
+        let is_starving = self.waits_until.is_some_and(|until| now < until);
+        if !running.is_empty() && (is_patient || is_starving) {
+            return Some(Step::Send(running.into_iter().map(parking).collect()));
+        }
+        match choice {
+            _ if is_pending && is_patient => Some(Step::Wait),
+            Ok(choice) => self.promote(record, &choice, &stopped, view, now),
+            Err(refusal) => {
+                self.notes.push(Note::Refused(refusal));
+                self.enter(Stage::End, now)
+            }
+        }
+    }
+
+    fn promote(
+        &mut self,
+        record: &Record,
+        choice: &Choice,
+        stopped: &[Node],
+        view: &View<'_>,
+        now: Time,
+    ) -> Option<Step> {
+        let old = node::find(stopped, &record.primary).filter(|node| node.is_recorded(record));
+        let stop = match (old, view.has_ended) {
+            (Some(_), _) => Stop::Parked,
+            (None, true) => Stop::Ended,
+            (None, false) => Stop::Starved,
+        };
+        let is_first = self.stopped.is_none();
+        let since = self.stopped.map_or(now, |(since, _)| since);
+        self.stopped = Some((since, stop));
+        let wait = view.max_lag + STARVE_MARGIN;
+        self.waits_until = (stop == Stop::Starved).then_some(since + wait);
+        if is_first {
+            self.notes.push(Note::Parked(stopped.len()));
+            self.notes.extend(self.waits_until.map(|_| Note::Waits(wait)));
+        }
+        if self.waits_until.is_some_and(|until| now < until) {
+            return Some(Step::Wait);
+        }
+        let status = node::find(stopped, &choice.name).and_then(|node| node.status.as_ref());
+        let Some(status) = status.filter(|_| self.promotions < MOST_PROMOTIONS) else {
+            return self.enter(Stage::End, now);
+        };
+        self.promotions += 1;
+        self.notes.push(Note::Chosen(choice.clone()));
+        self.enter(Stage::Promote(choice.name.clone(), status.run_id.clone()), now);
+        Some(Step::Send(vec![(choice.name.clone(), Command::Promote)]))
+    }
+
+    /// Commits the chosen node when it reports that it is a primary. Until then it has no replicas.
+    fn commit(
+        &mut self,
+        record: &Record,
+        (name, run_id): (String, RunId),
+        view: &View<'_>,
+        now: Time,
+    ) -> Option<Step> {
+        let node = node::find(view.nodes, &name);
+        if node.is_some_and(Node::is_pending) {
+            return Some(Step::Wait);
+        }
+        let promoted =
+            node.filter(|node| node.is_primary()).and_then(|node| Some((node, node.status.as_ref()?)));
+        let Some((node, status)) = promoted.filter(|(_, status)| status.run_id == run_id) else {
+            return self.enter(Stage::Park, now);
+        };
+        let mut next = Record {
+            epoch: view.next_epoch,
+            primary: name.clone(),
+            id: status.replication_id.clone(),
+            earlier_id: status.earlier_id.clone(),
+            fork: node.details.fork.unwrap_or(status.offset),
+            ..record.clone()
+        };
+        next.nodes.insert(name, run_id.to_string());
+        (self.has_committed, self.release) = (true, Some(Command::DisconnectClients));
+        self.enter(Stage::Follow(BTreeSet::new()), now);
+        Some(Step::Commit(Some(next)))
+    }
+}
+
+/// The clients of a primary are disconnected, so that they ask for the next one.
+fn parking(node: &Node) -> (String, Command) {
+    let command = if node.is_primary() { Command::Follow } else { Command::Demote };
+    (node.name.clone(), command(PARKED.to_owned()))
+}

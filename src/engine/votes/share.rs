@@ -1,0 +1,57 @@
+//! This daemon's part in keeping the record: it grants claims and stores their writes.
+//!
+//! A claim that a majority has granted has seen every write that a majority has stored, and no older claim can write
+//! any more. Nothing is confirmed before it is on the disk.
+
+use std::time::Duration;
+
+use crate::engine::monitor::record;
+use crate::engine::state::context::Context;
+use crate::engine::state::group::Group;
+use crate::types::strict::Ask;
+
+/// A claim that has written nothing for this time may be replaced.
+const HOLD: Duration = Duration::from_secs(2);
+
+/// Handles a request of any daemon's claim, also of this one's. Returns whether it is accepted. The caller then saves
+/// before it says so.
+pub(crate) fn receive(group: &mut Group, ask: &Ask, cx: &mut Context<'_>) -> bool {
+    let is_failing_over = !group.is_strict() && takes_part_in_default_failover(group, cx);
+    let strict = &mut group.strict;
+    let is_accepted = match ask {
+        Ask::Claim(ticket) => {
+            // Claims that have written nothing yet may overtake each other, so that one of them wins.
+            let holder = &strict.share.granted;
+            let is_at_work = strict.share.stored.ticket == *holder && holder.daemon != ticket.daemon;
+            let is_held = is_at_work && strict.held_until.is_some_and(|until| cx.now < until);
+            !is_held && !is_failing_over && strict.share.grant(ticket)
+        }
+        Ask::Store(stored) => strict.share.store(stored),
+        Ask::Release(ticket) => {
+            if strict.share.granted == *ticket && strict.held_until.take().is_some() {
+                record::refresh(group, cx);
+            }
+            false
+        }
+    };
+    if is_accepted {
+        group.strict.held_until = Some(cx.now + HOLD);
+        record::take_share(group, cx);
+    }
+    cx.shared.marked.insert(group.id);
+    is_accepted
+}
+
+/// Whether this daemon leads a failover by the default rules, or has voted for one that may still run.
+fn takes_part_in_default_failover(group: &Group, cx: &Context<'_>) -> bool {
+    let is_recent = group.attempt_at.is_some_and(|at| cx.now < at + group.options.failover_timeout);
+    group.failover.is_some() || is_recent && group.ballot.epoch > group.config_epoch
+}
+
+/// This daemon votes in an election of the default mode. A claim that would write the first record must fail.
+pub(crate) fn note_vote(group: &mut Group) {
+    let granted = &mut group.strict.share.granted;
+    if granted.number > 0 {
+        granted.number += 1;
+    }
+}
