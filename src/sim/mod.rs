@@ -24,6 +24,8 @@ mod redis;
 mod rng;
 #[cfg(test)]
 mod scenarios;
+#[cfg(test)]
+mod strict_model;
 mod trace;
 mod world;
 

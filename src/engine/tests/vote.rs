@@ -11,7 +11,7 @@ fn ask(world: &mut World, epoch: u64, candidate: &str) -> Option<Reply> {
     world.replies.clear();
     let (mut cx, groups) = world.engine.state.split(world.now, &mut out);
     let question = Question::new("127.0.0.1", PRIMARY, epoch, candidate, cx.shared);
-    Votes.on_question(&question, CLIENT, groups, &mut cx);
+    Votes::default().on_question(&question, CLIENT, groups, &mut cx);
     world.carry_out(out);
     world.replies.pop().map(|(_, reply)| reply)
 }

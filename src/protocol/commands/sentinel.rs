@@ -15,7 +15,7 @@ const fn sentinel(full_name: &'static str, arity: i8) -> CommandSpec {
     row("sentinel", full_name, arity, Flags::ADMIN, Categories::SLOW_ADMIN)
 }
 
-const SUBCOMMANDS: [CommandSpec; 35] = [
+const SUBCOMMANDS: [CommandSpec; 36] = [
     // It has a right of its own, so that the user of a backup needs none that changes a group.
     sentinel("sentinel|backup-report", 4)
         .doc("8.0.0", "O(N), N groups", "Receive the result of a backup command")

@@ -25,6 +25,10 @@ pub(super) struct Daemon {
     /// Whether it only observes (`vedette observe yes`) from its next start on.
     pub(super) observes: bool,
     pub(super) engine: Option<Engine>,
+    /// The configuration file of a daemon that votes. A member of a fleet has none.
+    pub(super) file: Option<Settings>,
+    /// What the saves under way will write there.
+    saving: VecDeque<Settings>,
     /// The process is stopped until then.
     pub(super) frozen_until: Option<Time>,
     waiting: VecDeque<Input>,
@@ -39,6 +43,14 @@ pub(super) struct Daemon {
     wake_at: Option<Time>,
 }
 
+impl Daemon {
+    /// Whether the next request on a connection must wait.
+    pub(super) fn is_busy_with(&self, conn: Conn, now: Time) -> bool {
+        self.frozen_until.is_some_and(|until| now < until)
+            || self.clients.values().any(|from| *from == Some(conn))
+    }
+}
+
 impl World {
     pub(super) fn add_daemon(&mut self) -> usize {
         let at = self.daemons.len();
@@ -49,6 +61,8 @@ impl World {
             life: 0,
             observes: false,
             engine: None,
+            file: None,
+            saving: VecDeque::new(),
             frozen_until: None,
             waiting: VecDeque::new(),
             clients: BTreeMap::new(),
@@ -62,7 +76,7 @@ impl World {
         at
     }
 
-    /// Starts the process. It has no saved state.
+    /// Starts the process.
     pub(super) fn start_daemon(&mut self, at: usize, size: usize) {
         let seed = self.rng.next();
         let now = self.now;
@@ -72,6 +86,7 @@ impl World {
         daemon.ended = false;
         daemon.waiting.clear();
         daemon.clients.clear();
+        daemon.saving.clear();
         daemon.wake_at = None;
         let fleet = Fleet {
             name: FLEET.to_owned(),
@@ -83,8 +98,10 @@ impl World {
             pods: BTreeMap::new(),
             services: BTreeMap::new(),
         };
-        let node = Node { port: DAEMON_PORT, fleet: Some(fleet), ..Node::default() };
-        let settings = Settings { announce_ip: Some(daemon.ip.clone()), ..Settings::default() };
+        let node =
+            Node { port: DAEMON_PORT, fleet: daemon.file.is_none().then_some(fleet), ..Node::default() };
+        let settings =
+            Settings { announce_ip: Some(daemon.ip.clone()), ..daemon.file.clone().unwrap_or_default() };
         let mut engine = Engine::new(settings, node, seed, Level::Notice, now);
         let mut out = Vec::new();
         engine.start(now, &mut out);
@@ -157,6 +174,9 @@ impl World {
         if daemon.life != life.1 {
             return;
         }
+        if matches!(input, Input::Persisted { .. }) && daemon.file.is_some() {
+            daemon.file = daemon.saving.pop_front();
+        }
         if let Some(until) = daemon.frozen_until {
             if now < until {
                 if !matches!(input, Input::Timer { .. }) {
@@ -202,7 +222,10 @@ impl World {
             match action {
                 Action::Connect { conn, ip, port, role, .. } => {
                     let conn = Conn { daemon: life, id: conn };
-                    if role == LinkRole::DataPubSub && !self.daemons[at].observes {
+                    if role == LinkRole::DataPubSub
+                        && !self.daemons[at].observes
+                        && self.daemons[at].file.is_none()
+                    {
                         self.rules.break_rule("only observing daemons subscribe", format!("d{at} at {ip}"));
                     }
                     let due = self.due((0, at as u64, conn.id.0));
@@ -219,7 +242,12 @@ impl World {
                     self.queue.push(due, Event::Request(conn, args));
                 }
                 Action::Reply { client, reply } => match self.daemons[at].clients.remove(&client) {
-                    Some(Some(conn)) => self.send_to_daemon(conn, Input::Frame { conn: conn.id, reply }),
+                    Some(Some(conn)) => {
+                        self.send_to_daemon(conn, Input::Frame { conn: conn.id, reply });
+                        if self.delayed.is_some() {
+                            self.queue.push(self.now, Event::Deliver);
+                        }
+                    }
                     Some(None) => self.daemons[at].replies.push(reply),
                     None => {}
                 },
@@ -237,7 +265,11 @@ impl World {
                     }
                 }
                 Action::Persist { save } => {
-                    let due = self.due((5, at as u64, life.1));
+                    let daemon = &mut self.daemons[at];
+                    daemon
+                        .saving
+                        .extend(daemon.file.as_ref().and(daemon.engine.as_ref()).map(Engine::snapshot));
+                    let due = self.due_after((5, at as u64, life.1), self.save_lag);
                     self.queue.push(due, Event::Daemon(life, Input::Persisted { upto: save, ok: true }));
                 }
                 Action::Api { call, request, limit } => {
@@ -270,7 +302,7 @@ impl World {
         let name = args.first().map(|word| word.to_ascii_uppercase()).unwrap_or_default();
         let frozen = daemon.frozen_until.is_some_and(|until| self.now < until);
         match name.as_slice() {
-            b"SENTINEL" => {
+            b"SENTINEL" | b"PUBLISH" => {
                 daemon.next_client += 1;
                 let client = ClientId(daemon.next_client);
                 daemon.clients.insert(client, Some(from));

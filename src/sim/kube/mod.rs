@@ -3,9 +3,12 @@
 
 mod api;
 mod daemon;
+mod delays;
 mod node;
 mod rules;
 mod run;
+#[cfg(test)]
+mod strict;
 #[cfg(test)]
 mod tests;
 #[cfg(test)]

@@ -100,9 +100,10 @@ impl World {
         }
         if self.has_boot_guard && pod.life > 1 {
             // `vedette boot` configures the node as a replica of an unreachable address.
-            durable.replica_of = Some(("10.255.255.255".to_owned(), 1));
+            durable.replica_of = Some(("127.0.0.1".to_owned(), 1));
         }
-        pod.redis = Some(FakeRedis::boot(config, durable, Rng::new(seed, 5), self.now, loading));
+        let redis = FakeRedis::boot(config, durable, Rng::new(seed, 5), self.now, loading);
+        pod.redis.insert(redis).min_replicas = self.min_replicas;
         self.note(|| format!("redis-{at} starts{}", if empty { " empty" } else { "" }));
         self.report(at);
         self.after_node(at, Vec::new());
@@ -369,6 +370,7 @@ impl World {
         let life = (pod, self.pods[pod].life);
         if let Some(entry) = self.links.get_mut(&link) {
             entry.1 = Some(life);
+            self.link_ends.insert(link, (own, ip.to_owned()));
             if let Some(redis) = &mut self.pods[pod].redis {
                 redis.accept(link);
             }

@@ -82,6 +82,8 @@ impl World {
             }
             if let Some(failover) = &lease.failover
                 && failover.why == "down"
+                // A strict primary that is found parked needs none.
+                && lease.strict_record().is_none()
                 && failover.opinions.len() < 2
             {
                 let what = format!("{:?}", failover.opinions);
@@ -155,7 +157,8 @@ impl World {
 
     /// A full copy is about to replace the data of a node.
     pub(super) fn observe_copy(&mut self, pod: usize, message: &ReplMsg) {
-        let ReplMsg::FullData { data, history, .. } = message else { return };
+        // A strict group is checked by its confirmed writes.
+        let (ReplMsg::FullData { data, history, .. }, 0) = (message, self.min_replicas) else { return };
         let held = self.pods[pod].redis.as_ref().map_or(0, |redis| redis.data().len());
         if data.is_empty() && held > 0 {
             let what = format!("redis-{pod} loses {held} writes");

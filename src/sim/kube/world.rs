@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use super::api::Api;
 use super::daemon::Daemon;
+use super::delays::Stream;
 use super::node::DataPod;
 use super::rules::Rules;
 use crate::protocol::resp::Reply;
@@ -68,6 +69,8 @@ pub(super) enum Event {
         to: Life,
         link: ClientKey,
     },
+    /// Messages that were delayed may be due.
+    Deliver,
     Call {
         from: Life,
         call: CallNo,
@@ -126,6 +129,14 @@ pub(crate) struct World {
     pub(super) has_boot_guard: bool,
     /// Data nodes take a while to load their data, and may lose their replication id.
     pub(super) loads: bool,
+    /// `min-replicas-to-write` of data nodes that start.
+    pub(super) min_replicas: usize,
+    /// How long a daemon's disk takes.
+    pub(super) save_lag: Duration,
+    /// The messages that wait. `None`: messages across a cut are lost.
+    pub(super) delayed: Option<Vec<(Stream, Event)>>,
+    /// The hosts of each replication link that was opened.
+    pub(super) link_ends: BTreeMap<ClientKey, (String, String)>,
     pub(super) rules: Rules,
     pub(super) log: Vec<String>,
 }
@@ -149,6 +160,10 @@ impl World {
             next_ip: 1,
             has_boot_guard: false,
             loads: false,
+            min_replicas: 0,
+            save_lag: Duration::ZERO,
+            delayed: None,
+            link_ends: BTreeMap::new(),
             rules: Rules::default(),
             log: Vec::new(),
         }
@@ -168,7 +183,7 @@ impl World {
         self.due_after(stream, Duration::ZERO)
     }
 
-    fn due_after(&mut self, stream: (u8, u64, u64), lag: Duration) -> Time {
+    pub(super) fn due_after(&mut self, stream: (u8, u64, u64), lag: Duration) -> Time {
         let at = self.now + lag + Duration::from_micros(self.rng.range(100, 600));
         let last = self.last.entry(stream).or_insert(at);
         *last = at.max(*last);
@@ -184,7 +199,9 @@ impl World {
         while self.rules.broken.is_none() {
             let Some((at, event)) = self.queue.pop_until(end) else { break };
             self.now = at.max(self.now);
-            self.handle_event(event);
+            if let Some(event) = self.delay(event) {
+                self.handle_event(event);
+            }
         }
         self.now = self.now.max(end);
     }
@@ -205,7 +222,7 @@ impl World {
         holds(self)
     }
 
-    fn handle_event(&mut self, event: Event) {
+    pub(super) fn handle_event(&mut self, event: Event) {
         match event {
             Event::DaemonWakes(life) => self.daemon_wakes(life),
             Event::Daemon(life, input) => self.daemon_takes(life, input),
@@ -219,6 +236,7 @@ impl World {
             Event::ToPrimary { to, link, message } => self.deliver_to_primary(to, link, message),
             Event::ToReplica { to, link, message } => self.deliver_to_replica(to, link, message),
             Event::ReplicaGone { to, link } => self.replica_gone(to, link),
+            Event::Deliver => self.deliver_delayed(),
             Event::Call { from, call, request, until } => self.call(from, call, request, until),
         }
     }
@@ -426,7 +444,7 @@ impl World {
     pub(super) fn reply(&mut self, pod: usize, key: ClientKey, reply: Reply) {
         let Some(&conn) = self.clients.get(&key) else { return };
         let (from, to) = (self.pods[pod].ip.clone(), self.daemons[conn.daemon.0].ip.clone());
-        if !self.is_cut(&from, &to) {
+        if self.delayed.is_some() || !self.is_cut(&from, &to) {
             self.send_to_daemon(conn, Input::Frame { conn: conn.id, reply });
         }
     }

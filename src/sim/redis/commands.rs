@@ -103,6 +103,18 @@ impl FakeRedis {
             "INFO" => Reply::bulk(self.info(now)),
             "ROLE" => self.role_reply(),
             "SLAVEOF" => self.slaveof(args, now, effects),
+            "CONFIG" if words.starts_with("CONFIG GET") => {
+                let all = [
+                    ("min-replicas-to-write", self.min_replicas),
+                    ("min-replicas-max-lag", 2),
+                    ("repl-backlog-ttl", 0),
+                ];
+                Reply::Array(
+                    all.into_iter()
+                        .flat_map(|(name, value)| [Reply::bulk(name), Reply::number(value)])
+                        .collect(),
+                )
+            }
             "CONFIG" => {
                 self.saved_role = self.following().map(|(host, port, _)| (host.to_owned(), port));
                 Reply::OK
@@ -273,14 +285,15 @@ impl FakeRedis {
 }
 
 /// The commands that Sentinel's documentation lists for its user on data nodes, and those that planned
-/// switchovers and failovers by Leases need.
-const LISTED: [&str; 16] = [
+/// switchovers, failovers by Leases and strict mode need.
+const LISTED: [&str; 17] = [
     "MULTI",
     "SLAVEOF",
     "PING",
     "EXEC",
     "SUBSCRIBE",
     "CONFIG REWRITE",
+    "CONFIG GET",
     "ROLE",
     "PUBLISH",
     "INFO",

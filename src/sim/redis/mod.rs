@@ -53,6 +53,8 @@ pub(crate) enum ReplMsg {
     Continue { history: String },
     /// From the primary: one item of the stream, and the offset after it.
     Item { item: Item, offset: u64 },
+    /// From a replica: it has the stream up to this offset.
+    Ack(u64),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -135,8 +137,11 @@ pub(crate) struct FakeRedis {
     pause_expired: Option<Time>,
     /// A command that the node's ACL denies.
     pub(crate) refuses: Option<&'static str>,
+    /// `min-replicas-to-write`. With 0 replicas send no acknowledgements.
+    pub(crate) min_replicas: usize,
     clients: BTreeMap<ClientKey, Client>,
     next_ping_at: Time,
+    next_ack_at: Time,
 }
 
 #[derive(Debug, PartialEq)]
@@ -192,6 +197,8 @@ struct Replica {
     port: u16,
     /// When its full copy is ready. Until then it gets no stream.
     copy_at: Option<Time>,
+    /// Its last acknowledgement: the offset and the time.
+    acknowledged: (u64, Time),
 }
 
 impl FakeRedis {
@@ -241,8 +248,10 @@ impl FakeRedis {
             paused_until: None,
             pause_expired: None,
             refuses: None,
+            min_replicas: 0,
             clients: BTreeMap::new(),
             next_ping_at: now + PING_EVERY,
+            next_ack_at: now,
         }
     }
 
@@ -282,12 +291,23 @@ impl FakeRedis {
     pub(crate) fn write(&mut self, id: u32, now: Time, effects: &mut Vec<Effect>) -> bool {
         self.end_expired(now);
         let held = self.loading_until.is_some() || self.busy.is_some() || self.paused_until.is_some();
-        if held || self.role != Role::Primary {
+        if held || self.role != Role::Primary || self.good_replicas(now) < self.min_replicas {
             return false;
         }
         self.data.push(id);
         self.feed(Item::Write(id), effects);
         true
+    }
+
+    #[cfg(test)]
+    pub(crate) fn run_id(&self) -> &str {
+        &self.run_id
+    }
+
+    /// Its replication id and offset.
+    #[cfg(test)]
+    pub(crate) fn position(&self) -> (&str, u64) {
+        (&self.history, self.offset)
     }
 
     pub(crate) fn is_primary(&self) -> bool {
@@ -343,6 +363,9 @@ impl FakeRedis {
                 }
                 Link::Dialing | Link::Handshake | Link::Transfer | Link::Up => {
                     offer(f.last_io + self.config.repl_timeout);
+                    if self.min_replicas > 0 {
+                        offer(self.next_ack_at);
+                    }
                 }
             },
         }
@@ -369,6 +392,8 @@ impl FakeRedis {
     }
 }
 
+/// For how long a silent replica counts at most, with `min-replicas-max-lag 2`.
+const LONGEST_LAG: Duration = Duration::from_secs(4);
 /// `repl-ping-replica-period`.
 const PING_EVERY: Duration = Duration::from_secs(5);
 /// How long a replica waits before it connects to its primary again.

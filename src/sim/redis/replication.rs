@@ -16,7 +16,10 @@ impl FakeRedis {
             .map(|(key, _)| *key)
             .collect();
         for key in ready {
-            self.send_copy(key, effects);
+            self.send_copy(key, now, effects);
+        }
+        if self.next_ack_at <= now {
+            self.acknowledge(now, effects);
         }
         match &self.role {
             Role::Primary => {
@@ -104,8 +107,32 @@ impl FakeRedis {
                 self.feed(item, effects);
                 debug_assert_eq!(self.offset, offset, "the stream has a hole");
             }
-            ReplMsg::Psync { .. } => {}
+            ReplMsg::Psync { .. } | ReplMsg::Ack(_) => {}
         }
+        self.acknowledge(now, effects);
+    }
+
+    fn acknowledge(&mut self, now: Time, effects: &mut Vec<Effect>) {
+        self.next_ack_at = now + RETRY_AFTER;
+        if self.min_replicas > 0 && self.following().is_some_and(|(.., is_up)| is_up) {
+            effects.push(Effect::ToPrimary(ReplMsg::Ack(self.offset)));
+        }
+    }
+
+    fn acknowledgements(&self) -> impl Iterator<Item = (u64, Time)> {
+        let replicas = self.clients.values().filter_map(|client| client.replica.as_ref());
+        replicas.filter(|replica| replica.copy_at.is_none()).map(|replica| replica.acknowledged)
+    }
+
+    /// The replicas that count for `min-replicas-to-write`.
+    pub(super) fn good_replicas(&self, now: Time) -> usize {
+        self.acknowledgements().filter(|(_, at)| now.since(*at) < LONGEST_LAG).count()
+    }
+
+    /// The reply to WAIT after a write that ends at this offset.
+    #[cfg(test)]
+    pub(crate) fn replicas_at(&self, offset: u64) -> usize {
+        self.acknowledgements().filter(|(acknowledged, _)| *acknowledged >= offset).count()
     }
 
     /// A message from a replica.
@@ -117,6 +144,11 @@ impl FakeRedis {
         effects: &mut Vec<Effect>,
     ) {
         self.end_expired(now);
+        if let (ReplMsg::Ack(offset), Some(Client { replica: Some(replica), .. })) =
+            (&message, self.clients.get_mut(&client))
+        {
+            replica.acknowledged = (*offset, now);
+        }
         let ReplMsg::Psync { ip, port, history, offset } = message else { return };
         if !self.clients.contains_key(&client) {
             return;
@@ -129,7 +161,7 @@ impl FakeRedis {
             effects.push(Effect::ToReplica(client, ReplMsg::Refused));
             return;
         }
-        let mut replica = Replica { ip, port, copy_at: None };
+        let mut replica = Replica { ip, port, copy_at: None, acknowledged: (0, now) };
         if self.can_continue(&history, offset) {
             effects.push(Effect::ToReplica(client, ReplMsg::Continue { history: self.history.clone() }));
             for (after, item) in self.backlog.iter().filter(|(after, _)| *after > offset) {
@@ -200,11 +232,11 @@ impl FakeRedis {
         known && (oldest..=self.offset).contains(&offset)
     }
 
-    fn send_copy(&mut self, key: ClientKey, effects: &mut Vec<Effect>) {
+    fn send_copy(&mut self, key: ClientKey, now: Time, effects: &mut Vec<Effect>) {
         let Some(replica) = self.clients.get_mut(&key).and_then(|client| client.replica.as_mut()) else {
             return;
         };
-        replica.copy_at = None;
+        (replica.copy_at, replica.acknowledged) = (None, (0, now));
         let (history, offset, data) = (self.history.clone(), self.offset, self.data.clone());
         effects.push(Effect::ToReplica(key, ReplMsg::FullData { history, offset, data }));
     }
