@@ -153,7 +153,7 @@ impl<'a> Info<'a> {
                 "master_replid" => info.replication_id = value,
                 "master_replid2" if value != NO_HISTORY => info.previous_id = value,
                 "second_repl_offset" => {
-                    info.fork = value.parse::<u64>().ok().and_then(|next| next.checked_sub(1))
+                    info.fork = value.parse::<u64>().ok().and_then(|next| next.checked_sub(1));
                 }
                 "connected_slaves" => info.connected_replicas = value.parse().unwrap_or(0),
                 "aof_enabled" => info.appends = value != "0",

@@ -1,15 +1,21 @@
 //! Opens the connections of a claim, and reads their replies. Both coordinations use it.
 
+use super::rescue::{self, Next};
 use super::{changes, requests};
 use crate::engine::fence::connection::{FencedConnection, ReplyOutcome};
-use crate::engine::fence::messages::{Command, Role};
+use crate::engine::fence::messages::{Command, NodeStatus, Role};
+use crate::engine::state::addresses::Address;
 use crate::engine::state::context::Context;
+use crate::engine::state::demotions::Position;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, Kind};
 use crate::engine::state::refusals::Change;
+use crate::protocol::history::repl_id;
 use crate::protocol::resp::Reply;
+use crate::protocol::role;
 use crate::types::action::{Action, LinkRole};
 use crate::types::ids::CallNo;
+use crate::types::strict::PARKED;
 use crate::types::time::Time;
 
 /// Whether monitoring uses the former password for a node, and whether there are two passwords.
@@ -62,15 +68,54 @@ pub(crate) fn on_reply<K>(
     }
     match &mut outcome {
         ReplyOutcome::Send(requests) => {
-            cx.out.extend(requests.drain(..).map(|args| Action::Send { conn, args }))
+            cx.out.extend(requests.drain(..).map(|args| Action::Send { conn, args }));
         }
         ReplyOutcome::Answer(_, status, _) => {
             // A replica whose full synchronization broke off has deleted its data, although it had a link before.
             let had_more = group.last_data.is_some_and(|last| last.keys > 0 && status.offset < last.offset);
             let is_emptied = status.empty && !status.linked && status.role != Role::Primary && had_more;
             status.was_linked &= !is_emptied;
+            if let Some(position) = position(status, &connection.address, group) {
+                let role =
+                    if status.role == Role::Primary { role::Role::Primary } else { role::Role::Replica };
+                rescue::note(group, &connection.address, position, role, cx.now);
+            }
         }
         ReplyOutcome::Nothing | ReplyOutcome::ForeignSentinel(_) | ReplyOutcome::Failed(_) => {}
     }
     outcome
+}
+
+/// What a node is sent instead of a command that would overwrite an old primary before its snapshot is saved. The claim
+/// repeats that command. A parked node keeps its data.
+pub(crate) fn instead_of(
+    command: &Command,
+    status: &NodeStatus,
+    at: &Address,
+    group: &mut Group,
+    cx: &mut Context<'_>,
+) -> Option<Command> {
+    let overwrites =
+        matches!(command, Command::Follow(primary) if primary != PARKED) && status.role == Role::Primary;
+    let position = position(status, at, group).filter(|_| overwrites)?;
+    match rescue::next(group, at, status.run_id.as_str(), position, cx) {
+        Next::Demote => None,
+        Next::DisconnectClients => Some(Command::DisconnectClients),
+        Next::Wait => Some(Command::Ask),
+    }
+}
+
+/// Only monitoring knows the node's own fork.
+fn position(status: &NodeStatus, at: &Address, group: &Group) -> Option<Position> {
+    let id = repl_id(&status.replication_id)?;
+    let monitored =
+        group.replicas.values().find(|replica| replica.address.same(at)).and_then(rescue::position);
+    Some(Position {
+        id,
+        previous: repl_id(&status.earlier_id),
+        fork: monitored.filter(|monitored| monitored.id == id).and_then(|monitored| monitored.fork),
+        offset: status.offset,
+        is_empty: status.empty,
+        is_loading: status.loading,
+    })
 }

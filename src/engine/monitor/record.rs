@@ -69,7 +69,7 @@ pub(crate) fn announce(
     match note {
         Note::Replaces | Note::Undone => {}
         Note::Parked(nodes) => {
-            cx.event(Level::Warning, "+strict-park", group, primary, &format!(" #nodes {nodes}"))
+            cx.event(Level::Warning, "+strict-park", group, primary, &format!(" #nodes {nodes}"));
         }
         Note::Waits(time) => {
             let millis = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);

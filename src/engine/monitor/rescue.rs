@@ -30,17 +30,6 @@ pub(crate) enum Next {
     Wait,
 }
 
-/// Call this before a node is made a replica, and again as long as it returns true: the demotion must wait then, for
-/// at most [`TIME_LIMIT`] and a few seconds. Returns false for a node that doesn't report itself as a primary.
-#[allow(dead_code, reason = "for strict groups")]
-pub(crate) fn holds_back(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>) -> bool {
-    let Some(next) = next_for_instance(group, which, cx) else { return false };
-    if next == Next::Demote {
-        requests::ask_info(group, which, cx);
-    }
-    next != Next::Demote
-}
-
 /// Makes a node a replica of `target` over its monitoring connection, unless its snapshot is awaited. Returns whether the
 /// commands were sent.
 pub(crate) fn demote(group: &mut Group, which: &InstanceRef, target: &Address, cx: &mut Context<'_>) -> bool {
@@ -76,7 +65,8 @@ fn next_for_instance(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_
     Some(next)
 }
 
-/// As [`holds_back`], for a primary whose INFO the caller has. The caller passes later replies to [`note`].
+/// Call this before a primary is made a replica, and again until it allows that. The wait is at most [`TIME_LIMIT`] and
+/// a few seconds. The caller passes later replies to [`note`].
 pub(crate) fn next(
     group: &mut Group,
     at: &Address,

@@ -103,7 +103,11 @@ pub(crate) fn add_group(state: &mut State, settings: GroupSettings, now: Time) -
         rounds: Rounds::default(),
         refusals: Refusals::default(),
         demotions: BTreeMap::new(),
-        strict: Strict { record: settings.share.stored.record.clone(), share: settings.share, ..Strict::default() },
+        strict: Strict {
+            record: settings.share.stored.record.clone(),
+            share: settings.share,
+            ..Strict::default()
+        },
         adoption: None,
         inquiry: None,
         refuted_at: None,

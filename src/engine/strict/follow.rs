@@ -27,13 +27,19 @@ pub(super) fn step(told: &mut BTreeSet<String>, record: &Record, view: &View<'_>
         node.status.as_ref().is_some_and(|status| !status.linked) && !can_continue(record, node)
             || node.is_pending()
     };
-    let (copying, ready): (Vec<&Node>, Vec<&Node>) =
-        members.iter().copied().filter(|node| is_coming(node)).partition(|node| is_copying(node));
+    // The command for an old primary is held back while its data are rescued.
+    let is_held = |node: &&Node| told.contains(&node.name) && node.is_primary();
+    let held: Vec<&Node> = members.iter().copied().filter(is_held).collect();
+    let (copying, ready): (Vec<&Node>, Vec<&Node>) = members
+        .iter()
+        .copied()
+        .filter(|node| is_coming(node) && !is_held(node))
+        .partition(|node| is_copying(node));
     let lacking = record.confirming().saturating_sub(ready.len() + partial.len());
-    full.retain(|node| !node.is_held);
     full.sort_by_key(|node| !node.is_primary());
     full.truncate(view.parallel_syncs.max(lacking).max(1).saturating_sub(copying.len()));
-    let next: Vec<String> = partial.into_iter().chain(full).map(|node| node.name.clone()).collect();
+    let next: Vec<String> =
+        partial.into_iter().chain(full).chain(held).map(|node| node.name.clone()).collect();
     if !next.is_empty() {
         told.extend(next.iter().cloned());
         return Some(Step::Send(

@@ -25,8 +25,6 @@ pub(crate) struct Node {
     pub(crate) is_leaving: bool,
     /// It holds the data of another group, and is never changed.
     pub(crate) is_foreign: bool,
-    /// It is an old primary whose data are being rescued, and stays a primary until then.
-    pub(crate) is_held: bool,
 }
 
 impl Node {

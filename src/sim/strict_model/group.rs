@@ -334,12 +334,12 @@ impl Model {
             Claim::Promoted(record) => {
                 if is_newest {
                     add("commit", number, &|next| {
-                        (next.record, next.claims[number]) = (record.clone(), Claim::Leads(record.clone()))
+                        (next.record, next.claims[number]) = (record.clone(), Claim::Leads(record.clone()));
                     });
                 }
                 if !self.keeps(Rule::Commit) {
                     add("skip the commit", number, &|next| {
-                        next.claims[number] = Claim::Leads(record.clone())
+                        next.claims[number] = Claim::Leads(record.clone());
                     });
                 }
             }

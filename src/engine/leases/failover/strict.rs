@@ -114,7 +114,7 @@ pub(super) fn step(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Outpu
     let is_promotion = lease.as_ref().is_some_and(|lease| lease.epoch() > primary.epoch);
     machine.strict.notes.extend(run.take_notes());
     machine.change_hold(|hold| {
-        (hold.next_check, hold.planned, hold.run) = (Some(run.deadline(now)), None, Some(run))
+        (hold.next_check, hold.planned, hold.run) = (Some(run.deadline(now)), None, Some(run));
     });
     match (step, lease) {
         (_, Some(lease)) => {

@@ -176,10 +176,15 @@ impl Claim {
         listed.into_iter().map(node).collect()
     }
 
-    pub(super) fn send(&mut self, name: &String, command: &Command, group: &Group, cx: &mut Context<'_>) {
+    pub(super) fn send(&mut self, name: &String, command: &Command, group: &mut Group, cx: &mut Context<'_>) {
         let call = next_call(&mut self.calls);
+        let status = self.fences.status(name).cloned();
         let fence = self.fences.send(name, command, cx.now, call);
-        if let Some(connection) = fence.and_then(|fence| self.connections.get_mut(&fence)) {
+        if let Some((connection, status)) =
+            fence.and_then(|fence| self.connections.get_mut(&fence)).zip(status)
+        {
+            let instead = fencing::instead_of(command, &status, &connection.address, group, cx);
+            let command = instead.as_ref().unwrap_or(command);
             fencing::send(connection, (call, cx.now + NODE_LIMIT), command, group, cx);
         }
     }

@@ -84,9 +84,9 @@ impl Claims {
     /// Closes the connections for groups that were removed.
     pub(super) fn forget_removed(&mut self, state: &State, out: &mut Actions) {
         if self.turns.len() > state.groups.len() {
-            self.turns.retain(|id, _| state.groups.get(id).is_some());
+            self.turns.retain(|id, _| state.groups.contains_key(id));
         }
-        for (_, claim) in self.claims.extract_if(.., |id, _| state.groups.get(id).is_none()) {
+        for (_, claim) in self.claims.extract_if(.., |id, _| !state.groups.contains_key(id)) {
             out.extend(claim.conns().map(|conn| Action::Close { conn }));
         }
     }

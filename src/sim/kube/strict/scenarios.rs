@@ -139,7 +139,7 @@ fn after_a_power_cut_the_promises_are_void_and_the_node_with_data_is_chosen() {
 fn nodes_join_and_leave_and_the_setting_changes() {
     in_both(3, 1, |fleet| {
         let primary = fleet.world.pods[0].ip.clone();
-        (0..2).for_each(|_| drop(fleet.world.add_pod(Some(primary.clone()))));
+        (0..2).for_each(|_| _ = fleet.world.add_pod(Some(primary.clone())));
         for replicas in [2, 1] {
             fleet.set_strict(&replicas.to_string());
             fleet.replicas = replicas;
