@@ -65,9 +65,12 @@ pub(super) async fn run(args: &HistoryArgs, terminal: &mut Terminal) -> Result<E
 /// Replaces the records of failovers that other daemons led by the records of those daemons. A record stays if its
 /// leader doesn't answer. Adds what the old primaries have discarded: any daemon may have demoted them.
 async fn ask_leaders(records: &mut [FailoverRecord], explanations: &[Explanation], args: &HistoryArgs) {
-    let lacks_loss =
-        |record: &FailoverRecord| args.epoch.is_some() && record.is_switched() && record.discarded.is_none();
-    let foreign = records.iter().filter(|record| record.is_led_by_another() || lacks_loss(record));
+    let lacks_snapshot = |record: &FailoverRecord| {
+        args.epoch.is_some()
+            && record.is_switched()
+            && record.discarded.as_ref().is_none_or(|one| one.snapshot.is_none())
+    };
+    let foreign = records.iter().filter(|record| record.is_led_by_another() || lacks_snapshot(record));
     let groups: BTreeSet<&str> = foreign.map(|record| record.group.as_str()).collect();
     let concerned = explanations.iter().filter(|one| groups.contains(one.facts.group.as_str()));
     let others = concerned.flat_map(|one| one.facts.daemons.iter().skip(1)).filter(|daemon| !daemon.down);
@@ -83,8 +86,7 @@ async fn ask_leaders(records: &mut [FailoverRecord], explanations: &[Explanation
                 snapshot: snapshot.map(|arguments| format!("{arguments} (on the machine of {at})")),
             })
         });
-        let known = elsewhere.chain(record.discarded.take());
-        let discarded = known.max_by_key(|one| (one.snapshot.is_some(), one.bytes.is_some()));
+        let discarded = record.discarded.take().into_iter().chain(elsewhere).reduce(Discarded::completed_by);
         let led = same.iter().find(|(_, other)| other.leader == FailoverRecord::OWN);
         if let Some((at, better)) = led.filter(|_| record.is_led_by_another()) {
             *record = FailoverRecord { leader: (*at).to_owned(), ..better.clone() };

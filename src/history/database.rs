@@ -9,6 +9,7 @@ use tokio::time::timeout;
 use crate::sql::Parameter::{Number, Text};
 use crate::sql::{self, CONNECT_TIMEOUT, Connection, Error, Mode, Place};
 use crate::types::history::FailoverRecord;
+use crate::types::rescue::Discarded;
 use crate::types::text::cut;
 
 /// Timeout for reading or saving records.
@@ -86,7 +87,8 @@ impl Database {
                         std::mem::swap(known, &mut record);
                     }
                     // The daemon that demoted the old primary needn't be the one that led.
-                    known.discarded = known.discarded.take().or(record.discarded);
+                    let both = known.discarded.take().into_iter().chain(record.discarded);
+                    known.discarded = both.reduce(Discarded::completed_by);
                 }
                 None => {
                     *place = records.len();

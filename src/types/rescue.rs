@@ -55,6 +55,12 @@ pub struct Discarded {
 }
 
 impl Discarded {
+    /// Adds what another daemon knows about the same old primary.
+    #[cfg(feature = "daemon")]
+    pub(crate) fn completed_by(self, other: Self) -> Self {
+        Self { bytes: self.bytes.max(other.bytes), snapshot: self.snapshot.or(other.snapshot) }
+    }
+
     /// Such as `up to 1,024 bytes`.
     pub(crate) fn amount(&self) -> String {
         self.bytes
