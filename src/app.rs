@@ -118,6 +118,7 @@ async fn serve(config: Config, log: &Telemetry, host: &dyn Host) -> Result<u8, S
         plain_switchover: config.own.plain_switchover,
         switchover_pause: config.own.switchover_pause.clone(),
         empty_replica_wait: config.own.empty_replica_wait.clone(),
+        strict: config.own.strict.clone(),
         has_fleet_key: config.own.credential_files.iter().any(|file| file.target == Secret::FleetKey),
         has_rescue_dir: config.own.rescue_dir.is_some(),
         fleet: config

@@ -11,6 +11,7 @@ use super::kubernetes::FleetLines;
 use crate::telemetry::LogFormat;
 use crate::types::ids::GroupName;
 use crate::types::input::Secret;
+use crate::types::settings::{MAX_STRICT, parse_strict};
 
 /// Limit for `switchover-pause-milliseconds`, because clients can't write for that time.
 const MAX_PAUSE: u64 = 60_000;
@@ -51,6 +52,8 @@ pub struct Directives {
     pub switchover_pause: BTreeMap<GroupName, Duration>,
     /// `empty-replica-wait-milliseconds` by group.
     pub(crate) empty_replica_wait: BTreeMap<GroupName, Duration>,
+    /// `strict` by group.
+    pub(crate) strict: BTreeMap<GroupName, u32>,
     /// `coordination` and the lines about the fleet. [`super::Config::coordination`] has the result.
     pub fleet: FleetLines,
 }
@@ -219,6 +222,7 @@ impl Directives {
                     })?;
                 self.empty_replica_wait.insert(GroupName::from(*group), Duration::from_millis(millis));
             }
+            ("strict", words) => self.set_strict(words)?,
             (
                 "admin" | "admin-host" | "admin-token-file" | "history" | "log-format" | "identity"
                 | "sentinel-pass-file" | "fleet-key-file" | "switchover",
@@ -246,6 +250,17 @@ impl Directives {
             }
             _ => return Err(format!("'vedette {name}' is not a directive of this version")),
         }
+        Ok(())
+    }
+
+    fn set_strict(&mut self, words: &[&str]) -> Result<(), String> {
+        let [group, word] = words else {
+            return Err("vedette strict takes a master name and a number of replicas".to_owned());
+        };
+        let replicas = parse_strict(word).ok_or_else(|| {
+            format!("vedette strict takes a number of replicas from 0 (off) to {MAX_STRICT}, not '{word}'")
+        })?;
+        self.strict.insert(GroupName::from(*group), replicas);
         Ok(())
     }
 
@@ -295,6 +310,7 @@ mod tests {
             "switchover sentinel",
             "switchover-pause-milliseconds one 250",
             "empty-replica-wait-milliseconds one 0",
+            "strict one 2",
         ] {
             set(&mut own, line).unwrap();
         }
@@ -308,6 +324,7 @@ mod tests {
         let receiver = MessageReceiver { form: MessageForm::Slack, file: "/run/url".into() };
         assert_eq!(own.receivers, [receiver]);
         assert!(own.plain_switchover);
+        assert_eq!(own.strict, BTreeMap::from([(GroupName::from("one"), 2)]));
         assert_eq!(own.majority_quorum, BTreeSet::from([GroupName::from("one")]));
         let pause = [(GroupName::from("one"), Duration::from_millis(250))];
         assert_eq!(own.switchover_pause, BTreeMap::from(pause));
@@ -357,6 +374,10 @@ mod tests {
             "empty-replica-wait-milliseconds 100",
             "empty-replica-wait-milliseconds one 5s",
             "empty-replica-wait-milliseconds one 31536000001",
+            "strict 1",
+            "strict one yes",
+            "strict one -1",
+            "strict one 101",
             "nosuch 1",
         ] {
             assert!(set(&mut Directives::default(), line).is_err(), "{line}");

@@ -15,11 +15,12 @@ use super::refusal::{Cause, Refusal};
 use super::sentinel_lines::Queued;
 use super::system::System;
 use super::values::Values;
-use super::{Config, Identity, grammar, include, numbers, pause_line, sentinel_lines, strict_line, table};
+use super::{Config, Identity, grammar, include, numbers, pause_line, sentinel_lines, set_line, strict_line, table};
 use crate::files::text::decode;
 use crate::types::action::Level;
 use crate::types::maintenance::SavedPause;
 use crate::types::strict::Share;
+use crate::types::settings::{Settings, StrictChange};
 use crate::types::text::cut;
 
 /// The sources that the command line specifies.
@@ -109,6 +110,7 @@ struct Reader<'a> {
     /// By the names of the groups.
     pauses: BTreeMap<String, SavedPause>,
     shares: BTreeMap<String, Share>,
+    strict_changes: BTreeMap<String, StrictChange>,
 }
 
 /// The line that is being read.
@@ -148,6 +150,7 @@ impl<'a> Reader<'a> {
             no_effect: NoEffect::default(),
             pauses: BTreeMap::new(),
             shares: BTreeMap::new(),
+            strict_changes: BTreeMap::new(),
         }
     }
 
@@ -191,6 +194,7 @@ impl<'a> Reader<'a> {
             group.pause = self.pauses.remove(group.name.as_str()).unwrap_or_default();
             group.share = self.shares.remove(group.name.as_str()).unwrap_or_default();
         }
+        self.apply_strict(&mut settings);
         let mut coordination = self.coordination()?;
         match (self.check_state_file(path.as_deref()), &mut coordination) {
             (Ok(()), _) => {}
@@ -208,6 +212,23 @@ impl<'a> Reader<'a> {
         let warnings = warnings.into_iter().chain(self.no_effect.warning());
         self.notes.extend(warnings.map(|warning| (Level::Warning, warning)));
         Ok(Config { path, general, settings, own, coordination, identity, misread_numbers })
+    }
+
+    /// Warns about each `vedette strict` line that doesn't apply: its author relies on the promises.
+    fn apply_strict(&mut self, settings: &mut Settings) {
+        let mut directives = self.own.strict.clone();
+        let mut warn = |text| self.notes.push((Level::Warning, text));
+        for group in &mut settings.groups {
+            let (name, directive) = (&group.name, directives.remove(&group.name).unwrap_or(0));
+            group.strict_change = self.strict_changes.remove(name.as_str());
+            let wanted = StrictChange::wanted(group.strict_change, directive);
+            if directive > 0 && wanted != directive {
+                warn(format!("'vedette strict {name} {directive}' has no effect: SENTINEL SET changed it to {wanted}"));
+            }
+        }
+        for name in directives.keys() {
+            warn(format!("'vedette strict' names the group '{name}', but no 'sentinel monitor' line does"));
+        }
     }
 
     /// The settings for the coordination by Leases, checked.
@@ -250,6 +271,10 @@ impl<'a> Reader<'a> {
                 self.read_pause(&line);
             } else if depth == 0 && strict_line::is_record(line.text) {
                 self.read_record(&line);
+            }
+            if depth == 0 && set_line::is_set(line.text) {
+                let (group, change) = set_line::read(line.text).map_err(|message| line.refuse(message))?;
+                self.strict_changes.insert(group, change);
             }
             if line.text.is_empty() || line.text[0] == b'#' {
                 continue;

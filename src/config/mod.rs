@@ -19,6 +19,7 @@ pub mod repair;
 pub mod rewrite;
 mod rewrite_sentinel;
 pub mod sentinel_lines;
+mod set_line;
 pub mod store;
 mod strict_line;
 pub mod system;

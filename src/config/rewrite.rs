@@ -16,7 +16,7 @@ use super::load::directive_words;
 use super::no_effect::is_of_module;
 use super::value::write_memory;
 use super::values::OUTPUT_CLASSES;
-use super::{grammar, numbers, pause_line, rewrite_sentinel, strict_line, table};
+use super::{grammar, numbers, pause_line, rewrite_sentinel, set_line, strict_line, table};
 use crate::types::settings::Settings;
 
 /// The comment above appended lines.
@@ -107,6 +107,9 @@ impl<'a> Draft<'a> {
             }
             if strict_line::is_record(line) {
                 self.slots.entry(strict_line::START.to_owned()).or_default().push_back(self.lines.len());
+            }
+            if set_line::is_set(line) {
+                self.slots.entry(set_line::START.to_owned()).or_default().push_back(self.lines.len());
             }
             self.signed |= line == SIGNATURE.as_bytes();
             self.lines.push(line.to_owned());

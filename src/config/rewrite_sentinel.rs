@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::grammar::quote;
 use super::rewrite::{Draft, word};
-use super::{pause_line, strict_line};
+use super::{pause_line, set_line, strict_line};
 use crate::types::settings::{
     DEFAULT_DOWN_AFTER, DEFAULT_FAILOVER_TIMEOUT, DEFAULT_PARALLEL_SYNCS, GroupSettings, Settings,
 };
@@ -83,6 +83,7 @@ pub(super) fn lines(draft: &mut Draft<'_>, settings: &Settings) {
     }
     draft.blank_unused(pause_line::START);
     draft.blank_unused(strict_line::START);
+    draft.blank_unused(set_line::START);
     for directive in KEYS {
         draft.blank_unused(&key(directive));
     }
@@ -159,6 +160,9 @@ fn group_lines(draft: &mut Draft<'_>, group: &GroupSettings) {
     }
     if group.share.granted.number > 0 {
         draft.emit(strict_line::START, strict_line::write(group.name.as_str(), &group.share), true);
+    }
+    if let Some(change) = group.strict_change {
+        draft.emit(set_line::START, set_line::write(group.name.as_str(), change), true);
     }
     if group.pause.serial > 0 {
         draft.emit(pause_line::START, pause_line::write(group.name.as_str(), group.pause), true);

@@ -38,7 +38,7 @@ pub struct SetArgs {
     /// The group.
     pub(crate) group: String,
     /// An option of SENTINEL SET, such as quorum, down-after-milliseconds, failover-timeout, parallel-syncs,
-    /// auth-user or auth-pass.
+    /// strict, auth-user or auth-pass.
     pub(crate) name: String,
     /// The new value. For auth-pass, '-' reads it from standard input.
     #[arg(allow_hyphen_values = true)]

@@ -19,6 +19,33 @@ pub const DEFAULT_FAILOVER_TIMEOUT: Duration = Duration::from_millis(180_000);
 /// Sentinel's default for `parallel-syncs`.
 pub const DEFAULT_PARALLEL_SYNCS: u32 = 1;
 
+/// The highest value of `vedette strict`.
+pub(crate) const MAX_STRICT: u32 = 100;
+
+/// Reads a value of `vedette strict`.
+pub(crate) fn parse_strict(text: &str) -> Option<u32> {
+    text.parse().ok().filter(|replicas| *replicas <= MAX_STRICT)
+}
+
+/// A value from `SENTINEL SET NAME strict` that differs from the directive `vedette strict`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StrictChange {
+    pub(crate) value: u32,
+    /// The directive's value at that time. 0 if there was none.
+    pub(crate) directive: u32,
+}
+
+impl StrictChange {
+    pub(crate) fn new(value: u32, directive: u32) -> Option<Self> {
+        (value != directive).then_some(Self { value, directive })
+    }
+
+    /// The value that applies. A directive that was edited after the change replaces it.
+    pub(crate) fn wanted(change: Option<Self>, directive: u32) -> u32 {
+        change.filter(|change| change.directive == directive).map_or(directive, |change| change.value)
+    }
+}
+
 /// A host (name or literal address) and a port, as configured.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct HostPort {
@@ -91,6 +118,8 @@ pub struct GroupSettings {
     pub pause: SavedPause,
     /// This daemon's share of the record of strict mode.
     pub share: Share,
+    /// The last `SENTINEL SET NAME strict`, if it differs from the directive.
+    pub strict_change: Option<StrictChange>,
 }
 
 impl GroupSettings {
@@ -116,6 +145,7 @@ impl GroupSettings {
             renamed_commands: Vec::new(),
             pause: SavedPause::default(),
             share: Share::default(),
+            strict_change: None,
         }
     }
 }
@@ -164,6 +194,8 @@ pub struct Node {
     pub switchover_pause: BTreeMap<GroupName, Duration>,
     /// `vedette empty-replica-wait-milliseconds` by group.
     pub empty_replica_wait: BTreeMap<GroupName, Duration>,
+    /// `vedette strict` by group.
+    pub strict: BTreeMap<GroupName, u32>,
     /// `vedette fleet-key-file`: hellos and requests for votes are ignored unless they are signed with
     /// [`Secret::FleetKey`].
     ///
@@ -183,6 +215,13 @@ pub struct Node {
     pub namespace: String,
     /// The engine's time zero in milliseconds since 1970, UTC, for the end of a pause.
     pub began_at: u64,
+}
+
+impl Node {
+    /// The value of a group's directive `vedette strict`. 0 if there is none.
+    pub(crate) fn strict_directive(&self, group: &GroupName) -> u32 {
+        self.strict.get(group).copied().unwrap_or(0)
+    }
 }
 
 /// Settings for the coordination by Kubernetes Leases.

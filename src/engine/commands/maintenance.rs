@@ -322,6 +322,7 @@ pub(crate) fn check_set(state: &State, coordination: &dyn Coordination, words: &
         )),
         ("down-after-milliseconds", true) => field("spec.failover.downAfter"),
         ("fast-down-after-milliseconds", true) => field("spec.failover.fastDownAfter"),
+        ("strict", true) => field("spec.failover.strictReplicas"),
         ("auth-user" | "auth-pass", true) => {
             elsewhere(format!("The operator manages the daemons' user and password for RedisGroup '{name}'"))
         }

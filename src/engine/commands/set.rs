@@ -16,6 +16,7 @@ use crate::engine::state::{State, registry};
 use crate::protocol::resp::Reply;
 use crate::types::action::{Action, Actions, Level};
 use crate::types::ids::{CheckId, ClientId};
+use crate::types::settings::{MAX_STRICT, parse_strict};
 use crate::types::time::Time;
 
 /// Limit for the number of renamed commands in a group. The daemon sends about a dozen different commands.
@@ -39,6 +40,7 @@ enum Name {
     AuthPass,
     AuthUser,
     RenameCommand,
+    Strict,
 }
 
 impl Name {
@@ -54,6 +56,7 @@ impl Name {
             b"auth-pass" => Self::AuthPass,
             b"auth-user" => Self::AuthUser,
             b"rename-command" => Self::RenameCommand,
+            b"strict" => Self::Strict,
             _ => return None,
         })
     }
@@ -73,6 +76,7 @@ impl Name {
             Self::Quorum => Some("quorum"),
             Self::RebootDownAfter => Some("master-reboot-down-after-period"),
             Self::AuthUser => Some("auth-user"),
+            Self::Strict => Some("strict"),
             Self::NotificationScript | Self::ReconfigScript | Self::AuthPass | Self::RenameCommand => None,
         }
     }
@@ -200,6 +204,15 @@ fn apply(
         Name::FailoverTimeout => group.options.failover_timeout = millis(1)?,
         Name::RebootDownAfter => group.options.reboot_down_after = millis(0)?,
         Name::ParallelSyncs => group.options.parallel_syncs = count()?,
+        Name::Strict => {
+            group.options.strict = parse_strict(value).ok_or_else(|| {
+                Reply::error(format!(
+                    "ERR Invalid argument '{}' for SENTINEL SET '{option}': it takes a number of replicas from 0 \
+                     (off) to {MAX_STRICT}",
+                    words.shown(at)
+                ))
+            })?;
+        }
         Name::Quorum => {
             let (quorum, least) = (count()?, group.least_quorum());
             if quorum < least {

@@ -15,7 +15,7 @@ use crate::types::action::Actions;
 use crate::types::ids::{GroupId, GroupName, PodUid};
 use crate::types::objects::{Kind, Pod, Service};
 use crate::types::settings::{
-    DEFAULT_DOWN_AFTER, DEFAULT_FAILOVER_TIMEOUT, DEFAULT_PARALLEL_SYNCS, Fleet, GroupSettings, HostPort,
+    DEFAULT_DOWN_AFTER, DEFAULT_FAILOVER_TIMEOUT, DEFAULT_PARALLEL_SYNCS, Fleet, GroupSettings, HostPort, MAX_STRICT, parse_strict,
 };
 use crate::types::time::Time;
 
@@ -284,4 +284,18 @@ fn take_options(
     options.fast_down_after = fast.map_or(Duration::ZERO, Duration::from_millis);
     let user = service.annotations.get(&annotation("auth-user"));
     options.auth_user = user.filter(|user| !user.is_empty()).cloned();
+    take_strict(options, service, problems, out);
+}
+
+/// An invalid value keeps the present one, so that a typing error doesn't turn strict mode off.
+fn take_strict(options: &mut Options, service: &Service, problems: &mut Problems, out: &mut Actions) {
+    let key = annotation("strict");
+    let text = service.annotations.get(&key).map_or("0", String::as_str);
+    if let Some(replicas) = parse_strict(text) {
+        options.strict = replicas;
+        problems.resolved(&service.name, &key);
+    } else {
+        let problem = format!("is not a whole number from 0 to {MAX_STRICT}; the value stays {}", options.strict);
+        problems.log(&service.name, &key, about(service, &key, text, &problem), out);
+    }
 }

@@ -25,8 +25,8 @@ use crate::protocol::role::Role;
 use crate::types::action::{Actions, Level};
 use crate::types::ids::GroupId;
 use crate::types::maintenance::SavedPause;
-use crate::types::settings::{GroupSettings, HostPort, KnownSentinel, Settings};
 use crate::types::strict::Share;
+use crate::types::settings::{GroupSettings, HostPort, KnownSentinel, Node, Settings, StrictChange};
 use crate::types::time::Time;
 
 /// Adds a group with its known replicas and peers, from the configuration file or from SENTINEL MONITOR.
@@ -55,6 +55,7 @@ pub(crate) fn add_group(state: &mut State, settings: GroupSettings, now: Time) -
     let fast_down_after = state.shared.node.fast_down_after.get(&settings.name).copied();
     let empty_replica_wait = state.shared.node.empty_replica_wait.get(&settings.name).copied();
     let majority_quorum = state.shared.node.majority_quorum.contains(&settings.name);
+    let strict = StrictChange::wanted(settings.strict_change, state.shared.node.strict_directive(&settings.name));
     let mut group = Group {
         id,
         name: settings.name.clone(),
@@ -72,7 +73,7 @@ pub(crate) fn add_group(state: &mut State, settings: GroupSettings, now: Time) -
             reboot_down_after: settings.reboot_down_after,
             fast_down_after: fast_down_after.unwrap_or_default(),
             empty_replica_wait: empty_replica_wait.unwrap_or(EMPTY_REPLICA_WAIT),
-            strict: 0,
+            strict,
             renamed: settings.renamed_commands,
         },
         primary: Instance::new(Kind::Primary, settings.name.as_str().to_owned(), primary, link, now),
@@ -184,12 +185,12 @@ pub(crate) fn snapshot(state: &State) -> Settings {
             .groups
             .values()
             .filter(|group| group.service.is_none())
-            .map(|group| saved(group, shared.announce_hostnames, shared.names.enabled, shared.node.began_at))
+            .map(|group| saved(group, shared.announce_hostnames, shared.names.enabled, &shared.node))
             .collect(),
     }
 }
 
-fn saved(group: &Group, hostnames: bool, names: bool, began_at: u64) -> GroupSettings {
+fn saved(group: &Group, hostnames: bool, names: bool, node: &Node) -> GroupSettings {
     let failover = group.failover.as_ref();
     let committing = failover.filter(|failover| failover.committing.is_some());
     let chosen = committing.and_then(|failover| group.replicas.get(failover.promoted.as_deref()?));
@@ -237,8 +238,9 @@ fn saved(group: &Group, hostnames: bool, names: bool, began_at: u64) -> GroupSet
         known_replicas,
         known_sentinels: known_sentinels.filter(|known| is_loadable(&known.addr)).collect(),
         renamed_commands: options.renamed.clone(),
-        pause: group.pause.saved(began_at),
         share: group.strict.share.clone(),
+        pause: group.pause.saved(node.began_at),
+        strict_change: StrictChange::new(options.strict, node.strict_directive(&group.name)),
     }
 }
 
