@@ -30,6 +30,15 @@ groups:
           summary: "Automatic failovers of {{ $labels.master_name }} are paused"
           runbook_url: docs/alerts.md#vedettepaused
 
+      - alert: VedetteNotProtected
+        expr: min by (master_name) (vedette_group_strict_protected) == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Strict mode doesn't protect {{ $labels.master_name }}, or that is unknown: 'vedette explain' names the reason"
+          runbook_url: docs/alerts.md#vedettenotprotected
+
       - alert: VedetteFewReplicas
         expr: min by (master_name) (redis_sentinel_master_ok_slaves) == 0
         for: 5m

@@ -223,7 +223,9 @@ impl<'a> Reader<'a> {
             group.strict_change = self.strict_changes.remove(name.as_str());
             let wanted = StrictChange::wanted(group.strict_change, directive);
             if directive > 0 && wanted != directive {
-                warn(format!("'vedette strict {name} {directive}' has no effect: SENTINEL SET changed it to {wanted}"));
+                warn(format!(
+                    "'vedette strict {name} {directive}' has no effect: SENTINEL SET changed it to {wanted}"
+                ));
             }
         }
         for name in directives.keys() {

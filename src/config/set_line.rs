@@ -27,7 +27,9 @@ pub(super) fn read(line: &[u8]) -> Result<(String, StrictChange), String> {
         let change = StrictChange { value: parse_strict(value)?, directive: parse_strict(directive)? };
         Some((name.to_owned(), change))
     };
-    read().ok_or_else(|| format!("this line must be '{START}strict NAME NUMBER was NUMBER'. Correct or remove it"))
+    read().ok_or_else(|| {
+        format!("this line must be '{START}strict NAME NUMBER was NUMBER'. Correct or remove it")
+    })
 }
 
 #[cfg(test)]
@@ -40,7 +42,9 @@ mod tests {
         for name in ["m", "a b\"c"] {
             assert_eq!(read(write(name, change).as_bytes()), Ok((name.to_owned(), change)));
         }
-        for rest in ["strict m 1", "strict m 101 was 0", "strict m 1 was", "quorum m 1 was 0", "strict \"m 1 was 0"] {
+        for rest in
+            ["strict m 1", "strict m 101 was 0", "strict m 1 was", "quorum m 1 was 0", "strict \"m 1 was 0"]
+        {
             assert!(read(format!("{START}{rest}").as_bytes()).is_err(), "{rest}");
         }
     }

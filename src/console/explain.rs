@@ -3,7 +3,7 @@
 use super::args::{ExplainArgs, Output};
 use super::source::Source;
 use super::table::Terminal;
-use super::{Exit, Failure, status};
+use super::{Exit, Failure, doctor, status};
 use crate::types::explanation::{Explanation, Lost, Obstacle, Preference, Replica, Writes, size, span};
 
 pub(super) async fn run(args: &ExplainArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
@@ -35,10 +35,21 @@ fn print(explanation: &Explanation, terminal: &mut Terminal) -> Result<(), Failu
         let row = |replica: &Replica| {
             number += usize::from(replica.obstacle.is_none());
             let behind = replica.behind.map_or_else(|| "?".to_owned(), size);
-            vec![format!("  {}", replica.node.address), behind, reason(explanation, replica, number)]
+            let parked = if explanation.facts.is_parked(&replica.node.address) { "parked; " } else { "" };
+            let reason = format!("{parked}{}", reason(explanation, replica, number));
+            vec![format!("  {}", replica.node.address), behind, reason]
         };
         let rows: Vec<_> = std::iter::once(head).chain(replicas.iter().map(row)).collect();
         terminal.columns(&rows, &[])?;
+    }
+    if let Some(refusal) = explanation.facts.strict_refusal() {
+        terminal.line("")?;
+        let when = if explanation.facts.writes.lacks_primary() { "" } else { "If the primary fails: " };
+        terminal.paragraph("", &format!("{when}{refusal}"))?;
+    }
+    for finding in explanation.checkup.findings.iter().filter(|finding| finding.is_about_promises()) {
+        terminal.line("")?;
+        doctor::print_finding(finding, "", terminal)?;
     }
     for refusal in &explanation.facts.refusals {
         terminal.line("")?;
@@ -59,6 +70,12 @@ fn print(explanation: &Explanation, terminal: &mut Terminal) -> Result<(), Failu
 /// Why a replica has its rank in the order of promotion, or why it can't be promoted.
 fn reason(explanation: &Explanation, replica: &Replica, number: usize) -> String {
     let since = |since: u64| span(explanation.facts.now.saturating_sub(since));
+    if let Some(why) = explanation.facts.why_uncounted(replica).filter(|_| !replica.node.down) {
+        return format!("not promoted: it {why}");
+    }
+    if replica.obstacle.is_none() && explanation.facts.strict_refusal().is_some() {
+        return "not promoted until more data nodes count".to_owned();
+    }
     let Some(obstacle) = &replica.obstacle else {
         let place = match number {
             1 => "promoted first",

@@ -11,7 +11,7 @@ use super::table::{Terminal, date, day};
 use super::{Exit, Failure};
 use crate::agent::options::address;
 use crate::types::explanation::{Explanation, grouped, millis, size, span};
-use crate::types::history::{CHECK, FailoverRecord, Reason};
+use crate::types::history::{CHECK, FailoverRecord, PROMISES_VOID, Reason};
 use crate::types::rescue::Discarded;
 
 /// Limit for the number of other daemons that are asked for their records.
@@ -172,6 +172,9 @@ fn list(records: &[FailoverRecord], with_group: bool, terminal: &mut Terminal) -
     let rows: Vec<_> =
         std::iter::once(head.map(str::to_owned).to_vec()).chain(records.iter().map(row)).collect();
     terminal.columns(&rows, &[4])?;
+    for record in records.iter().filter(|record| record.promises_void) {
+        terminal.paragraph("", &format!("{}, epoch {}: {PROMISES_VOID}", record.group, record.epoch))?;
+    }
     let unknown =
         records.iter().filter(|record| record.reason == Reason::Unknown && !record.leader.is_empty());
     let daemons = Vec::from_iter(unknown.map(|record| record.leader.as_str()).collect::<BTreeSet<_>>());
@@ -198,6 +201,9 @@ fn phases(record: &FailoverRecord, terminal: &mut Terminal) -> Result<(), Failur
         if let Some(arguments) = &discarded.snapshot {
             terminal.line(&format!("its snapshot: {arguments}"))?;
         }
+    }
+    if record.promises_void {
+        terminal.line(PROMISES_VOID)?;
     }
     if record.reason == Reason::Unknown {
         let daemon = if record.leader.is_empty() { "Another daemon" } else { &record.leader };

@@ -66,7 +66,19 @@ async fn ask(client: &mut Client, facts: &Facts, at: &str) -> Option<[Option<Fin
         command,
         short: String::new(),
     };
-    let unguarded = (guard == "0").then(|| {
+    // With half of the nodes, a primary in the smaller part of a partition has too few replicas.
+    let half = facts.replicas.len().div_ceil(2);
+    let is_default = facts.strict.is_none();
+    let too_low = guard.parse().ok().filter(|guard| is_default && (1..half).contains(guard)).map(|guard: usize| {
+        let why = format!(
+            "min-replicas-to-write is {guard} on {at}, and the group has {} data nodes. If it is cut off as the primary \
+             together with {guard} of them, it takes writes that are lost.",
+            facts.replicas.len() + 1
+        );
+        let remedy = facts.set_on_nodes(&facts.nodes_up(), "min-replicas-to-write", &half.to_string());
+        finding("cut-off-primary", "A primary that is cut off with a replica takes writes", why, remedy)
+    });
+    let unguarded = (is_default && guard == "0").then(|| {
         let why = format!("min-replicas-to-write is 0 on {at}. If it is cut off as the primary, it takes writes that are lost.");
         let title = "A primary that is cut off takes writes";
         finding("cut-off-primary", title, why, facts.guard_writes())
@@ -76,11 +88,11 @@ async fn ask(client: &mut Client, facts: &Facts, at: &str) -> Option<[Option<Fin
         let title = "A restart of the whole group loses all data";
         finding("persistence", title, why, facts.turn_on_persistence())
     });
-    let missing = missing_right(client).await.map(|(user, right)| {
+    let missing = missing_right(client, facts).await.map(|(user, right)| {
         let why = format!("The daemon's user '{user}' lacks the right +{right} on {at}.");
         finding("rights", "A failover or switchover could fail", why, facts.grant(&user, &right))
     });
-    Some([unguarded, unsaved, missing])
+    Some([unguarded.or(too_low), unsaved, missing])
 }
 
 async fn setting(client: &mut Client, name: &str) -> Option<String> {
@@ -90,12 +102,13 @@ async fn setting(client: &mut Client, name: &str) -> Option<String> {
 
 /// The user that daemons log in with, and a right that it lacks. `None` also from servers before Redis 7, which
 /// don't know ACL DRYRUN.
-async fn missing_right(client: &mut Client) -> Option<(String, String)> {
+async fn missing_right(client: &mut Client, facts: &Facts) -> Option<(String, String)> {
     let list = client.ask(&["CLIENT", "LIST"]).await.ok()?;
     // Daemons name their connections, and the server adds the user.
     let line = list.text()?.lines().find(|line| line.contains(" name=sentinel-"))?;
     let user = line.split(' ').find_map(|word| word.strip_prefix("user="))?.to_owned();
-    for needed in NEEDED {
+    let for_strict = facts.strict.as_ref().map(|_| ["config", "get", "repl-backlog-ttl"].as_slice());
+    for needed in NEEDED.into_iter().chain(for_strict) {
         let words: Vec<&str> =
             ["ACL", "DRYRUN", user.as_str()].into_iter().chain(needed.iter().copied()).collect();
         if client.ask(&words).await.ok()? != Reply::OK {

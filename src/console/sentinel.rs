@@ -233,6 +233,7 @@ fn facts(
         requested: None,
         missing_rights: Vec::new(),
         paused: None,
+        strict: None,
         refusals: Vec::new(),
         access: Access::default(),
     }

@@ -84,6 +84,11 @@ fn all(
     terminal.line("")?;
     terminal
         .columns(&std::iter::once(head).chain(rows.iter().take(shown).map(line)).collect::<Vec<_>>(), &[])?;
+    for row in rows.iter().take(shown) {
+        if let Some(protection) = &row.protection {
+            terminal.paragraph("  ", &format!("Strict mode of {}: {}", row.group, protection.text))?;
+        }
+    }
     if rows.len() > shown {
         terminal.line(&format!("  ... {} more without a problem; --all shows them", rows.len() - shown))?;
     }
@@ -118,6 +123,8 @@ fn one(details: &GroupDetails, terminal: &mut Terminal) -> Result<(), Failure> {
         let behind =
             replica.behind.map_or_else(|| "?".to_owned(), |behind| format!("{} behind", size(behind)));
         let remark = match &replica.obstacle {
+            _ if facts.is_parked(&replica.node.address) => "parked",
+            None if facts.strict_refusal().is_some() => "",
             None if index == 0 => "promoted first",
             None => "",
             Some(Obstacle::Down { .. }) => "down",

@@ -128,6 +128,10 @@ fn announce(
     terminal.line(&format!("{} -> {to}{behind}.", facts.primary.address))?;
     let text = match loss {
         Some(why) => format!("{why}: the last writes can be lost."),
+        None if args.accept_loss && facts.strict_in_force().is_some() => {
+            "With --accept-loss the promises of strict mode are void: writes that WAIT confirmed can be lost."
+                .to_owned()
+        }
         None if !facts.writes.has_primary() => {
             "The primary is down. The writes that the replica lacks are lost.".to_owned()
         }

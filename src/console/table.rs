@@ -100,7 +100,9 @@ impl Terminal {
     /// Writes the answers for a group.
     pub(super) fn explanation(&mut self, explanation: &Explanation) -> io::Result<()> {
         let answers = [&explanation.can_write, &explanation.doing, &explanation.advice];
-        self.answers(answers, explanation.facts.now)
+        self.answers(answers, explanation.facts.now)?;
+        let Some(protection) = &explanation.protection else { return Ok(()) };
+        self.paragraph(&format!("{:ANSWERS$}", "Strict mode"), &protection.text)
     }
 
     /// Writes columns that are as wide as their cells, two blanks apart. The last one is wrapped. `right` lists the

@@ -136,6 +136,11 @@ impl Recorder {
             "-failover-abort-slave-timeout" => self.end(name, "replica_timeout", now),
             "-failover-abort-master-timeout" => self.end(name, "primary_timeout", now),
             "-failover-abort-master-refused" => self.end(name, "primary_refused", now),
+            "+strict-void" => {
+                if let Some(running) = self.running.get_mut(name) {
+                    running.record.promises_void = true;
+                }
+            }
             "-failover-abort-paused" => self.end(name, "paused", now),
             _ => {}
         }
@@ -244,6 +249,7 @@ impl Recorder {
             without_primary_us: None,
             took_us: None,
             behind: None,
+            promises_void: false,
             discarded: None,
             daemons: Vec::new(),
             nodes: Vec::new(),
@@ -292,6 +298,7 @@ impl Recorder {
                 leader: String::new(),
                 to: None,
                 behind: None,
+                promises_void: false,
                 daemons: Vec::new(),
                 nodes: Vec::new(),
                 steps,

@@ -4,7 +4,7 @@
 use super::coordination::Coordination;
 use super::monitor::role::ReportedRole;
 use super::monitor::{
-    self, access, changes, fast_down, info, opinions, pause, requests, role, rounds, wishes,
+    self, access, changes, fast_down, info, opinions, pause, requests, role, rounds, wishes, write_rules,
 };
 use super::state::State;
 use super::state::context::Context;
@@ -115,9 +115,13 @@ fn answered(
     // A peer may belong to several groups. Some requests are about one of them.
     let users = match &tag {
         Tag::Ignore => return,
-        Tag::Ping | Tag::Info(_) | Tag::Role(_) | Tag::Subscribe | Tag::Change(_) | Tag::RoleAlone => {
-            state.users(id)
-        }
+        Tag::Ping
+        | Tag::Info(_)
+        | Tag::Role(_)
+        | Tag::Rules(_)
+        | Tag::Subscribe
+        | Tag::Change(_)
+        | Tag::RoleAlone => state.users(id),
         Tag::Publish(about)
         | Tag::IsDown(about, _)
         | Tag::Coordination(about, _)
@@ -151,6 +155,10 @@ fn answered(
             Tag::Ping => {
                 monitor::on_ping_reply(group, &which, reply.text().unwrap_or_default(), &mut cx);
                 false
+            }
+            Tag::Rules(part) => {
+                write_rules::on_reply(group, &which, part, reply);
+                true
             }
             Tag::Subscribe => {
                 requests::subscribed(group, &which, &mut cx);

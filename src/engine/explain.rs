@@ -1,6 +1,8 @@
 //! Explains groups: whether clients can write, the current step and its deadline, and which replica would be
 //! promoted. Each answer comes from the function that decides it.
 
+mod strict;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -64,6 +66,8 @@ fn facts(group: &Group, coordination: &dyn Coordination, cx: &Context<'_>) -> Fa
     {
         activity = Activity::Suspecting { until: (since + group.options.down_after).as_millis() };
     }
+    let mut replicas = replicas(group, ranking, cx);
+    let strict = strict::facts(group, &mut replicas, cx);
     Facts {
         group: group.name.as_str().to_owned(),
         now: cx.now.as_millis(),
@@ -72,7 +76,8 @@ fn facts(group: &Group, coordination: &dyn Coordination, cx: &Context<'_>) -> Fa
         writes: writes(group, no_route, cx),
         activity,
         primary: node(group.current(), cx),
-        replicas: replicas(group, ranking, cx),
+        replicas,
+        strict,
         daemons: daemons(group, cx),
         uncounted: uncounted(group, cx),
         doubled_address: doubled_address(group, cx),

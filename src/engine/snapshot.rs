@@ -89,6 +89,8 @@ fn group_view(state: &State, group: &Group, now: Time) -> GroupView {
         failover_timeout_ms: millis(options.failover_timeout),
         parallel_syncs: options.parallel_syncs,
         paused_for_ms: group.pause.left(now).map(millis),
+        strict: group.strict.record.as_ref().map_or(options.strict, |record| record.replicas),
+        is_protected: false,
         replicas: instances(&mut group.replicas.values()),
         sentinels: instances(&mut group.peers.values()),
     }

@@ -218,6 +218,7 @@ mod tests {
             without_primary_us: Some(5),
             took_us: Some(9),
             behind: None,
+            promises_void: false,
             discarded: None,
             daemons: Vec::new(),
             nodes: Vec::new(),

@@ -13,6 +13,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use super::api::{self, Access, Hub};
 use super::{Exposition, Query, Snapshot, ui};
+use crate::daemon::PER_TURN;
+use crate::types::explanation::ProtectionState;
 
 /// Timeout for a reply of the event loop.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -88,6 +90,21 @@ impl State {
         let Ok(Ok(permit)) = permit else { return Err(Refusal::Busy) };
         Ok((self.ask(Query::Snapshot).await?, permit))
     }
+
+    /// Finds out which strict groups are protected. It asks for a few at a time, so that the event loop isn't delayed.
+    async fn add_protection(&self, snapshot: &mut Snapshot) -> Result<(), Refusal> {
+        let mut strict: Vec<_> = snapshot.view.groups.iter_mut().filter(|group| group.strict > 0).collect();
+        for some in strict.chunks_mut(PER_TURN) {
+            let names = some.iter().map(|group| group.name.clone()).collect();
+            let explanations = self.ask(|answer| Query::Explain(names, answer)).await?;
+            for group in some {
+                let own = explanations.iter().find(|one| one.facts.group == group.name);
+                let state = own.and_then(|one| one.protection.as_ref()).map(|protection| protection.state);
+                group.is_protected = state == Some(ProtectionState::Protected);
+            }
+        }
+        Ok(())
+    }
 }
 
 impl Refusal {
@@ -136,7 +153,8 @@ async fn ready(Shared(state): Shared<State>) -> Result<Response, Refusal> {
 async fn metrics(Shared(state): Shared<State>, RawQuery(query): RawQuery) -> Result<Response, Refusal> {
     let has = |option| query.as_ref().is_some_and(|query| query.split('&').any(|pair| pair == option));
     let (all_names, all_nodes) = (has("names=all"), has("nodes=all"));
-    let (snapshot, permit) = state.snapshot().await?;
+    let (mut snapshot, permit) = state.snapshot().await?;
+    state.add_protection(&mut snapshot).await?;
     Ok(match state.exposition.text(&snapshot, all_names) {
         Ok(mut text) => {
             if all_nodes {

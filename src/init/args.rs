@@ -6,6 +6,7 @@ use clap::Args;
 
 use super::connect::Place;
 use crate::agent::options::address;
+use crate::types::settings::MAX_STRICT;
 
 pub(super) const DEFAULT_FILE: &str = "sentinel.conf";
 pub(super) const DEFAULT_PORT: u16 = 26379;
@@ -33,6 +34,10 @@ pub struct InitArgs {
     /// The address of the web page.
     #[arg(long, value_name = "IP:PORT", default_value = DEFAULT_ADMIN)]
     pub(super) admin: SocketAddr,
+    /// Turn strict mode on: no failover loses a write that 'WAIT N' confirmed. Use 1 with three data nodes, 2 with five.
+    /// [default: the value of the other daemons, or 0]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(0..=i64::from(MAX_STRICT)))]
+    pub(super) strict: Option<u32>,
     /// User on the data nodes.
     #[arg(long, value_name = "NAME", value_parser = line)]
     pub(super) user: Option<String>,

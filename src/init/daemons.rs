@@ -14,6 +14,8 @@ use crate::link::client::{self, Client};
 use crate::protocol::hello::{self, CHANNEL, Hello};
 use crate::protocol::resp::Reply;
 use crate::protocol::signature;
+use crate::types::explanation::Explanation;
+use crate::types::settings::MAX_STRICT;
 
 /// How long to wait for hellos. Each daemon sends one every two seconds.
 const LISTEN_FOR: Duration = Duration::from_secs(5);
@@ -31,6 +33,8 @@ pub(super) struct Fleet {
     pub(super) daemons: Vec<Place>,
     /// As in [`SETTINGS`].
     pub(super) settings: [(&'static str, u64); 4],
+    /// `vedette strict`. 0 is off.
+    pub(super) strict: u32,
 }
 
 /// What a daemon announces besides its address.
@@ -51,7 +55,7 @@ pub(super) async fn find(
     let name = choose_name(&heard, args.name.as_deref(), &primary.node.place)?;
     let heard: Vec<_> = heard.into_iter().filter(|(_, one)| one.group == name).collect();
     let daemons = heard.iter().map(|(place, _)| place.clone()).collect();
-    let mut fleet = Fleet { name, daemons, settings: SETTINGS };
+    let mut fleet = Fleet { name, daemons, settings: SETTINGS, strict: args.strict.unwrap_or(0) };
     let Some((daemon, first)) = heard.first() else { return Ok(fleet) };
     if first.is_signed != args.fleet_key_file.is_some() {
         let (has, verb) = if first.is_signed { ("a", "add") } else { ("no", "leave out") };
@@ -80,7 +84,7 @@ pub(super) async fn find(
     let mut first_error = None;
     for (daemon, _) in &heard {
         let daemon = daemon.clone().seen_from(&primary.node.place);
-        match copy_settings(&daemon, &mut fleet, connector, &mut primary.notes).await {
+        match copy_settings(&daemon, &mut fleet, args.strict, connector, &mut primary.notes).await {
             Ok(()) => return Ok(fleet),
             Err(error) => drop(first_error.get_or_insert(error)),
         }
@@ -154,6 +158,7 @@ fn choose_name(heard: &[(Place, Announcement)], wanted: Option<&str>, at: &Place
 async fn copy_settings(
     daemon: &Place,
     fleet: &mut Fleet,
+    strict: Option<u32>,
     connector: &Connector,
     notes: &mut Vec<String>,
 ) -> Result<(), Error> {
@@ -165,13 +170,36 @@ async fn copy_settings(
         *value = found.ok_or_else(|| Error(format!("{daemon} doesn't report its {name}")))?;
     }
     let explained = client.ask(&["SENTINEL", "EXPLAIN", &fleet.name]).await;
+    if let Some(theirs) = explained.as_ref().ok().and_then(strict_of) {
+        fleet.strict = strict.unwrap_or(theirs);
+        if fleet.strict != theirs {
+            notes.push(format!(
+                "{daemon} has the setting 'strict {theirs}'. The value {} applies only when all daemons have it: use \
+                 'vedette set'.",
+                fleet.strict
+            ));
+        }
+    }
     if matches!(explained, Err(client::Error::Refused(text)) if text.to_lowercase().contains("unknown")) {
+        if fleet.strict > 0 {
+            return Err(Error(format!(
+                "{daemon} is a redis-sentinel or valkey-sentinel, which has no strict mode. Replace it first, or leave \
+                 out --strict"
+            )));
+        }
         notes.push(format!(
             "{daemon} is a redis-sentinel or valkey-sentinel. The new daemon votes together with it. To replace a \
              Sentinel instead, start vedette with that Sentinel's file: see docs/migrate.md."
         ));
     }
     Ok(())
+}
+
+/// The setting `strict` in a reply to SENTINEL EXPLAIN.
+fn strict_of(reply: &Reply) -> Option<u32> {
+    let explanation: Explanation = serde_json::from_str(reply.text()?).ok()?;
+    let wanted = explanation.facts.strict.map_or(0, |strict| strict.wanted);
+    Some(wanted).filter(|wanted| *wanted <= MAX_STRICT)
 }
 
 /// Anyone who may publish can forge a hello, so the password is only sent to a daemon that requires one.

@@ -123,6 +123,9 @@ fn text(args: &InitArgs, survey: &Survey, connector: &Connector, tokens: &Path) 
     );
     lines.push(format!("vedette admin {}", args.admin));
     lines.push(format!("vedette admin-token-file {}", path(tokens)?));
+    if survey.fleet.strict > 0 {
+        lines.push(format!("vedette strict {name} {}", survey.fleet.strict));
+    }
     if let Some(file) = &args.fleet_key_file {
         lines.push(format!("vedette fleet-key-file {}", path(Path::new(file))?));
     }

@@ -45,7 +45,7 @@ pub fn run(args: &InitArgs) -> Result<String, Error> {
 async fn survey(args: &InitArgs, connector: &Connector) -> Result<Survey, Error> {
     let mut primary = primary::find(&args.primary, connector).await?;
     let fleet = daemons::find(&mut primary, args, connector).await?;
-    let missing = settings::check(&mut primary, connector).await;
+    let missing = settings::check(&mut primary, fleet.strict, connector).await;
     Ok(Survey { primary, fleet, missing })
 }
 

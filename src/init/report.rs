@@ -6,7 +6,7 @@ use std::path::Path;
 
 use super::args::{DEFAULT_ADMIN, DEFAULT_FILE, DEFAULT_PORT};
 use super::connect::Place;
-use super::settings::Setting;
+use super::settings::{MAX_LAG, Setting};
 use super::{InitArgs, Survey};
 use crate::types::explanation::shell_word;
 
@@ -28,6 +28,7 @@ pub(super) fn text(args: &InitArgs, survey: &Survey, tokens: &Path) -> String {
     report.findings();
     report.daemons();
     report.data_nodes();
+    report.strict();
     report.checks(tokens);
     report.text
 }
@@ -139,6 +140,7 @@ impl Report<'_> {
             option("port", (port != DEFAULT_PORT).then(|| port.to_string()).as_deref()),
             option("admin", Some(admin.as_str()).filter(|admin| *admin != DEFAULT_ADMIN)),
             option("user", args.user.as_deref()),
+            option("strict", args.strict.map(|replicas| replicas.to_string()).as_deref()),
             option("pass-file", args.pass_file.as_deref()),
             option("sentinel-pass-file", args.sentinel_pass_file.as_deref()),
             option("fleet-key-file", args.fleet_key_file.as_deref()),
@@ -149,8 +151,10 @@ impl Report<'_> {
     }
 
     fn data_nodes(&mut self) {
-        let Survey { primary, missing, .. } = self.survey;
-        let more = (ENOUGH - 1).saturating_sub(primary.node.replicas().len());
+        let Survey { primary, missing, fleet } = self.survey;
+        // After a failover the new primary needs as many replicas as the old one.
+        let needed = usize::try_from(fleet.strict).map_or(ENOUGH - 1, |strict| (strict + 1).max(ENOUGH - 1));
+        let more = needed.saturating_sub(primary.node.replicas().len());
         if more == 0 && missing.is_empty() {
             return;
         }
@@ -168,13 +172,14 @@ impl Report<'_> {
             self.paragraph(&format!(
                 "Attach {}. Put the address of each in place of HOST and PORT. A server loses its own data when it \
                  becomes a replica:",
-                count(more, if more == ENOUGH - 1 { "replica" } else { "more replica" })
+                count(more, if more == needed { "replica" } else { "more replica" })
             ));
             let client = self.client("HOST", "PORT");
             let password = self.has_password().then_some(Setting::ReplicationPassword);
             let tls = self.args.cacert.as_ref().map(|_| Setting::ReplicationTls);
             let settings = [password, tls, Some(Setting::Persistence), Some(Setting::WriteGuard)];
-            settings.into_iter().flatten().for_each(|setting| self.set(&client, setting));
+            let strict = [Setting::MaxLag, Setting::Backlog].into_iter().filter(|_| fleet.strict > 0);
+            settings.into_iter().flatten().chain(strict).for_each(|setting| self.set(&client, setting));
             let Place { host, port } = &primary.node.place;
             self.command(&format!("{client} replicaof {} {port}", shell_word(host)));
             self.command(&format!("{client} config rewrite"));
@@ -192,6 +197,11 @@ impl Report<'_> {
                 Setting::WriteGuard,
                 " With min-replicas-to-write a primary that has no replica refuses writes, which a failover would lose.",
             ),
+            (Setting::MaxLag, " A strict failover waits for min-replicas-max-lag."),
+            (
+                Setting::Backlog,
+                " With repl-backlog-ttl 0 a primary without replicas keeps its replication id.",
+            ),
         ] {
             text.extend(missing.iter().any(|lack| lack.settings.contains(&setting)).then_some(why));
         }
@@ -202,6 +212,17 @@ impl Report<'_> {
             if lack.has_file {
                 self.command(&format!("{client} config rewrite"));
             }
+        }
+    }
+
+    fn strict(&mut self) {
+        let replicas = self.survey.fleet.strict;
+        if replicas > 0 {
+            self.paragraph(&format!(
+                "For strict mode, every data node must start parked from now on: add '--replicaof 127.0.0.1 1' to the \
+                 end of its command line. It needs no restart now. Only writes that 'WAIT {replicas}' confirms are \
+                 protected: see docs/strict.md."
+            ));
         }
     }
 
@@ -225,9 +246,11 @@ impl Report<'_> {
                 return self
                     .command(&format!("printf %s \"$REDISCLI_AUTH\" | {client} -x config set masterauth"));
             }
-            Setting::ReplicationTls => "tls-replication yes",
-            Setting::Persistence => "appendonly yes",
-            Setting::WriteGuard => "min-replicas-to-write 1",
+            Setting::ReplicationTls => "tls-replication yes".to_owned(),
+            Setting::Persistence => "appendonly yes".to_owned(),
+            Setting::WriteGuard => format!("min-replicas-to-write {}", self.survey.fleet.strict.max(1)),
+            Setting::MaxLag => format!("min-replicas-max-lag {MAX_LAG}"),
+            Setting::Backlog => "repl-backlog-ttl 0".to_owned(),
         };
         self.command(&format!("{client} config set {words}"));
     }

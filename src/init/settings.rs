@@ -3,6 +3,9 @@
 use super::connect::{Connector, Node, Place};
 use super::primary::Primary;
 
+/// `min-replicas-max-lag` in strict mode, in seconds. A failover waits this long, and 2.5 seconds more.
+pub(super) const MAX_LAG: u32 = 2;
+
 /// A setting that a data node should have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Setting {
@@ -14,6 +17,10 @@ pub(super) enum Setting {
     Persistence,
     /// `min-replicas-to-write`.
     WriteGuard,
+    /// `min-replicas-max-lag`, for strict mode.
+    MaxLag,
+    /// `repl-backlog-ttl`, for strict mode.
+    Backlog,
 }
 
 /// What one data node lacks.
@@ -27,7 +34,7 @@ pub(super) struct Lack {
 pub(super) type Missing = Vec<Lack>;
 
 /// Adds a note for each node that can't be checked, or that has a problem that no command solves.
-pub(super) async fn check(primary: &mut Primary, connector: &Connector) -> Missing {
+pub(super) async fn check(primary: &mut Primary, strict: u32, connector: &Connector) -> Missing {
     let mut missing = Vec::new();
     for node in std::iter::once(&mut primary.node).chain(&mut primary.replicas) {
         let place = node.place.clone();
@@ -40,7 +47,7 @@ pub(super) async fn check(primary: &mut Primary, connector: &Connector) -> Missi
         if node.info("slave_priority") == "0" {
             primary.notes.push(format!("{place} has replica-priority 0, so it is never promoted."));
         }
-        match lacks(node, connector).await {
+        match lacks(node, strict, connector).await {
             Some(settings) if settings.is_empty() => {}
             Some(settings) => missing.push(Lack { place, settings, has_file }),
             None => {
@@ -53,14 +60,16 @@ pub(super) async fn check(primary: &mut Primary, connector: &Connector) -> Missi
     missing
 }
 
-async fn lacks(node: &mut Node, connector: &Connector) -> Option<Vec<Setting>> {
+async fn lacks(node: &mut Node, strict: u32, connector: &Connector) -> Option<Vec<Setting>> {
     let has_password = !node.client.passwords.is_empty();
     // The old names work with all versions.
     let checks = [
         (Setting::ReplicationPassword, has_password && get(node, "masterauth").await?.is_empty()),
         (Setting::ReplicationTls, connector.uses_tls() && get(node, "tls-replication").await? != "yes"),
         (Setting::Persistence, get(node, "appendonly").await? == "no" && get(node, "save").await?.is_empty()),
-        (Setting::WriteGuard, get(node, "min-slaves-to-write").await? == "0"),
+        (Setting::WriteGuard, number(node, "min-slaves-to-write").await? < strict.max(1)),
+        (Setting::MaxLag, strict > 0 && !(1..=MAX_LAG).contains(&number(node, "min-slaves-max-lag").await?)),
+        (Setting::Backlog, strict > 0 && get(node, "repl-backlog-ttl").await? != "0"),
     ];
     Some(checks.into_iter().filter_map(|(setting, is_missing)| is_missing.then_some(setting)).collect())
 }
@@ -68,4 +77,8 @@ async fn lacks(node: &mut Node, connector: &Connector) -> Option<Vec<Setting>> {
 async fn get(node: &mut Node, name: &str) -> Option<String> {
     let reply = node.client.ask(&["CONFIG", "GET", name]).await.ok()?;
     reply.elements()?.get(1)?.text().map(str::to_owned)
+}
+
+async fn number(node: &mut Node, name: &str) -> Option<u32> {
+    get(node, name).await?.parse().ok()
 }

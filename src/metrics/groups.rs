@@ -23,6 +23,7 @@ struct Families {
     config_epoch: GaugeVec,
     last_ok: GaugeVec,
     paused: GaugeVec,
+    protected: GaugeVec,
 }
 
 pub(super) fn register(registry: &Registry, snapshot: &Snapshot, all_names: bool) -> Result<(), Error> {
@@ -125,6 +126,11 @@ impl Families {
                 "1 while automatic failovers of the group are paused, otherwise 0.",
                 GROUP,
             )?,
+            protected: family(
+                "vedette_group_strict_protected",
+                "1 while strict mode protects the group. 0 if it doesn't, or if that is unknown.",
+                GROUP,
+            )?,
             config_epoch: family(
                 "redis_sentinel_master_config_epoch",
                 "Epoch of the group's configuration. It increases with each failover.",
@@ -158,6 +164,9 @@ impl Families {
         }
         self.down_after.with_label_values(labels).set(group.down_after_ms as f64 / 1000.0);
         self.paused.with_label_values(labels).set(f64::from(u8::from(group.paused_for_ms.is_some())));
+        if group.strict > 0 {
+            self.protected.with_label_values(labels).set(f64::from(u8::from(group.is_protected)));
+        }
         self.config_epoch.with_label_values(labels).set(group.config_epoch as f64);
         self.last_ok.with_label_values(labels).set(group.primary.last_ok_reply_ms as f64 / 1000.0);
     }

@@ -44,6 +44,8 @@ fn group() -> GroupView {
         failover_timeout_ms: 180_000,
         parallel_syncs: 3,
         paused_for_ms: None,
+        strict: 0,
+        is_protected: false,
         replicas: vec![instance("a", "slave"), instance("b", "s_down,slave,disconnected")],
         sentinels: vec![instance("x", "sentinel"), instance("y", "s_down,sentinel")],
     }

@@ -307,6 +307,7 @@ mod tests {
             without_primary_us: None,
             took_us: None,
             behind: None,
+            promises_void: false,
             discarded: None,
             daemons: Vec::new(),
             nodes: Vec::new(),

@@ -211,6 +211,15 @@ pub(crate) fn fields(info: &[u8]) -> impl Iterator<Item = (&str, &str)> {
     })
 }
 
+/// The hosts of the replicas that are online and announce no port, such as `redis-cli --replica`.
+pub(crate) fn portless_replicas(info: &[u8]) -> impl Iterator<Item = &str> {
+    let lines =
+        fields(info).filter(|(key, value)| key.starts_with("slave") && value.contains(",state=online"));
+    lines
+        .filter_map(|(_, value)| Some(value.strip_prefix("ip=")?.split_once(",port=0,")?.0))
+        .take(MAX_REPLICAS)
+}
+
 fn version(text: &str) -> Option<(u32, u32)> {
     let mut numbers = text.split('.').map_while(|number| number.parse().ok());
     Some((numbers.next()?, numbers.next()?))

@@ -11,6 +11,9 @@ use super::rescue::Discarded;
 #[cfg(feature = "daemon")]
 pub(crate) const CHECK: &str = "history";
 
+/// What is said about a failover with the event `+strict-void`.
+pub(crate) const PROMISES_VOID: &str = "The promises of strict mode were void: confirmed writes may be lost.";
+
 /// The finding for a history that may lack failovers. `problem` is the reason, without a full stop.
 #[cfg(feature = "daemon")]
 pub(crate) fn finding(group: &str, problem: &str) -> Finding {
@@ -70,6 +73,10 @@ pub struct FailoverRecord {
     pub took_us: Option<u64>,
     /// Bytes of the replication stream that the chosen replica lacked, by the last reports.
     pub behind: Option<u64>,
+    /// Whether the promises of strict mode were void for it: after ACCEPT-LOSS, or because too many nodes had restarted.
+    /// Only the daemon that led knows it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub promises_void: bool,
     /// What the old primary had beyond the new one. Only a daemon that made it a replica knows that. Absent if it had
     /// nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -125,6 +132,7 @@ impl FailoverRecord {
         let own = self.steps.iter().filter(|step| step.phase <= StepName::Agree).map(before_claim);
         Self {
             reason: leased.reason,
+            promises_void: self.promises_void || leased.promises_void,
             leader: leased.leader.clone(),
             took_us: leased.took_us.map(|took| took.saturating_add(claimed_us)).max(self.took_us),
             steps: own.chain(leased.steps.iter().map(after_claim)).collect(),
@@ -135,6 +143,11 @@ impl FailoverRecord {
     /// What happened, in a line.
     #[must_use]
     pub fn summary(&self) -> String {
+        let outcome = self.outcome();
+        if self.promises_void { format!("{outcome} {PROMISES_VOID}") } else { outcome }
+    }
+
+    fn outcome(&self) -> String {
         let Self { group, from, .. } = self;
         let to = self.to.as_deref().unwrap_or("another node");
         let time = self.without_primary_us.map_or_else(|| "an unknown time".to_owned(), millis);

@@ -67,6 +67,12 @@ pub struct GroupView {
     pub parallel_syncs: u32,
     /// Milliseconds until the pause of automatic failovers ends; absent if the group isn't paused.
     pub paused_for_ms: Option<u64>,
+    /// The number of strict mode: the one in force, or else the setting. 0 in the default mode.
+    pub strict: u32,
+    /// Whether strict mode is known to protect the group. It needs the group's explanation, so only a scrape of the
+    /// metrics sets it.
+    #[serde(skip)]
+    pub is_protected: bool,
     /// Replicas, in the order of SENTINEL REPLICAS.
     pub replicas: Vec<InstanceView>,
     /// The other daemons, in the order of SENTINEL SENTINELS.

@@ -135,6 +135,15 @@ tests:
       - {eval_time: 2m, expr: *firing, exp_samples: [{labels: '{alertname="VedettePaused"}', value: 1}]}
       - {eval_time: 6m, expr: *firing, exp_samples: []}
 
+  - interval: 1m
+    input_series:
+      - {series: 'vedette_group_strict_protected{master_name="m",instance="1"}', values: '0x7 1x4'}
+      - {series: 'vedette_group_strict_protected{master_name="m",instance="2"}', values: '1x12'}
+    promql_expr_test:
+      - {eval_time: 4m, expr: *firing, exp_samples: []}
+      - {eval_time: 6m, expr: *firing, exp_samples: [{labels: '{alertname="VedetteNotProtected"}', value: 1}]}
+      - {eval_time: 9m, expr: *firing, exp_samples: []}
+
   # The daemon restarts after 20 hours, and has no report until the next backup after 30 hours. The group "gone" is
   # removed.
   - interval: 30m

@@ -37,8 +37,9 @@ fn quoted(text: &str) -> impl Iterator<Item = &str> {
 fn engine() -> Engine {
     let name = GroupName::from("mymaster");
     let primary = HostPort { host: "127.0.0.1".to_owned(), port: 6379 };
+    let node = Node { strict: [(name.clone(), 1)].into(), ..Node::default() };
     let settings = Settings { groups: vec![GroupSettings::new(name, primary, 2)], ..Settings::default() };
-    Engine::new(settings, Node::default(), 7, Level::Notice, Time::ZERO)
+    Engine::new(settings, node, 7, Level::Notice, Time::ZERO)
 }
 
 /// The metrics of a daemon with one group, without the suffixes of histograms.

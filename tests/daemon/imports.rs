@@ -36,7 +36,8 @@ const ENGINE: &[&[&str]] = &[
     &["monitor"],
     &["scripts", "snapshot", "manual"],
     &["coordination"],
-    &["votes", "leases", "commands", "connections", "explain"],
+    &["explain"],
+    &["votes", "leases", "commands", "connections"],
     &["mod"],
     &["fuzz"],
 ];

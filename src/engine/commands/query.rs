@@ -4,6 +4,7 @@ use super::outcome::Outcome;
 use super::words::Words;
 use super::{outcome, rows};
 use crate::engine::coordination::Coordination;
+use crate::engine::explain::explain;
 use crate::engine::monitor::opinions::{self, Question};
 use crate::engine::state::State;
 use crate::engine::state::instance::Instance;
@@ -11,6 +12,7 @@ use crate::engine::state::reply_cache::CachedReply;
 use crate::protocol::hello::CHANNEL;
 use crate::protocol::resp::Reply;
 use crate::types::action::Actions;
+use crate::types::explanation::Explanation;
 use crate::types::ids::ClientId;
 use crate::types::time::Time;
 
@@ -57,14 +59,26 @@ pub(crate) fn address_of(state: &mut State, words: &Words<'_>) -> Reply {
     reply
 }
 
+/// For a strict group the reply also says whether it is protected. It is an error if a failover would be refused.
 pub(crate) fn check_quorum(
-    state: &State,
+    state: &mut State,
     coordination: &dyn Coordination,
     words: &Words<'_>,
     now: Time,
 ) -> Reply {
-    outcome::named(state, words, 2)
-        .map_or(Reply::NO_SUCH_GROUP, |group| coordination.check_quorum(group, now))
+    let Some(group) = outcome::named(state, words, 2) else { return Reply::NO_SUCH_GROUP };
+    let reply = coordination.check_quorum(group, now);
+    let strict = group.is_strict_or_wanted().then(|| group.name.as_str().to_owned());
+    let explanation = explain(state, coordination, strict.as_slice(), now).pop();
+    let Some(Explanation { facts, protection: Some(protection), .. }) = explanation else { return reply };
+    let daemons = reply.text().unwrap_or_default();
+    let line = |text: String| text.replace(char::is_control, " ");
+    let text = line(format!("{daemons}. Strict mode: {}", protection.text));
+    match (&reply, facts.strict_refusal()) {
+        (Reply::Error(_), _) => Reply::error(text),
+        (_, Some(refusal)) => Reply::error(line(format!("NOQUORUM {refusal}"))),
+        (_, None) => Reply::Simple(text.into()),
+    }
 }
 
 /// Negative epochs are refused. Read as an unsigned number, such an epoch would be so high that no further

@@ -15,7 +15,8 @@ use crate::types::action::Actions;
 use crate::types::ids::{GroupId, GroupName, PodUid};
 use crate::types::objects::{Kind, Pod, Service};
 use crate::types::settings::{
-    DEFAULT_DOWN_AFTER, DEFAULT_FAILOVER_TIMEOUT, DEFAULT_PARALLEL_SYNCS, Fleet, GroupSettings, HostPort, MAX_STRICT, parse_strict,
+    DEFAULT_DOWN_AFTER, DEFAULT_FAILOVER_TIMEOUT, DEFAULT_PARALLEL_SYNCS, Fleet, GroupSettings, HostPort,
+    MAX_STRICT, parse_strict,
 };
 use crate::types::time::Time;
 
@@ -295,7 +296,8 @@ fn take_strict(options: &mut Options, service: &Service, problems: &mut Problems
         options.strict = replicas;
         problems.resolved(&service.name, &key);
     } else {
-        let problem = format!("is not a whole number from 0 to {MAX_STRICT}; the value stays {}", options.strict);
+        let problem =
+            format!("is not a whole number from 0 to {MAX_STRICT}; the value stays {}", options.strict);
         problems.log(&service.name, &key, about(service, &key, text, &problem), out);
     }
 }

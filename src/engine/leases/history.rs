@@ -65,6 +65,7 @@ fn record(lease: &GroupLease, past: &Past) -> Option<FailoverRecord> {
         without_primary_us: None,
         took_us: past.times.get("closed").map(|ms| ms.saturating_mul(1000)),
         behind: None,
+        promises_void: false,
         discarded: None,
         daemons: Vec::new(),
         nodes: Vec::new(),

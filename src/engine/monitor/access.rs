@@ -48,7 +48,10 @@ pub(crate) fn is_refusal(text: &str, tag: &Tag) -> bool {
     let no_right = text.starts_with("NOPERM")
         && !text.contains("setname")
         && !tag.is_change()
-        && !matches!(tag, Tag::Role(_) | Tag::Round(..) | Tag::Coordination(_, Request::Switchover { .. }));
+        && !matches!(
+            tag,
+            Tag::Role(_) | Tag::Rules(_) | Tag::Round(..) | Tag::Coordination(_, Request::Switchover { .. })
+        );
     no_right || is_wrong_password(text)
 }
 

@@ -22,6 +22,7 @@ pub(crate) mod role;
 pub(crate) mod rounds;
 pub(crate) mod strict;
 pub(crate) mod wishes;
+pub(crate) mod write_rules;
 
 use std::time::Duration;
 
@@ -259,6 +260,7 @@ fn send_periodic(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>) {
     {
         requests::ask_role(group, which, cx);
     }
+    write_rules::poll(group, which, cx);
     let Some(instance) = group.get(which).filter(|_| group.duties.publish_hellos) else { return };
     let turn = turn_after(instance.published_at, cx.shared.periods.publish_period());
     let at = match instance.hello_wanted_at {

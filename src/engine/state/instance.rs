@@ -13,7 +13,7 @@ use super::recent::Rise;
 use super::refusals::RefusedWrites;
 use super::replication::Replication;
 use super::signs::Sign;
-use super::strict::WriteRules;
+use super::strict::{RulesPoll, WriteRules};
 use crate::protocol::history::{History, ReplId};
 use crate::protocol::role::Role;
 use crate::types::explanation::WriteRefusal;
@@ -154,6 +154,7 @@ pub(crate) struct DataNode {
     pub(crate) refused_writes: Option<RefusedWrites>,
     /// Only known for strict groups.
     pub(crate) write_rules: Option<WriteRules>,
+    pub(crate) rules_poll: RulesPoll,
     /// It is loading its data.
     pub(crate) loading: bool,
     /// Since when it answers PING with LOADING.
@@ -211,6 +212,7 @@ impl DataNode {
             write_refusal: None,
             refused_writes: None,
             write_rules: None,
+            rules_poll: RulesPoll::default(),
             history: None,
             fork: None,
             replica_history: None,

@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::recent::Longest;
 use super::refusals::Change;
 use super::retry::Retry;
+use super::strict::RulesPart;
 use super::switchover::Ask;
 use crate::types::ids::{ConnId, GroupId};
 use crate::types::time::Time;
@@ -35,6 +36,8 @@ pub(crate) enum Tag {
     Info(Time),
     /// ROLE, sent at that time.
     Role(Time),
+    /// CONFIG GET, for a strict group.
+    Rules(RulesPart),
     /// PUBLISH of a hello for that group.
     Publish(GroupId),
     /// SENTINEL IS-MASTER-DOWN-BY-ADDR about that group's primary. The number is the group's `generation`.

@@ -55,7 +55,8 @@ pub(crate) fn add_group(state: &mut State, settings: GroupSettings, now: Time) -
     let fast_down_after = state.shared.node.fast_down_after.get(&settings.name).copied();
     let empty_replica_wait = state.shared.node.empty_replica_wait.get(&settings.name).copied();
     let majority_quorum = state.shared.node.majority_quorum.contains(&settings.name);
-    let strict = StrictChange::wanted(settings.strict_change, state.shared.node.strict_directive(&settings.name));
+    let strict =
+        StrictChange::wanted(settings.strict_change, state.shared.node.strict_directive(&settings.name));
     let mut group = Group {
         id,
         name: settings.name.clone(),

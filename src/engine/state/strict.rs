@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::addresses::Address;
+use crate::types::ids::ConnId;
 use crate::types::strict::{Record, Share};
 use crate::types::time::Time;
 
@@ -55,6 +56,24 @@ pub(crate) struct WriteRules {
     pub(crate) max_lag: u32,
     /// `repl-backlog-ttl`, in seconds.
     pub(crate) backlog_ttl: u64,
+}
+
+/// Which of the two requests for the [`WriteRules`] a reply answers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RulesPart {
+    Backlog,
+    Writes,
+}
+
+/// The last requests for a node's [`WriteRules`].
+#[derive(Clone, Debug, Default)]
+pub(crate) struct RulesPoll {
+    /// On which connection they were sent, and when.
+    pub(crate) asked: Option<(ConnId, Time)>,
+    /// From the first reply.
+    pub(crate) backlog_ttl: Option<u64>,
+    /// Why the replies gave no rules.
+    pub(crate) error: Option<String>,
 }
 
 /// Why a recorded node doesn't count in a failover.

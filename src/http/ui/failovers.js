@@ -18,6 +18,8 @@ export function list(main) {
   return watch(draw);
 }
 
+const VOID = "The promises of strict mode were void: confirmed writes may be lost.";
+
 const plain = (tone, title, detail) => ({ tone, title: [title], detail: [detail] });
 
 function summary(record) {
@@ -56,6 +58,7 @@ const amount = (discarded) => (discarded.bytes === null ? "an unknown amount" : 
 function asText(record) {
   const head = `${record.group}, ${clock(record.started_at)}: ${record.from} -> ${record.to || "no replica"}\n`
     + `${(record.result || "still runs").replaceAll("_", " ")}${record.without_primary_us === null ? "" : `, ${millis(record.without_primary_us)} without a primary`}\n`
+    + (record.promises_void ? `${VOID}\n` : "")
     + (record.discarded ? `${record.from} discarded ${amount(record.discarded)} of writes\n` : "")
     + (record.discarded?.snapshot ? `its snapshot: ${record.discarded.snapshot}\n` : "")
     + `${record.requested?.by ? `by ${record.requested.by}` : record.reason.replace("_", " ")}${record.requested?.why ? `: ${record.requested.why}` : ""}\n`
@@ -78,6 +81,7 @@ export function one(main, name, epoch) {
     } }, "Copy as text");
     const facts = [["Old and new primary", `${record.from} → ${record.to || "none"}`], [record.reason === "unknown" ? "Announced by" : "Led by", record.leader || "unknown"],
       ...(record.leader && record.leader !== "this daemon" ? [["Full record", `on the page of ${record.leader}, or by ‘vedette history’`]] : []),
+      ...(record.promises_void ? [["Strict mode", VOID]] : []),
       ...(record.discarded ? [["Writes that the old primary discarded", amount(record.discarded)]] : []),
       ...(record.discarded?.snapshot ? [["Its snapshot, for ‘vedette restore’", record.discarded.snapshot]] : []),
       ...(record.requested ? [["Requested by", [record.requested.by || "unknown", record.requested.why].filter(Boolean).join(": ")]] : [])];

@@ -14,7 +14,7 @@ export const REASONS = { primary_down: "primary down", requested: "switchover", 
 export function result(record) {
   if (!record.result) return "runs";
   if (record.result !== "switched") return record.result.replaceAll("_", " ");
-  return REASONS[record.reason] + (record.requested?.by ? ` by ${record.requested.by}` : "");
+  return REASONS[record.reason] + (record.requested?.by ? ` by ${record.requested.by}` : "") + (record.promises_void ? ", promises void" : "");
 }
 
 /** A table of failovers. */
@@ -39,11 +39,13 @@ function why(group, replica, index, fit) {
     priority: `lower priority number (${replica.priority})`, offset: `same priority (${replica.priority}), and more data`,
     run_id: `same priority (${replica.priority}) and data`,
   };
-  return [index < fit - 1 && reasons[replica.preferred], behind].filter(Boolean).join("; ");
+  return [group.strict?.parked.includes(replica.node.address) && "parked", index < fit - 1 && reasons[replica.preferred], behind].filter(Boolean).join("; ");
 }
 
 function whyNot(group, replica) {
   const obstacle = replica.obstacle;
+  const uncounted = !replica.node.down && group.strict?.uncounted.find((one) => one.node === replica.node.address);
+  if (uncounted) return `it ${uncounted.why}`;
   switch (obstacle.reason) {
     case "down": return obstacle.since === null ? "it is down" : `it has been down for ${span(Date.now() - wall(obstacle.since))}`;
     case "priority_zero": return "replica-priority is 0: never promote it";
@@ -72,7 +74,8 @@ function order(group, lost) {
   const list = fit.map((replica, index) => h("li", {}, h("p", {}, h("b", {}, replica.node.address), runs && group.activity.replica === replica.node.address && h("span", { class: "chosen" }, " chosen")),
     h("p", { class: "muted small" }, why(group, replica, index, fit.length))));
   return [heading(runs || down ? "Order of promotion" : "Who would be promoted", !runs && !down && "if the primary failed now"),
-    fit.length ? h("ol", { class: "list" }, list) : h("p", { class: "muted" }, "No replica can be promoted."), !runs && !down && lost];
+    group.strict?.refusal ? h("p", { class: "muted" }, "No replica is promoted until more data nodes count.")
+      : fit.length ? h("ol", { class: "list" }, list) : h("p", { class: "muted" }, "No replica can be promoted."), !runs && !down && lost];
 }
 
 /** The daemons and replicas that report the primary as down. */
@@ -111,6 +114,15 @@ function whatIf(name) {
 const forgetButton = (group, finding) =>
   finding.check === "stale-daemons" && h("button", { class: "button", type: "button", onclick: () => forget(group) }, "Forget it here …");
 
+/** Whether strict mode protects the group. Doctor lists all reasons, with their remedies. */
+function strict({ protection, strict: facts }) {
+  if (!protection) return [];
+  const kind = { protected: "ok", not_protected: "at_risk" }[protection.state] || "unknown";
+  const details = [facts.refusal, facts.parked.length > 0 && `Parked: ${facts.parked.join(", ")}`].filter(Boolean);
+  return [heading("Strict mode"), h("ul", { class: "findings strict" }, h("li", {}, mark(kind, ""), h("div", {},
+    h("p", {}, protection.text[0].toUpperCase() + protection.text.slice(1)), details.map((detail) => h("p", { class: "muted small" }, detail)))))];
+}
+
 /** The newest snapshot, and the command that restores it. Doctor lists what is wrong with it. */
 function backup({ text, snapshot, failures, restore_command: command }) {
   const verdict = snapshot?.verified?.result;
@@ -147,7 +159,7 @@ export default function (main, name) {
     const waits = group.paused && group.activity.state === "watching";
     chart.replaceChildren(...(running && !refused && !waits ? [heading(running.epoch ? `Failover ${running.epoch}` : "Failover", running.leader ? `running, led by ${running.leader}` : "running"), phases(running)] : []));
     const past = records.filter((record) => record.result).slice(0, 10);
-    left.replaceChildren(heading("Topology"), topology(group),
+    left.replaceChildren(heading("Topology"), topology(group), ...strict(group),
       ...(refused && group.replicas.length && group.replicas.every((replica) => replica.obstacle) ? [heading("Why no replica may be promoted"), obstacles(group)] : []),
       ...(past.length ? [heading("Failovers", "as this daemon saw them"), failoverTable(past)] : []), ...backup(group.backup));
     lost.offer(group);

@@ -10,6 +10,8 @@ use super::replication::missing_member;
 use super::text::Text;
 use super::verdict::Severity;
 
+const TOO_FEW_COUNT: &str = "too few data nodes count for strict mode";
+
 /// How urgent an answer is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
@@ -66,7 +68,8 @@ pub(super) fn writes(facts: &Facts) -> Answer {
             return unknown(&format!("{at} doesn't reply to this daemon, but {}", facts.others_view()));
         }
         Some(Outage::Isolated) => return unknown("this daemon reaches no data node and no other daemon"),
-        Some(Outage::NoQuorum | Outage::NoReplica | Outage::Paused | Outage::Overdue) | None => {}
+        Some(Outage::NoQuorum | Outage::NoReplica | Outage::Strict | Outage::Paused | Outage::Overdue)
+        | None => {}
     }
     let mut own = own_view(facts);
     // The others may have chosen another primary.
@@ -85,7 +88,7 @@ fn own_view(facts: &Facts) -> Answer {
         .primary
         .server
         .good_replicas
-        .filter(|good| *good < facts.replicas.len() && !facts.is_settling());
+        .filter(|good| *good < facts.replicas.len() && !facts.is_settling() && !facts.writes_with(*good));
     if let (Writes::Yes { .. }, Some(good)) = (&facts.writes, good) {
         let why = format!("unless min-replicas-to-write is above {good}, the number of replicas in sync");
         let title = Text::new(format!("Probably, to {at}"));
@@ -129,12 +132,11 @@ fn own_view(facts: &Facts) -> Answer {
             Text::new(format!("{at} has not replied since this daemon started.")),
             Text::new(format!("no: {at} doesn't reply")),
         ),
-        Writes::NotPrimary => answer(
-            Tone::Failure,
-            Text::new("No"),
-            Text::new(format!("{at} reports that it is a replica.")),
-            Text::new(format!("no: {at} reports that it is a replica")),
-        ),
+        Writes::NotPrimary => {
+            let state = if facts.is_parked(at) { "is parked" } else { "reports that it is a replica" };
+            let (detail, line) = (format!("{at} {state}."), format!("no: {at} {state}"));
+            answer(Tone::Failure, Text::new("No"), Text::new(detail), Text::new(line))
+        }
         Writes::Loading { since } => answer(
             Tone::Failure,
             since.map_or_else(|| Text::new("No"), |since| Text::new("No, for ").since(since)),
@@ -187,6 +189,9 @@ pub(super) fn activity(facts: &Facts) -> Answer {
                 Text::new(format!("{why}.")),
                 line,
             );
+        }
+        Some(Outage::Strict) => {
+            return waiting(TOO_FEW_COUNT, facts.strict_refusal().unwrap_or_default().to_owned());
         }
         Some(Outage::NoReplica) if facts.all_fit_refuse() => {
             return waiting("the replicas refuse SLAVEOF", "It keeps trying.".to_owned());
@@ -325,6 +330,8 @@ fn watching(facts: &Facts) -> Answer {
     }
     let why = if fit == 0 {
         "no replica is fit"
+    } else if facts.strict_refusal().is_some() {
+        TOO_FEW_COUNT
     } else if facts.all_fit_refuse() {
         "the replicas refuse SLAVEOF"
     } else if up < facts.votes_needed() {
@@ -347,7 +354,7 @@ fn watching(facts: &Facts) -> Answer {
 /// What follows from a finding that prevents this daemon's failovers.
 fn failure(facts: &Facts) -> &'static str {
     let is_possible = facts.needs_another_leader() && facts.fit().next().is_some() && !facts.all_fit_refuse();
-    if is_possible && facts.paused.is_none() {
+    if is_possible && facts.paused.is_none() && facts.strict_refusal().is_none() {
         "this daemon can't lead a failover"
     } else {
         "a failover would fail"
@@ -369,8 +376,13 @@ pub(super) fn advice(facts: &Facts, remedies: &[Remedy], findings: &[Finding]) -
         );
     }
     if let Some(fatal) = findings.iter().find(|finding| finding.severity == Severity::Fails) {
-        let effect =
-            if fatal.is_disagreement() { "clients may write to different nodes" } else { failure(facts) };
+        let effect = if fatal.is_disagreement() {
+            "clients may write to different nodes"
+        } else if fatal.is_about_promises() {
+            fatal.why.trim_end_matches('.')
+        } else {
+            failure(facts)
+        };
         return answer(
             Tone::Warning,
             Text::new(fatal.short.clone()),

@@ -109,7 +109,10 @@ impl Facts {
         }
         let changes = nodes.iter().map(|node| self.cli(&node.address, words));
         let with_file = nodes.iter().filter(|node| node.server.config_file.as_deref() != Some(""));
-        let saves = with_file.map(|node| self.cli(&node.address, &["config", "rewrite"]));
+        // CONFIG REWRITE would save the node's role, and the node would no longer start parked.
+        let saves = with_file
+            .filter(|_| self.strict.is_none())
+            .map(|node| self.cli(&node.address, &["config", "rewrite"]));
         chain(self.node_login().into_iter().chain(changes).chain(saves))
     }
 
@@ -120,6 +123,9 @@ impl Facts {
             _ => "each data node",
         };
         let text = match &self.access.kubernetes {
+            None if self.strict.is_some() => {
+                format!("Set {name} to {value} on {place}, and write it into the configuration file by hand:")
+            }
             None => format!("Set {name} to {value} on {place}:"),
             Some(_) if self.primary.server.is_of_operator() => {
                 format!("Set '{name}: {value}' in spec.config of the RedisGroup.")

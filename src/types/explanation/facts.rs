@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::access::Access;
 use super::refusal::Refusal;
+use super::strict_facts::StrictFacts;
 use super::text::Moment;
 pub(super) use super::writes::{WriteRefusal, Writes};
 
@@ -75,6 +76,9 @@ pub struct Facts {
     /// The pause of automatic failovers. Absent if there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub paused: Option<crate::types::maintenance::Paused>,
+    /// Strict mode. Absent unless it is in force, or this daemon has the setting.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub strict: Option<StrictFacts>,
 }
 
 /// Who requested a switchover, and why. The caller supplies both; they are not verified.
@@ -448,6 +452,7 @@ impl Facts {
         let voters = self.voters().filter(|daemon| daemon.other_primary.is_none());
         self.problems.is_empty()
             && self.paused.is_none()
+            && self.strict_refusal().is_none()
             && voters.count() >= self.votes_needed()
             && self.fit().next().is_some()
             && !self.all_fit_refuse()

@@ -42,6 +42,13 @@ pub struct Finding {
 impl Finding {
     /// The check that compares the primaries that the daemons report.
     pub const AGREEMENT: &str = "agreement";
+    /// The check that finds too few nodes for a strict failover.
+    pub(super) const STRICT_FAILOVER: &str = "strict-failover";
+
+    /// Whether it is about the promises of strict mode, and a failover would work all the same.
+    pub(crate) fn is_about_promises(&self) -> bool {
+        self.check.starts_with("strict-") && self.check != Self::STRICT_FAILOVER
+    }
 
     /// Whether daemons report different primaries.
     #[must_use]
@@ -90,21 +97,26 @@ const CHECKS: &[(&str, Check)] = &[
     ("cut-off-primary", servers::cut_off_primary),
 ];
 
-/// Runs all checks.
-pub(super) fn check(facts: &Facts) -> Checkup {
-    let mut checkup = Checkup::default();
-    for (name, check) in CHECKS {
-        match check(facts) {
-            Verdict::Passed => checkup.passed += 1,
-            Verdict::NotChecked => checkup.not_checked += 1,
+impl Checkup {
+    /// Adds the result of the check `name`.
+    pub(super) fn add(&mut self, facts: &Facts, name: &str, verdict: Verdict) {
+        match verdict {
+            Verdict::Passed => self.passed += 1,
+            Verdict::NotChecked => self.not_checked += 1,
             Verdict::Found(severity, Found { title, why, remedy, command, short }) => {
-                let (group, check) = (facts.group.clone(), (*name).to_owned());
-                let title = title.to_owned();
-                checkup.findings.push(Finding { group, check, severity, title, why, remedy, command, short });
+                let (group, check, title) = (facts.group.clone(), name.to_owned(), title.to_owned());
+                self.findings.push(Finding { group, check, severity, title, why, remedy, command, short });
             }
         }
     }
-    checkup.findings.sort_by_key(|finding| finding.severity);
+}
+
+/// Runs the checks that every group gets.
+pub(super) fn check(facts: &Facts) -> Checkup {
+    let mut checkup = Checkup::default();
+    for (name, check) in CHECKS {
+        checkup.add(facts, name, check(facts));
+    }
     checkup
 }
 
@@ -144,6 +156,9 @@ fn replicas(facts: &Facts) -> Verdict {
 #[must_use]
 pub fn why_not(facts: &Facts, replica: &Replica) -> String {
     let at = &replica.node.address;
+    if let Some(why) = facts.why_uncounted(replica).filter(|_| !replica.node.down) {
+        return format!("{at} {why}.");
+    }
     match &replica.obstacle {
         None => format!("{at} can be promoted."),
         Some(Obstacle::Down { since: Some(since) }) => {

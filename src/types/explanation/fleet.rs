@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::answers::{Answer, Tone};
+use super::protection::Protection;
 use super::text::{Moment, Text, grouped};
 
 /// What a list shows of a group.
@@ -33,6 +34,9 @@ pub struct Row {
     /// Whether a failover would lose more than the writes of the last moment.
     #[serde(default)]
     pub loses_writes: bool,
+    /// Whether strict mode protects the group. Absent in the default mode.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub protection: Option<Protection>,
 }
 
 /// The state of a data node, as the list of groups shows it.
@@ -249,6 +253,7 @@ mod tests {
             note: Text::new(if status == Status::AtRisk { "No replica is fit" } else { "" }),
             action: None,
             loses_writes: false,
+            protection: None,
         }
     }
 

@@ -93,6 +93,10 @@ impl Facts {
         let remaining = remaining.filter(|daemon| !lost.takes_daemon(&daemon.address, &daemon.id)).count();
         let (known, needed, name) = (self.daemons.len(), self.votes_needed(), lost.name());
         let daemons = format!("{remaining} of {known} daemons remain, {needed} are needed.");
+        let counting = self
+            .strict
+            .as_ref()
+            .map(|strict| strict.counting.iter().filter(|at| !lost.takes_node(at)).count());
         let lost = format!("If {name} and the primary are lost");
         if remaining < needed {
             return Aftermath { promoted: None, text: format!("{lost}, nothing is promoted. {daemons}") };
@@ -100,6 +104,15 @@ impl Facts {
         let pause = self.paused.as_ref().map(|_| "Automatic failovers are paused");
         if let Some(problem) = self.problems.first().map(String::as_str).or(pause) {
             return Aftermath { promoted: None, text: format!("{lost}, nothing is promoted. {problem}.") };
+        }
+        if let Some(strict) = self.strict_in_force() {
+            let (count, needed) = (counting.unwrap_or(0), strict.needed());
+            if count < needed || strict.refusal.is_some() {
+                let text = format!(
+                    "{lost}, nothing is promoted. Strict mode needs {needed} data nodes, and {count} would count."
+                );
+                return Aftermath { promoted: None, text };
+            }
         }
         let Some(next) = next.filter(|_| !self.all_fit_refuse()) else {
             return Aftermath {

@@ -15,11 +15,14 @@ mod loss;
 mod numbers;
 mod outage;
 mod pause;
+mod protection;
 mod refusal;
 mod remedies;
 mod replication;
 mod server;
 mod servers;
+mod strict;
+mod strict_facts;
 mod text;
 mod verdict;
 mod writes;
@@ -40,8 +43,13 @@ pub use self::facts::{
 pub use self::findings::{Checkup, Finding, STALE_AFTER, why_not};
 pub use self::fleet::{Fleet, NodeMark, Row, Status};
 pub use self::loss::{Aftermath, Lost};
+pub use self::protection::Protection;
+#[cfg(feature = "daemon")]
+pub(crate) use self::protection::ProtectionState;
 pub(crate) use self::refusal::Refusal;
 pub use self::remedies::Remedy;
+pub use self::strict_facts::StrictFacts;
+pub(crate) use self::strict_facts::{NodeSettings, OtherSetting, UncountedNode};
 pub use self::text::{Moment, Part, Text, grouped, millis, short_span, size, span};
 pub use self::verdict::Severity;
 pub(crate) use self::writes::WriteRefusal;
@@ -71,6 +79,9 @@ pub struct Explanation {
     pub remedies: Vec<Remedy>,
     /// What was checked.
     pub checkup: Checkup,
+    /// Whether strict mode protects the group. Absent in the default mode.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub protection: Option<Protection>,
 }
 
 /// The explanation of a group, with what the daemon knows about its backups.
@@ -89,7 +100,9 @@ impl Explanation {
     #[must_use]
     pub fn new(facts: Facts) -> Self {
         let facts = pause::without_waiting(facts);
-        let checkup = findings::check(&facts);
+        let mut checkup = findings::check(&facts);
+        let protection = protection::check(&facts, &mut checkup);
+        checkup.findings.sort_by_key(|finding| finding.severity);
         let remedies = remedies::remedies(&facts);
         let doing = answers::activity(&facts);
         Self {
@@ -100,6 +113,7 @@ impl Explanation {
             doing,
             remedies,
             checkup,
+            protection,
             facts,
         }
     }
@@ -145,6 +159,7 @@ impl Explanation {
             note: self.note.clone(),
             action: Some(self.advice.title.clone()).filter(|_| self.advice.tone == Tone::Warning),
             loses_writes: facts.loss_by_failover().is_some(),
+            protection: self.protection.clone(),
         }
     }
 }

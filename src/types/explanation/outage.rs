@@ -23,6 +23,8 @@ pub(super) enum Outage {
     NoQuorum,
     /// No replica may be promoted, or all refuse.
     NoReplica,
+    /// Too few data nodes count for a strict failover.
+    Strict,
     /// Only the pause prevents the failover.
     Paused,
     /// Nothing is known to be wrong, but no failover has succeeded.
@@ -72,6 +74,8 @@ impl Facts {
         let is_needed = self.primary.down || is_silent;
         if is_needed && !is_chosen && (!self.has_quorum() || has_answers && !is_agreed && self.is_asking()) {
             Some(Outage::NoQuorum)
+        } else if self.strict_refusal().is_some() && (has_answers || is_agreed || !is_silent) && !is_chosen {
+            Some(Outage::Strict)
         } else if matches!(self.activity, Activity::NoReplica { .. })
             || (has_answers || is_agreed && is_forbidden) && lacks_replica && !is_chosen
         {

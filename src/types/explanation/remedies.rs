@@ -48,8 +48,9 @@ pub(super) fn remedies(facts: &Facts) -> Vec<Remedy> {
         return for_refused_writes(facts, cause);
     }
     let at = &facts.primary.address;
-    let forced =
-        || facts.fit().next().filter(|_| facts.api_problem().is_none()).map(|replica| force(facts, replica));
+    // In strict mode ACCEPT-LOSS needs the votes, too.
+    let can_force = facts.api_problem().is_none() && facts.strict_in_force().is_none();
+    let forced = || facts.fit().next().filter(|_| can_force).map(|replica| force(facts, replica));
     let mut found: Vec<Remedy> = match facts.outage() {
         None => return Vec::new(),
         Some(Outage::Login) => return vec![correct_login(facts)],
@@ -71,6 +72,7 @@ pub(super) fn remedies(facts: &Facts) -> Vec<Remedy> {
         }
         Some(Outage::NoQuorum) => [restore_quorum(facts)].into_iter().chain(forced()).collect(),
         Some(Outage::NoReplica) => for_unfit_replicas(facts),
+        Some(Outage::Strict) => return for_strict_refusal(facts),
         Some(Outage::Paused) => {
             let short = format!("Resume {}, unless the outage is planned", facts.group);
             let resume = Remedy::new(
@@ -118,6 +120,9 @@ fn for_refused_writes(facts: &Facts, cause: &WriteRefusal) -> Vec<Remedy> {
                 None => {
                     "Let the primary take writes without replicas. Set the value back when they have returned."
                 }
+                Some(_) if facts.primary.server.is_of_operator() && facts.strict.is_some() => {
+                    "Set spec.failover.strictReplicas and spec.failover.minReplicas of the RedisGroup to 0."
+                }
                 Some(_) if facts.primary.server.is_of_operator() => {
                     "Lower spec.failover.minReplicas of the RedisGroup."
                 }
@@ -125,7 +130,11 @@ fn for_refused_writes(facts: &Facts, cause: &WriteRefusal) -> Vec<Remedy> {
             };
             let allow = Remedy::new("Allow writes without replicas".to_owned(), because, text)
                 .by(facts.on_node(&facts.primary, &["config", "set", "min-replicas-to-write", "0"]))
-                .losing("New writes exist only once, and are lost with the primary");
+                .losing(if facts.strict.is_some() {
+                    "New writes exist only once, and strict mode no longer protects the group"
+                } else {
+                    "New writes exist only once, and are lost with the primary"
+                });
             vec![repair.by(facts.kubectl(&["get", "pods"])), allow]
         }
         WriteRefusal::Endpoint { pod, .. } => {
@@ -266,6 +275,11 @@ fn restart(facts: &Facts) -> Remedy {
         return Remedy::new(format!("See why {at} doesn't work"), because, text)
             .by(facts.describe_pod(primary));
     }
+    if facts.strict_in_force().is_some() && matches!(facts.writes, Writes::Down { .. }) {
+        let text =
+            format!("Repair the network to {at}. If it has ended, start it parked: --replicaof 127.0.0.1 1.");
+        return Remedy::new(format!("Bring {at} back"), because, text);
+    }
     if primary.replies_with_errors || !matches!(facts.writes, Writes::Down { .. }) {
         let text = format!(
             "{at} runs, but doesn't work as a primary. Its reply and its log say why; it may want another password."
@@ -332,4 +346,34 @@ fn accept_loss(facts: &Facts, replica: &Replica, how: &str) -> Remedy {
         ));
     }
     remedy(format!("Promote {at} {how}.")).by(switch_with_loss(facts, at))
+}
+
+/// What helps while a strict failover is refused. The remedy without a loss comes first.
+fn for_strict_refusal(facts: &Facts) -> Vec<Remedy> {
+    let because = facts.strict_refusal().unwrap_or_default();
+    let nodes = std::iter::once(&facts.primary).chain(facts.replicas.iter().map(|replica| &replica.node));
+    let down: Vec<&str> = nodes.filter(|node| node.down).map(|node| node.address.as_str()).collect();
+    let missing = if down.is_empty() { "the missing nodes".to_owned() } else { down.join(" or ") };
+    let text = format!(
+        "Repair the network to {missing}, or start it parked. A node that kept running counts at once. A restarted \
+         node doesn't count: the failover then waits until all nodes answer, and its promises are void."
+    );
+    let back =
+        Remedy::new(format!("Bring {missing} back"), because, text).by(facts.kubectl(&["get", "pods"]));
+    let back = Remedy { loss: "No confirmed write is lost if the node kept running".to_owned(), ..back };
+    let lossy = facts.replicas.iter().filter(|replica| {
+        !replica.node.down && replica.obstacle.as_ref().is_some_and(Obstacle::costs_only_writes)
+    });
+    let best = facts.fit().next().or_else(|| lossy.max_by_key(|replica| replica.node.offset));
+    let accept = best.map(|replica| {
+        let at = &replica.node.address;
+        let text = format!(
+            "Promote {at} with ACCEPT-LOSS. First make sure that the old primary is off. The new primary refuses \
+             writes while it has fewer replicas than min-replicas-to-write."
+        );
+        Remedy::new(format!("Promote {at}, and accept the loss"), because, text)
+            .by(switch_with_loss(facts, at))
+            .losing("May lose writes that WAIT confirmed")
+    });
+    [back].into_iter().chain(accept).collect()
 }

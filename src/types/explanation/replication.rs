@@ -44,6 +44,11 @@ pub(super) fn replication(facts: &Facts) -> Verdict {
     let at = &replica.node.address;
     let (state, remedy) = if replica.linked {
         ("is behind the primary", "Check the network between them, and the load of the replica.")
+    } else if facts.is_parked(at) {
+        (
+            "is parked",
+            "The daemons let it follow the primary within seconds. If they don't, their logs say why.",
+        )
     } else {
         (
             "has no link to the primary",

@@ -88,7 +88,8 @@ impl Facts {
             );
         }
         let command = self.change_nodes(&self.nodes_up(), &["acl", "setuser", user, &format!("+{right}")]);
-        ("Grant it on each data node. With an aclfile, also run ACL SAVE there:".to_owned(), command)
+        let save = if self.strict.is_some() { ", and write it into its configuration file" } else { "" };
+        (format!("Grant it on each data node{save}. With an aclfile, also run ACL SAVE there:"), command)
     }
 }
 
@@ -105,6 +106,10 @@ pub(super) fn persistence(facts: &Facts) -> Verdict {
 }
 
 pub(super) fn cut_off_primary(facts: &Facts) -> Verdict {
+    // Strict mode has its own check, with the right number.
+    if facts.strict.is_some() {
+        return Verdict::Passed;
+    }
     match facts.primary.server.guards_writes.filter(|_| !facts.writes.lacks_primary()) {
         None => Verdict::NotChecked,
         Some(true) => Verdict::Passed,

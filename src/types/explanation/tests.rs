@@ -19,7 +19,7 @@ fn replica(address: &str, behind: u64, obstacle: Option<Obstacle>) -> Replica {
 }
 
 /// Three daemons, a primary and two replicas, on three hosts.
-fn healthy() -> Facts {
+pub(super) fn healthy() -> Facts {
     let daemon = |host: u8| Daemon {
         address: format!("10.0.{host}.10:26379"),
         id: host.to_string(),
@@ -60,12 +60,13 @@ fn healthy() -> Facts {
         requested: None,
         missing_rights: Vec::new(),
         paused: None,
+        strict: None,
         refusals: Vec::new(),
         access: Access::default(),
     }
 }
 
-fn lines(explanation: &Explanation) -> [String; 3] {
+pub(super) fn lines(explanation: &Explanation) -> [String; 3] {
     let line = |answer: &Answer| answer.line.render(explanation.facts.now, &|at| at.to_string());
     [line(&explanation.can_write), line(&explanation.doing), line(&explanation.advice)]
 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 #[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Severity {
-    /// A failover would fail now.
+    /// A failover would fail now, or would break the promises of strict mode.
     Fails,
     /// A failover works, but something can be improved.
     Advice,

@@ -76,7 +76,7 @@ export default function (group, { own = "this page", nameOf = (address) => addre
     const [state, words] = replicaState(replica, group.activity);
     const linked = replica.linked && !down;
     wires.append(svg("path", { d: `M500 ${middle}H512V${at}H616`, class: linked ? "" : "faint" }));
-    label(linked ? (replica.behind === null ? "" : `${size(replica.behind)} behind`) : "link lost", 605, at - 6, true);
+    label(linked ? (replica.behind === null ? "" : `${size(replica.behind)} behind`) : group.strict?.parked.includes(replica.node.address) ? "parked" : "link lost", 605, at - 6, true);
     put(h("div", { class: `box replica ${state}` }, h("b", {}, nameOf(replica.node.address)), h("span", {}, words)), 616, y, 200, REPLICA);
   });
   const title = (text, x) => {

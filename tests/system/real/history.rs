@@ -33,6 +33,7 @@ fn record(epoch: u64, leader: &str, steps: &[StepName]) -> FailoverRecord {
         without_primary_us: Some(5),
         took_us: Some(9),
         behind: None,
+        promises_void: false,
         discarded: None,
         daemons: Vec::new(),
         nodes: Vec::new(),
