@@ -91,6 +91,7 @@ guides! {
     operator_published_pods: "docs/operator-published-pods.md",
     operator_requests: "docs/operator-requests.md",
     state: "docs/state.md",
+    strict: "docs/strict.md",
 }
 
 #[test]

@@ -32,6 +32,7 @@ mod scripts;
 mod security;
 mod settings;
 mod start;
+mod strict;
 mod switchover;
 mod valkey;
 mod versions;
