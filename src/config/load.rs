@@ -15,12 +15,14 @@ use super::refusal::{Cause, Refusal};
 use super::sentinel_lines::Queued;
 use super::system::System;
 use super::values::Values;
-use super::{Config, Identity, grammar, include, numbers, pause_line, sentinel_lines, set_line, strict_line, table};
+use super::{
+    Config, Identity, grammar, include, numbers, pause_line, sentinel_lines, set_line, strict_line, table,
+};
 use crate::files::text::decode;
 use crate::types::action::Level;
 use crate::types::maintenance::SavedPause;
-use crate::types::strict::Share;
 use crate::types::settings::{Settings, StrictChange};
+use crate::types::strict::Share;
 use crate::types::text::cut;
 
 /// The sources that the command line specifies.

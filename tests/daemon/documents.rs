@@ -163,7 +163,7 @@ fn is_directive(name: &str) -> bool {
 #[test]
 fn the_documented_directives_and_commands_are_those_that_exist() {
     let directives = documented("docs/configuration.md");
-    assert_eq!(directives.len(), 29, "{directives:?}");
+    assert_eq!(directives.len(), 30, "{directives:?}");
     assert!(directives.iter().all(|name| is_directive(name)), "{directives:?}");
     assert_eq!(documented("docs/commands.md"), commands());
 }

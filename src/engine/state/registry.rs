@@ -25,8 +25,8 @@ use crate::protocol::role::Role;
 use crate::types::action::{Actions, Level};
 use crate::types::ids::GroupId;
 use crate::types::maintenance::SavedPause;
-use crate::types::strict::Share;
 use crate::types::settings::{GroupSettings, HostPort, KnownSentinel, Node, Settings, StrictChange};
+use crate::types::strict::Share;
 use crate::types::time::Time;
 
 /// Adds a group with its known replicas and peers, from the configuration file or from SENTINEL MONITOR.

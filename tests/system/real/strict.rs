@@ -55,19 +55,26 @@ fn a_running_group_becomes_strict_keeps_its_writes_and_returns_to_the_default_mo
     let admin = open_admin_port(&mut group);
     let is_protected = |value: &str| {
         let metrics = request(&admin, "GET /metrics", "", "");
-        metrics.lines().any(|line| line.starts_with("vedette_group_strict_protected{") && line.ends_with(value))
+        metrics
+            .lines()
+            .any(|line| line.starts_with("vedette_group_strict_protected{") && line.ends_with(value))
     };
     let (status, text) = ask(&group.sentinels[0], &["set", NAME, "strict", "101"]);
     assert!(status != 0 && text.contains("'101'"), "{text}");
-    assert!(group.nodes.iter().all(|node| node.call(&["ACL", "LOG"]).items().is_empty()), "the default mode sends no CONFIG GET");
+    assert!(
+        group.nodes.iter().all(|node| node.call(&["ACL", "LOG"]).items().is_empty()),
+        "the default mode sends no CONFIG GET"
+    );
 
     set_strict(&group, "1");
     wait_for_output(&group.sentinels[0], "doctor", "acl setuser vedette '+config|get'");
     assert!(is_protected(" 0"));
     group.nodes[1].set("min-replicas-to-write", "0");
-    let grant = |node: &Node| assert_eq!(node.call(&["ACL", "SETUSER", "vedette", "+config|get"]).text(), "OK");
+    let grant =
+        |node: &Node| assert_eq!(node.call(&["ACL", "SETUSER", "vedette", "+config|get"]).text(), "OK");
     group.nodes.iter().for_each(grant);
-    let lacks = format!("not protected, because 127.0.0.1:{} has min-replicas-to-write 0", group.nodes[1].port());
+    let lacks =
+        format!("not protected, because 127.0.0.1:{} has min-replicas-to-write 0", group.nodes[1].port());
     wait_for_output(&group.sentinels[0], "status", &lacks);
     assert!(check_quorum(&group.sentinels[0]).contains(&lacks));
     group.nodes[1].set("min-replicas-to-write", "1");
@@ -92,7 +99,9 @@ fn a_running_group_becomes_strict_keeps_its_writes_and_returns_to_the_default_mo
     assert!(group.running().all(|sentinel| !sentinel.log().contains("+strict-void")));
 
     set_strict(&group, "0");
-    eventually("strict mode is off", || group.running().all(|sentinel| !check_quorum(sentinel).contains("trict")));
+    eventually("strict mode is off", || {
+        group.running().all(|sentinel| !check_quorum(sentinel).contains("trict"))
+    });
 }
 
 #[test]
@@ -110,7 +119,8 @@ fn a_refusal_lasts_until_the_loss_is_accepted_and_a_restarted_primary_erases_not
     let to = format!("127.0.0.1:{left}");
     wait_for_output(&group.sentinels[0], "explain", &format!("--to {to} --accept-loss"));
     assert_eq!((group.primary_port(), group.node(left).info("role").as_str()), (old, "slave"));
-    let (status, text) = ask(&group.sentinels[0], &["switchover", NAME, "--to", &to, "--accept-loss", "--yes"]);
+    let (status, text) =
+        ask(&group.sentinels[0], &["switchover", NAME, "--to", &to, "--accept-loss", "--yes"]);
     assert_eq!(status, 0, "{text}");
     assert_eq!(group.wait_for_switch_from(old), left);
     wait_for_output(&group.sentinels[1], "history", "The promises of strict mode were void");
@@ -127,9 +137,13 @@ fn a_refusal_lasts_until_the_loss_is_accepted_and_a_restarted_primary_erases_not
 
 #[test]
 fn strict_mode_waits_beside_a_genuine_sentinel_which_still_reads_the_file() {
-    let mut group = Spec { programs: vec![Program::subject(), Program::subject(), Program::genuine()], ..spec() }.start();
+    let mut group =
+        Spec { programs: vec![Program::subject(), Program::subject(), Program::genuine()], ..spec() }.start();
     group.sentinels[..2].iter().for_each(|sentinel| sentinel.ok(&["SENTINEL", "SET", NAME, "strict", "1"]));
-    let reason = format!("not protected, because the daemon 127.0.0.1:{} has no strict mode", group.sentinels[2].port());
+    let reason = format!(
+        "not protected, because the daemon 127.0.0.1:{} has no strict mode",
+        group.sentinels[2].port()
+    );
     wait_for_output(&group.sentinels[0], "status", &reason);
     wait_for_output(&group.sentinels[0], "doctor", "no record of the data nodes");
 
@@ -148,11 +162,21 @@ fn strict_mode_waits_beside_a_genuine_sentinel_which_still_reads_the_file() {
 fn init_writes_the_setting_and_prints_what_the_nodes_lack() {
     let network = Network::new(1);
     let (host, machine) = (network.host(0), Machine::new(network.host(0)));
-    let node = Node::start(&NodeSpec { host: host.address().to_owned(), place: Some(host.clone()), ..NodeSpec::default() });
+    let node = Node::start(&NodeSpec {
+        host: host.address().to_owned(),
+        place: Some(host.clone()),
+        ..NodeSpec::default()
+    });
     let init = format!("vedette init {}:{} --strict", node.host(), node.port());
     assert_eq!(machine.run(&format!("{init} 101")).0, 2);
     let report = machine.ok(&format!("{init} 2"));
-    for text in ["Attach 3 replicas", "min-replicas-to-write 2", "min-replicas-max-lag 2", "repl-backlog-ttl 0", " --strict 2"] {
+    for text in [
+        "Attach 3 replicas",
+        "min-replicas-to-write 2",
+        "min-replicas-max-lag 2",
+        "repl-backlog-ttl 0",
+        " --strict 2",
+    ] {
         assert!(report.contains(text), "{text}: {report}");
     }
     assert!(machine.read("sentinel.conf").contains("\nvedette strict mymaster 2\n"));
@@ -163,7 +187,8 @@ fn run_client(language: &str, sentinel: &Sentinel) -> (bool, String) {
     let guide = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/strict.md")).unwrap();
     let code = guide.split_once(&format!("```{language}\n")).unwrap().1.split_once("```").unwrap().0;
     let own = format!("\"127.0.0.1\", {}", sentinel.port());
-    let code = (1..=3).fold(code.to_owned(), |code, host| code.replace(&format!("\"10.0.0.{host}\", 26379"), &own));
+    let code =
+        (1..=3).fold(code.to_owned(), |code, host| code.replace(&format!("\"10.0.0.{host}\", 26379"), &own));
     assert!(!code.contains("10.0.0."), "the program must reach only this test's daemon");
     let output = if language == "python" {
         Command::new(external("client-python").join("venv/bin/python")).args(["-c", &code]).output()
@@ -179,7 +204,9 @@ fn the_clients_of_the_guide_accept_only_a_confirmed_write() {
     let mut group = Spec { replicas: 1, programs: vec![Program::subject()], ..Spec::default() }.start();
     let languages = ["python", "js"];
     for language in languages {
-        poll("the write is confirmed", || Some(run_client(language, &group.sentinels[0])).filter(|run| !run.0).map_or(Ok(()), Err));
+        poll("the write is confirmed", || {
+            Some(run_client(language, &group.sentinels[0])).filter(|run| !run.0).map_or(Ok(()), Err)
+        });
         assert_eq!(group.nodes[1].call(&["GET", "order:17"]).text(), "paid");
         group.nodes[0].write_replicated("order:17", "open", 1);
     }

@@ -166,10 +166,10 @@ fn quorum_and_majority() {
     let majority = "Not enough available Sentinels to reach the majority and authorize a failover";
     let args = ["sentinel", "ckquorum", "mm"].map(Bytes::from);
     let words = super::super::words::Words(&args);
-    let reply = text(&query::check_quorum(&harness.engine.state, &Votes::default(), &words, harness.now));
+    let reply = text(&query::check_quorum(&mut harness.engine.state, &Votes::default(), &words, harness.now));
     assert_eq!(reply, format!("-NOQUORUM 1 usable Sentinels. {quorum}. {majority}"));
     harness.engine.state.groups.get_mut(&id).unwrap().options.quorum = 1;
-    let reply = text(&query::check_quorum(&harness.engine.state, &Votes::default(), &words, harness.now));
+    let reply = text(&query::check_quorum(&mut harness.engine.state, &Votes::default(), &words, harness.now));
     assert_eq!(reply, format!("-NOQUORUM 1 usable Sentinels. {majority}"));
 }
 
