@@ -5,6 +5,7 @@
 //! is a failover that parks the primary too. The record is one value that only the newest claim can write.
 
 use super::search;
+use super::state::{Claim, Recorded, Role, Server, State, UNRECORDED, Write};
 use crate::engine::fence::messages::{Details, NodeStatus, Role as Reported};
 use crate::engine::strict::choose::{Insistence, Target, choose};
 use crate::engine::strict::node::Node;
@@ -65,115 +66,9 @@ const ALL: [Bounds; 7] = [
     Bounds { restarts: 3, claims: 1, ..SMALL },
 ];
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Role {
-    Primary,
-    Parked,
-    Follows(usize),
-}
+type Steps = super::Steps<State>;
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Server {
-    role: Role,
-    is_linked: bool,
-    history: usize,
-    /// The history that a primary continues, and where that ends.
-    earlier: Option<(usize, usize)>,
-    log: Vec<u8>,
-    /// Counts its starts.
-    life: u8,
-    /// The claim that is connected to it.
-    owner: Option<usize>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Recorded {
-    replicas: usize,
-    primary: usize,
-    history: usize,
-    earlier: Option<(usize, usize)>,
-    /// For each member, the life that counts.
-    lives: Vec<Option<u8>>,
-}
-
-/// No process has this life.
-const UNRECORDED: u8 = u8::MAX;
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-enum Claim {
-    /// The record that it read, and what the nodes that it has stopped reported.
-    Stops(Recorded, Vec<Option<Server>>),
-    Promoted(Recorded),
-    Leads(Recorded),
-    Over,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Write {
-    history: usize,
-    /// One bit for each replica that has acknowledged it.
-    holders: u8,
-    is_confirmed: bool,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct State {
-    servers: Vec<Server>,
-    record: Recorded,
-    claims: Vec<Claim>,
-    writes: Vec<Write>,
-    restarts: u8,
-    changes: u8,
-}
-
-type Steps = Vec<(&'static str, usize, State)>;
-
-impl State {
-    fn with(&self, change: impl FnOnce(&mut Self)) -> Self {
-        let mut next = self.clone();
-        change(&mut next);
-        next
-    }
-
-    fn set_role(&mut self, at: usize, role: Role) {
-        for (other, server) in self.servers.iter_mut().enumerate() {
-            server.is_linked &= other != at && server.role != Role::Follows(at);
-        }
-        let server = &mut self.servers[at];
-        (server.role, server.earlier) = (role, None);
-    }
-
-    fn acknowledge(&mut self, at: usize) {
-        let server = &self.servers[at];
-        for (number, write) in (0..).zip(&mut self.writes) {
-            if !write.is_confirmed && write.history == server.history && server.log.contains(&number) {
-                write.holders |= 1 << at;
-                if write.holders.count_ones() as usize >= self.record.replicas {
-                    *write = Write { history: 0, holders: 0, is_confirmed: true };
-                }
-            }
-        }
-    }
-
-    fn linked_to(&self, primary: usize) -> impl Iterator<Item = usize> {
-        let is_linked = move |server: &Server| server.is_linked && server.role == Role::Follows(primary);
-        (0..self.servers.len()).filter(move |at| is_linked(&self.servers[*at]))
-    }
-
-    fn violation(&self) -> Option<&'static str> {
-        let accepts = |at: &usize| self.linked_to(*at).count() >= self.record.replicas;
-        let live: Vec<usize> = (0..self.servers.len()).filter(accepts).collect();
-        let lacks = |(number, write): (u8, &Write)| {
-            write.is_confirmed && !self.servers[live[0]].log.contains(&number)
-        };
-        match live.len() {
-            0 => None,
-            1 => (0..).zip(&self.writes).any(lacks).then_some("the primary lacks a confirmed write"),
-            _ => Some("two primaries accept writes"),
-        }
-    }
-}
-
+#[derive(Clone, Copy)]
 struct Model {
     bounds: Bounds,
     broken: Option<Rule>,
@@ -184,7 +79,7 @@ impl Model {
         self.broken != Some(rule)
     }
 
-    fn check(&self) -> Result<usize, String> {
+    fn check(self) -> Result<usize, String> {
         let Bounds { nodes, members, replicas, .. } = self.bounds;
         let server = |at: usize| Server {
             role: match at {
@@ -208,7 +103,7 @@ impl Model {
             restarts: 0,
             changes: 0,
         };
-        search(start, |state| self.steps(state), State::violation)
+        search(start, move |state| self.steps(state), State::violation)
     }
 
     fn steps(&self, state: &State) -> Steps {

@@ -3,36 +3,52 @@
 
 mod group;
 mod shares;
+mod state;
 
-use std::collections::{HashMap, VecDeque};
+use std::fmt::Debug;
 use std::hash::Hash;
 
-/// The number of states, or the shortest way to a violation.
-fn search<S: Clone + Eq + Hash>(
+use stateright::{Checker, Model, Property};
+
+/// What happens, to which node, daemon or claim, and the state afterwards.
+type Steps<S> = Vec<(&'static str, usize, S)>;
+
+struct Search<S, F> {
     start: S,
-    steps: impl Fn(&S) -> Vec<(&'static str, usize, S)>,
-    violation: impl Fn(&S) -> Option<&'static str>,
-) -> Result<usize, String> {
-    let mut seen = HashMap::from([(start.clone(), 0)]);
-    let mut origins = vec![(0, "start", 0)];
-    let mut queue = VecDeque::from([(start, 0)]);
-    while let Some((state, number)) = queue.pop_front() {
-        if let Some(what) = violation(&state) {
-            let earlier = |at: &usize| (*at > 0).then(|| origins[*at].0);
-            let mut way: Vec<String> = std::iter::successors(Some(number), earlier)
-                .map(|at| format!("{} {}", origins[at].1, origins[at].2))
-                .collect();
-            way.reverse();
-            return Err(format!("{what}: {}", way.join(", ")));
-        }
-        for (name, actor, next) in steps(&state) {
-            if !seen.contains_key(&next) {
-                seen.insert(next.clone(), origins.len());
-                queue.push_back((next, origins.len()));
-                origins.push((number, name, actor));
-            }
-        }
-        assert!(origins.len() < 5_000_000, "the bounds are too wide");
+    steps: F,
+    violation: fn(&S) -> Option<&'static str>,
+}
+
+impl<S: Clone + Hash, F: Fn(&S) -> Steps<S>> Model for Search<S, F> {
+    type State = S;
+    type Action = (&'static str, usize, S);
+
+    fn init_states(&self) -> Vec<S> {
+        vec![self.start.clone()]
     }
-    Ok(origins.len())
+
+    fn actions(&self, state: &S, actions: &mut Steps<S>) {
+        actions.extend((self.steps)(state));
+    }
+
+    fn next_state(&self, _: &S, (.., next): Self::Action) -> Option<S> {
+        Some(next)
+    }
+
+    fn properties(&self) -> Vec<Property<Self>> {
+        vec![Property::always("safe", |search: &Self, state| (search.violation)(state).is_none())]
+    }
+}
+
+/// The number of states, or the shortest way to a violation.
+fn search<S: Clone + Debug + PartialEq + Hash + Send + Sync + 'static>(
+    start: S,
+    steps: impl Fn(&S) -> Steps<S> + Send + Sync + 'static,
+    violation: fn(&S) -> Option<&'static str>,
+) -> Result<usize, String> {
+    let checker = Search { start, steps, violation }.checker().spawn_bfs().join();
+    let Some(path) = checker.discovery("safe") else { return Ok(checker.unique_state_count()) };
+    let what = violation(path.last_state()).unwrap_or_default();
+    let way: Vec<String> = path.into_actions().iter().map(|(name, at, _)| format!("{name} {at}")).collect();
+    Err(format!("{what}: {}", way.join(", ")))
 }

@@ -69,7 +69,7 @@ fn claim_step(state: &State, number: usize, daemon: usize, broken: Option<Rule>)
 }
 
 fn check(broken: Option<Rule>) -> Result<usize, String> {
-    let steps = |state: &State| {
+    let steps = move |state: &State| {
         let mut steps = Vec::new();
         for daemon in 0..DAEMONS {
             let asked = (0..CLAIMS)
