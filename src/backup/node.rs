@@ -32,6 +32,10 @@ impl Node {
         fields(self.info.as_bytes()).find(|(key, _)| *key == name).map(|(_, value)| value)
     }
 
+    pub(super) fn parsed(&self) -> Info<'_> {
+        Info::parse(&self.info).unwrap_or_default()
+    }
+
     /// 0 if the field is missing.
     pub(super) fn number(&self, name: &str) -> u64 {
         self.text(name).and_then(|value| value.parse().ok()).unwrap_or(0)
@@ -107,7 +111,7 @@ impl Node {
     /// Why a connection that receives a snapshot is in the way.
     pub(super) fn is_needed(&self) -> Option<&'static str> {
         // Connections that only fetch a snapshot have no port, and so aren't listed.
-        let replicas = Info::parse(&self.info).map(|info| info.replicas).unwrap_or_default();
+        let replicas = self.parsed().replicas;
         if self.text("shutdown_in_milliseconds").is_some() {
             Some("is shutting down")
         } else {

@@ -97,15 +97,12 @@ impl Rescuer {
 /// Waits until the server begins the snapshot. Returns its INFO, too.
 async fn begin(request: &Request, client: &Client) -> Result<(Node, Snapshot), Error> {
     let attempt = async || {
-        let (mut wire, node) = examine(request, client).await?;
+        let (wire, node) = examine(request, client).await?;
         if !node.is_primary() {
             return Err(client::Error::Refused("it is no primary any more".to_owned()));
         }
-        // Without this option the connection would count for min-replicas-to-write and WAIT.
-        if let Reply::Error(text) = wire.ask(&[b"REPLCONF", b"rdb-only", b"1"]).await? {
-            return Err(client::Error::Refused(text.into_owned()));
-        }
-        let snapshot = Snapshot::request(wire, node.text("valkey_version")).await?;
+        let snapshot =
+            Snapshot::request_uncounted(wire, node.text("valkey_version"), node.parsed().version).await?;
         Ok((node, snapshot))
     };
     let mut result = attempt().await;

@@ -202,8 +202,17 @@ async fn transfer<T>(
     progress.begin(&format!("Waiting for {} to begin", node.address), Work::Wait);
     let wire = client.wire(STALL).await.map_err(|error| Miss::refused(node, error))?;
     let waited = Cell::new(Duration::ZERO);
+    let request = async {
+        let (valkey_version, info) = (node.text("valkey_version"), node.parsed());
+        // A replica shows the number too, and may be promoted during the transfer.
+        if info.good_replicas.is_some() {
+            Snapshot::request_uncounted(wire, valkey_version, info.version).await
+        } else {
+            Snapshot::request(wire, valkey_version).await
+        }
+    };
     let snapshot = tokio::select! {
-        begun = Snapshot::request(wire, node.text("valkey_version")) => begun.map_err(|error| Miss::refused(node, error))?,
+        begun = request => begun.map_err(|error| Miss::refused(node, error))?,
         miss = watch(&mut client, node, &waited) => return Err(miss),
     };
     let time = super::now();

@@ -32,18 +32,48 @@ enum End {
 impl Snapshot {
     /// Requests a snapshot, and waits until the server begins it. Valkey must be told its own version: otherwise it
     /// uses an older format, which lacks some types.
-    pub(crate) async fn request(mut wire: Wire, valkey_version: Option<&str>) -> Result<Self, Error> {
-        let required: [&[&[u8]]; 2] = [
-            &[b"REPLCONF", b"listening-port", NO_PORT.as_bytes()],
-            &[b"REPLCONF", b"capa", b"eof", b"capa", b"psync2"],
-        ];
-        for words in required {
+    pub(crate) async fn request(wire: Wire, valkey_version: Option<&str>) -> Result<Self, Error> {
+        Self::begin(wire, valkey_version, true, false).await
+    }
+
+    /// As [`Self::request`], for a server with `min-replicas-to-write`. The connection must never count as one of these
+    /// replicas, or a primary that is cut off would accept writes again.
+    ///
+    /// Each server counts a connection without `rdb-only`. Before Redis 7.0 it also counts one that has received a snapshot
+    /// without a file, so such a server is made to write the file.
+    pub(crate) async fn request_uncounted(
+        wire: Wire,
+        valkey_version: Option<&str>,
+        redis_version: Option<(u32, u32)>,
+    ) -> Result<Self, Error> {
+        Self::begin(wire, valkey_version, redis_version >= Some((7, 0)), true).await
+    }
+
+    async fn begin(
+        mut wire: Wire,
+        valkey_version: Option<&str>,
+        allows_diskless: bool,
+        needs_rdb_only: bool,
+    ) -> Result<Self, Error> {
+        let capabilities: &[&[u8]] = if allows_diskless {
+            &[b"REPLCONF", b"capa", b"eof", b"capa", b"psync2"]
+        } else {
+            &[b"REPLCONF", b"capa", b"psync2"]
+        };
+        let port: &[&[u8]] = &[b"REPLCONF", b"listening-port", NO_PORT.as_bytes()];
+        for words in [port, capabilities] {
             if let Reply::Error(text) = wire.ask(words).await? {
                 return Err(Error::Refused(text.into_owned()));
             }
         }
         // A server that doesn't know one of these options sends the same snapshot without it.
-        wire.ask(&[b"REPLCONF", b"rdb-only", b"1"]).await?;
+        if let Reply::Error(text) = wire.ask(&[b"REPLCONF", b"rdb-only", b"1"]).await?
+            && needs_rdb_only
+        {
+            return Err(Error::Refused(format!(
+                "{text} (without rdb-only, the connection would count for min-replicas-to-write)"
+            )));
+        }
         if let Some(version) = valkey_version {
             wire.ask(&[b"REPLCONF", b"version", version.as_bytes()]).await?;
         }
@@ -100,7 +130,7 @@ mod tests {
     use std::time::Duration;
 
     use bytes::BytesMut;
-    use tokio::io::AsyncWriteExt as _;
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     use tokio::net::UnixStream;
 
     use super::*;
@@ -118,6 +148,25 @@ mod tests {
             all.extend_from_slice(&bytes);
         }
         Ok(all)
+    }
+
+    /// Redis 6.2 and older servers are not among the servers of the system tests.
+    #[tokio::test]
+    async fn an_old_server_is_never_asked_in_a_way_that_counts_as_a_replica() {
+        let accepted = "+OK\r\n+OK\r\n+OK\r\n+FULLRESYNC a 0\r\n";
+        let unknown = "+OK\r\n+OK\r\n-ERR Unrecognized REPLCONF option\r\n+FULLRESYNC a 0\r\n";
+        for (version, replies, expected) in [
+            ((7, 0), accepted, [true, true]),
+            ((6, 2), accepted, [false, true]),
+            ((6, 0), unknown, [false, false]),
+        ] {
+            let (ours, mut theirs) = UnixStream::pair().unwrap();
+            let wire = Wire::new(Stream::Unix(ours), BytesMut::from(replies), Duration::from_secs(60));
+            drop(Snapshot::request_uncounted(wire, None, Some(version)).await);
+            let mut sent = String::new();
+            theirs.read_to_string(&mut sent).await.unwrap();
+            assert_eq!(["eof", "PSYNC"].map(|word| sent.contains(word)), expected, "{version:?}");
+        }
     }
 
     #[tokio::test]

@@ -7,8 +7,10 @@ use rustix::process::Signal;
 use super::data::{
     assert_equal, fill, slow_down_snapshots, wait_for_snapshot, wait_until_equal, wait_until_released,
 };
-use super::site::{NAME, NOTHING, Site, address};
-use crate::support::{Group, Node, Program, Spec, eventually};
+use super::site::{NAME, NOTHING, Site, address, server, take};
+use crate::support::external::has_conda;
+use crate::support::node::{REDIS, newest_valkey, redis_8_8};
+use crate::support::{Group, Node, Program, Spec, Value, eventually};
 
 fn group(daemon: Program, replicas: usize) -> Group {
     let group = Spec { replicas, programs: vec![daemon], quorum: 1, ..Spec::default() };
@@ -112,6 +114,28 @@ fn no_sentinel_lists_the_connection_and_sigterm_leaves_nothing() {
     running.wait().exits(1);
     assert_eq!(site.objects(), NOTHING);
     wait_until_released(primary);
+}
+
+/// Strict mode relies on this: a primary that is cut off from its replicas refuses all writes.
+#[test]
+fn a_backup_does_not_count_as_a_replica_that_the_primary_needs() {
+    for program in [REDIS, newest_valkey()].into_iter().chain(has_conda().then(redis_8_8)) {
+        let lines = ["repl-diskless-sync yes", "repl-diskless-sync-delay 0", "rdb-key-save-delay 500000"];
+        let (site, primary) = (Site::new(), server(program, &lines));
+        primary.call(&["SET", "key", "old"]);
+        primary.set("min-replicas-to-write", "1");
+        let running = site.start(&take(&primary));
+        wait_for_snapshot(&primary);
+        // A stopped process keeps its connection open after the last byte.
+        running.process.signal(Signal::STOP);
+        eventually("the server has closed the connection", || {
+            assert!(primary.call(&["SET", "key", "new"]).text().starts_with("NOREPLICAS"), "{program}");
+            assert_eq!(primary.call(&["WAIT", "0", "1"]), Value::Int(0), "{program}");
+            primary.info("connected_slaves") == "0"
+        });
+        running.process.signal(Signal::CONT);
+        running.wait().ok();
+    }
 }
 
 #[test]
