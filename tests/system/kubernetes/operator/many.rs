@@ -13,9 +13,9 @@ use kube::core::{ApiResource, GroupVersionKind};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::k8s::ControlPlane;
-use crate::k8s::site::Site;
+use crate::k8s::site::{BACKUP_DEFINITION, Site};
 use crate::k8s::world::POD;
+use crate::k8s::{ControlPlane, manifests};
 use crate::support::node::REDIS;
 use crate::support::{Process, poll};
 
@@ -26,6 +26,8 @@ const IN_EACH: usize = 20;
 #[ignore = "a measurement that takes minutes"]
 fn a_thousand_groups_need_little_memory_and_few_requests() {
     let site = Site::with_control_plane(0, ControlPlane::audited);
+    // Without this definition, the operator repeats its request for the list of RedisBackups.
+    site.admin().apply(manifests::read(BACKUP_DEFINITION).remove(0));
     let (host, dir) = (site.client(), TempDir::new().unwrap());
     // No kubelet runs these Pods. One server answers for all of them.
     let mut command = Command::new(REDIS);
