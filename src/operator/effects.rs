@@ -86,6 +86,7 @@ pub(crate) fn of_creation(spec: &GroupSpec) -> Vec<Effect> {
         ));
     }
     all.extend(weakness(spec));
+    all.extend(of_strict_mode(0, spec.failover.strict_replicas));
     if let Some(source) = &spec.source {
         all.extend(source.backup.as_ref().map(|name| {
             plain(format!("It starts with the data of the backup '{name}'. No other group changes."))
@@ -129,6 +130,7 @@ pub(crate) fn of_edit(group: &RedisGroup, new: &GroupSpec) -> Vec<Effect> {
     all.extend(of_memory(group, new));
     all.extend(of_storage(old, new));
     all.extend(of_access(old, new));
+    all.extend(of_strict_mode(old.failover.strict_replicas, new.failover.strict_replicas));
     all.extend(of_backups(old, new));
     all.extend(weakness(new).filter(|weakness_now| weakness(old).as_ref() != Some(weakness_now)));
     all.extend((is_quiet && new.replicas > 0 && old.replicas > 0).then(|| plain("No instance restarts.")));
@@ -327,6 +329,19 @@ fn of_access(old: &GroupSpec, new: &GroupSpec) -> Vec<Effect> {
         )));
     }
     all
+}
+
+/// The numbers are those of `failover.strictReplicas`.
+fn of_strict_mode(old: i32, new: i32) -> Option<Effect> {
+    (old != new).then(|| match new {
+        0 => warning("Strict mode ends. A failover can then lose writes, also those that WAIT has confirmed."),
+        _ => warning(format!(
+            "Once the condition Protected is true, no failover loses a write that WAIT {new} has confirmed. The primary refuses writes \
+             while it has fewer than {} in sync. A failover takes up to 4.5 s longer, and waits while more than {} can't be compared.",
+            counted(new, "replica"),
+            counted(new, "instance")
+        )),
+    })
 }
 
 fn of_backups(old: &GroupSpec, new: &GroupSpec) -> Vec<Effect> {

@@ -41,6 +41,7 @@ pub(crate) fn mistakes(spec: &GroupSpec) -> Vec<(String, String)> {
                 .map(|why| (format!("spec.config.{name}"), format!("'{name}': {why}"))),
         );
     }
+    all.extend(render::strict::conflicts(spec));
     if let Some(schedule) = spec.backup.as_ref().and_then(|backup| backup.schedule.as_ref())
         && !is_schedule(schedule)
     {
@@ -86,6 +87,11 @@ mod tests {
                 "spec.resources.limits.memory",
             ),
             (json!({"config": {"rename-command": "CONFIG x"}}), "spec.config.rename-command"),
+            (
+                json!({"failover": {"strictReplicas": 1}, "config": {"min-replicas-max-lag": 0}}),
+                "spec.config.min-replicas-max-lag",
+            ),
+            (json!({"failover": {"strictReplicas": 1}, "config": {"repl-backlog-ttl": 0}}), ""),
             (schedule("@daily"), ""),
             (schedule("*/90 1-23,0 * jan MON-fri"), ""),
             (schedule("0 25 * * *"), "spec.backup.schedule"),

@@ -24,7 +24,7 @@ use tokio::time::{Instant, sleep};
 use super::exported::{ClusterSample, Exported};
 use super::usage::Usage;
 use super::watches::GroupKey;
-use crate::operator::plan::BACKED_UP;
+use crate::operator::plan::{BACKED_UP, PROTECTED};
 use crate::operator::types::RedisGroup;
 
 /// How often the event loop shows that it runs, and for how long that counts.
@@ -152,7 +152,9 @@ impl Admin {
         let conditions = IntGaugeVec::new(conditions, &["group_namespace", "group", "condition"])?;
         let groups = self.0.groups.get().map(Store::state).unwrap_or_default();
         for group in &groups {
-            for kind in CONDITIONS.into_iter().chain(group.spec.backup.as_ref().map(|_| BACKED_UP)) {
+            let is_strict = group.spec.failover.strict_replicas > 0;
+            let optional = [group.spec.backup.as_ref().map(|_| BACKED_UP), is_strict.then_some(PROTECTED)];
+            for kind in CONDITIONS.into_iter().chain(optional.into_iter().flatten()) {
                 let holds = group.status.condition(kind).is_some_and(|condition| condition.status == "True");
                 conditions
                     .get_metric_with_label_values(&[group.namespace(), group.name(), kind])?

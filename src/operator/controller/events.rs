@@ -5,7 +5,7 @@ use kube::runtime::events::{Event, EventType, Recorder, Reporter};
 use tokio::time::timeout;
 
 use super::{LIMIT, Operator};
-use crate::operator::plan::{BACKED_UP, PUBLISHED};
+use crate::operator::plan::{BACKED_UP, PROTECTED, PUBLISHED};
 use crate::operator::types::{GroupStatus, RedisGroup, Request, RequestState};
 use crate::types::action::Level;
 use crate::types::text::cut;
@@ -13,10 +13,20 @@ use crate::types::text::cut;
 /// Longest note that the API server accepts, in bytes.
 const LONGEST_NOTE: usize = 1024;
 /// The conditions whose changes are reported.
-const REPORTED: [&str; 7] =
-    ["Ready", "Spread", "PasswordClean", BACKED_UP, "Restored", "DataKept", PUBLISHED];
+const REPORTED: [&str; 8] =
+    ["Ready", "Spread", "PasswordClean", BACKED_UP, "Restored", "DataKept", PUBLISHED, PROTECTED];
 /// Reasons that need a person's attention, although they may end by themselves.
-const WARNINGS: [&str; 5] = ["NodeLost", "InstanceUnreachable", "Crowded", "LineFeed", "RestartedEmpty"];
+const WARNINGS: [&str; 9] = [
+    "SettingsDiffer",
+    "StartsWithRole",
+    "UnknownReplica",
+    "StrictRefused",
+    "NodeLost",
+    "InstanceUnreachable",
+    "Crowded",
+    "LineFeed",
+    "RestartedEmpty",
+];
 
 impl Operator {
     /// Creates an Event for each condition whose reason has changed, and for each request whose state has.

@@ -96,6 +96,8 @@ fn each_edit_names_its_consequence() {
             "!The next backup deletes all but the newest 2 snapshots",
             "It replaces",
         ),
+        (json!({}), json!({"failover": {"strictReplicas": 1}}), "that WAIT 1 has confirmed", "It replaces"),
+        (json!({"failover": {"strictReplicas": 1}}), json!({}), "Strict mode ends.", "It replaces"),
         (json!({"paused": true}), json!({"paused": true, "replicas": 5}), "waits until it is resumed", "!"),
         (
             json!({"paused": true}),

@@ -301,11 +301,14 @@ pub(super) fn refuses_writes(seen: &Observed) -> bool {
     })
 }
 
-/// The ordinal of the primary that the vedettes have recorded last.
+/// The primary that the vedettes have recorded last, with its Pod and its epoch.
+pub(super) fn recorded_primary(seen: &Observed) -> Option<Value> {
+    serde_json::from_str(seen.lease.as_ref()?.metadata.annotations.as_ref()?.get(RECORDED_PRIMARY)?).ok()
+}
+
+/// Its ordinal.
 fn last_primary(group: &RedisGroup, seen: &Observed) -> Option<i32> {
-    let annotation = seen.lease.as_ref()?.metadata.annotations.as_ref()?.get(RECORDED_PRIMARY)?;
-    let recorded: Value = serde_json::from_str(annotation).ok()?;
-    pods::ordinal(group, recorded["pod"].as_str()?)
+    pods::ordinal(group, recorded_primary(seen)?["pod"].as_str()?)
 }
 
 /// The claim of the last primary, while a stopped or deleted group starts again. That primary may have outlived its

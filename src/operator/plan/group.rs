@@ -1,6 +1,5 @@
 //! What a group has once: its certificate, its passwords, and the objects around its instances.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::adoption::{self, Takeover};
@@ -8,7 +7,8 @@ use super::certificates::{self, Certificates};
 use super::model::{Observed, Problem, Step};
 use super::set::{self, POLL_INTERVAL, Set};
 use super::{
-    causes, data, formats, live, moving, objects, outside, passwords, recovery, shards, source, volumes,
+    causes, data, formats, live, moving, objects, outside, passwords, recovery, shards, source, strict,
+    volumes,
 };
 use crate::kubernetes::ObjectId;
 use crate::operator::render::outside::WITH_SERVICE;
@@ -60,6 +60,7 @@ pub(super) fn plan(
     let again = due_in(seen, &passwords, certificates.as_ref());
     let mut inputs = Inputs { passwords, origin, ..inputs(group, seen, settings, certificates.as_ref()) };
     inputs.held.extend(sets.iter().flat_map(|(set, _)| data::held(&set.group, &set.seen)));
+    inputs.forbids_evictions = sets.iter().any(|(set, _)| strict::forbids_evictions(set));
     let takeover = adoption::takeover(group, seen);
     let replaced = passwords::replaced(group, seen);
     let mut wanted = all_objects(group, seen, &inputs, sets);
@@ -105,6 +106,7 @@ pub(super) fn plan(
             let problem = expired
                 .or_else(|| certificates::member_without_certificate(group, seen))
                 .or_else(|| data::full_volume(seen))
+                .or_else(|| strict::conflict(group))
                 .or_else(|| of_sets(formats::problem))
                 .or_else(|| live::unreachable(group, seen))
                 .or_else(|| source::mixed_parts(group, seen))
@@ -165,7 +167,7 @@ fn inputs<'s>(
     certificates: Option<&'s Certificates>,
 ) -> Inputs<'s> {
     let is_moving = moving::pending(group, seen).is_some();
-    let mut held = BTreeMap::new();
+    let mut held = strict::directives(group, seen);
     if is_moving {
         held.extend([(moving::PRIORITY, Some("0".to_owned())), ("slave-priority", None)]);
     }
@@ -183,6 +185,7 @@ fn inputs<'s>(
         claims: objects::claims_as_owners(group, seen),
         held,
         awaits_last_primary: data::awaited_primary(group, seen).is_some(),
+        strict_replicas: strict::for_fleet(group, seen),
         needs_restart: live::needs_restart(group, seen),
         record: seen.record(group),
         authority: certificates.map(|certificates| certificates.authority.as_str()),

@@ -92,6 +92,8 @@ pub(crate) enum Waiting {
     Persistence,
     /// Another shard of the Redis Cluster, or slots that move.
     Turn,
+    /// The fleet, which updates the record of strict mode.
+    Record,
 }
 
 impl Instances {

@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::Pod;
 use super::certificates::{self, Certificates};
 use super::model::{Observed, Problem};
 use super::servers::{Command, Failure, Report};
-use super::{adoption, data, formats, moving, outside, passwords, pods, shards};
+use super::{adoption, data, formats, moving, outside, passwords, pods, shards, strict};
 use crate::operator::render::{
     self, APPENDONLY, AUTH_CLIENTS, BACKUP_USER, MAX_LAG, MAXMEMORY, MIN_REPLICAS, OPERATOR_USER,
     PUBLISHER_USER, directives,
@@ -61,6 +61,7 @@ pub(in crate::operator) fn inquiries(group: &RedisGroup, seen: &Observed) -> Opt
     directives
         .extend([CERT_FILE, MAXMEMORY, data::DATABASES, "save"].into_iter().chain(LOGIN).map(str::to_owned));
     directives.extend(moving::address(group).into_iter().flat_map(|_| moving::DIRECTIVES.map(str::to_owned)));
+    directives.extend(strict::asked(group, seen).map(str::to_owned));
     if group.is_cluster() {
         directives
             .extend(outside::DIRECTIVES.into_iter().chain([data::CLUSTER_DATABASES]).map(str::to_owned));
@@ -189,11 +190,13 @@ fn settings(group: &RedisGroup) -> BTreeMap<String, String> {
 /// The directives for one instance.
 fn settings_for(group: &RedisGroup, seen: &Observed, pod: &Pod, report: &Report) -> BTreeMap<String, String> {
     let mut settings = settings(group);
+    strict::adjust(group, seen, &mut settings);
     data::adjust(group, seen, pod, &mut settings);
     if !pods::is_ready(pod) {
         // With an outdated value of the first, the server may refuse the vedettes, and so never get a role. The others
         // protect its data.
-        settings.retain(|name, _| [AUTH_CLIENTS, APPENDONLY, MIN_REPLICAS, MAX_LAG].contains(&name.as_str()));
+        let urgent = [AUTH_CLIENTS, APPENDONLY, MIN_REPLICAS, MAX_LAG, render::strict::BACKLOG_TTL];
+        settings.retain(|name, _| urgent.contains(&name.as_str()));
     }
     if would_lock_out(group, report) {
         settings.remove(AUTH_CLIENTS);

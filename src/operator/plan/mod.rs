@@ -35,6 +35,7 @@ mod shards;
 mod source;
 mod spread;
 mod status;
+mod strict;
 #[cfg(test)]
 mod tests;
 mod volumes;
@@ -66,6 +67,7 @@ use self::set::Set;
 pub(super) use self::shards::number as shard_of;
 pub(crate) use self::source::RESTORED;
 pub(super) use self::spread::{TRIED, is_ready as is_ready_node};
+pub(super) use self::strict::PROTECTED;
 use super::render::{self, Inputs, Password};
 use super::settings::Settings;
 use super::types::{GroupStatus, RedisGroup};
@@ -126,7 +128,8 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
     let mut next: Vec<Next> = match &seen.cluster {
         Some(cluster) => shards::next(cluster, sets, &instances),
         None => {
-            instances.iter().map(|own| source::next(group, seen, own).unwrap_or_else(|| own.next())).collect()
+            let next = |own| source::next(group, seen, own).unwrap_or_else(|| strict::next(group, seen, own));
+            instances.iter().map(next).collect()
         }
     };
     let count = |(next, instances): (&Next, &Instances)| {
@@ -158,7 +161,8 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
     let of_backups = seen.backups.need_polling().then_some(JOB_INTERVAL);
     let requests = requests::entries(group, seen, &all);
     let of_requests = (requests != group.status.requests).then_some(requests::FOLLOW_UP);
-    let again = of_sets.chain(again).chain(of_cluster).chain(of_backups).chain(of_requests).min();
+    let others = [again, of_cluster, of_backups, of_requests, strict::due_in(group, seen)];
+    let again = of_sets.chain(others.into_iter().flatten()).min();
     let of_instances =
         sets.iter().zip(&instances).zip(&next).map(|((set, instances), next)| (set, instances, *next));
     let problem = status::first_problem(group, seen, problem, &of_instances.collect::<Vec<_>>());

@@ -116,6 +116,7 @@ pub(super) fn passwords(group: &RedisGroup, seen: &Observed, fleet: &str) -> Pas
         default_user: with_previous("default", current, source.filter(|_| has_foreign_pods)),
         is_open: !group.spec.auth.enabled,
         is_cluster: group.is_cluster(),
+        is_strict: super::strict::is_concerned(group, seen),
         users: group.spec.users.iter().map(of_user).collect(),
         fleet: fleet.to_owned(),
         operator: text(render::OPERATOR).unwrap_or_else(|| seen.new_passwords.operator.clone()),

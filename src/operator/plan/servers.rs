@@ -40,6 +40,7 @@ pub(in crate::operator) struct Report {
     /// Major and minor version of Redis. Valkey reports the one whose files it reads.
     pub(super) version: (u32, u32),
     pub(super) uptime_seconds: u64,
+    pub(super) run_id: String,
     pub(super) is_primary: bool,
     /// Whether it is a replica whose link is up.
     pub(super) is_linked: bool,
@@ -100,6 +101,7 @@ impl Report {
             product: Server::parse(text.as_bytes()).version.unwrap_or_default(),
             version: info.version.unwrap_or_default(),
             uptime_seconds: number("uptime_in_seconds"),
+            run_id: info.run_id.to_owned(),
             is_primary: info.role == Some(Role::Primary),
             is_linked: info.link_up,
             was_never_linked: info.was_never_linked(),

@@ -163,7 +163,7 @@ fn wait_for_proxy(seen: &Observed) -> Option<Duration> {
 /// The time until something changes that no watch reports.
 pub(super) fn due_in(seen: &Observed, next: Next) -> Option<Duration> {
     let poll = match next {
-        Next::Wait(Waiting::Link(_) | Waiting::Files) => Some(POLL_INTERVAL),
+        Next::Wait(Waiting::Link(_) | Waiting::Files | Waiting::Record) => Some(POLL_INTERVAL),
         Next::Wait(Waiting::Writes) => Some(DRAIN_INTERVAL),
         Next::Evict(_) | Next::HandOver(_) | Next::SwitchOver(_) => wait_for_proxy(seen),
         Next::Wait(_) | Next::Rest | Next::Scale(_) => None,

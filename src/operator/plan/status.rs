@@ -10,7 +10,7 @@ use super::set::Set;
 use super::source::{self, RESTORED, Stage};
 use super::{
     backups, causes, cluster_status, data, outside, passwords, pods, primaries, publishing, requests, shards,
-    spread, volumes,
+    spread, strict, volumes,
 };
 use crate::operator::render::GROUP_LABEL;
 use crate::operator::types::{Binding, Condition, GroupStatus, Instance, RedisGroup, Request};
@@ -200,6 +200,7 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
             "Scaling",
             "Writes are stopped. All instances stop when the replicas have the last one".to_owned(),
         ),
+        Next::Wait(Waiting::Record) => return strict::waiting(group, seen, instances),
         Next::Wait(Waiting::Files) => return data::conversion(group, seen),
         Next::Wait(Waiting::Persistence) => {
             let message = "The instances keep running, because the next ones would find no file with the data. Remove \
@@ -344,6 +345,10 @@ pub(super) fn conditions(
             all.push(condition(if is_stalled { "Stalled" } else { "Reconciling" }, "True", reason, &message));
         }
     }
+    all.extend(
+        strict::condition(group, seen)
+            .map(|(status, reason, message)| condition(strict::PROTECTED, status, reason, &message)),
+    );
     let of_primaries = || Some(("Crowded", primaries::warning(&primaries::places(sets)?)?));
     let crowded = sets.iter().find_map(|set| spread::warning(&set.group, &set.seen)).or_else(of_primaries);
     all.extend(crowded.map(|(reason, message)| condition("Spread", "False", reason, &message)));

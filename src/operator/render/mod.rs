@@ -16,6 +16,7 @@ mod restore;
 mod secrets;
 mod server;
 mod store;
+pub(super) mod strict;
 
 use std::collections::BTreeMap;
 
@@ -88,6 +89,10 @@ pub(super) struct Inputs<'a> {
     pub(super) awaits_cutover: bool,
     /// The CA certificates of that server.
     pub(super) source_authority: Option<String>,
+    /// The number of replicas for strict mode that the vedettes are asked for. 0 is off.
+    pub(super) strict_replicas: u32,
+    /// Whether no further instance may be evicted.
+    pub(super) forbids_evictions: bool,
     /// Further annotations of the ConfigMap.
     pub(super) records: BTreeMap<&'static str, String>,
 }
@@ -171,7 +176,7 @@ pub(super) fn set_objects(group: &RedisGroup, inputs: &Inputs<'_>) -> [Wanted; 2
     if let Some((number, _)) = &group.shard {
         cluster::name_shard(&mut template, *number);
     }
-    [network::disruption_budget(group), pods::stateful_set(group, inputs, &template)]
+    [network::disruption_budget(group, inputs), pods::stateful_set(group, inputs, &template)]
 }
 
 /// An object of a group. `suffix` follows the group's name.

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{GROUP_LABEL, IDENTITY, Inputs, Wanted, fleet, merge, object, selector};
+use super::{GROUP_LABEL, IDENTITY, Inputs, Wanted, fleet, merge, object, selector, strict};
 use crate::operator::types::{BUS_PORT, PLAIN_PORT, RedisGroup, ServiceType, TLS_PORT};
 use crate::types::objects::{AWAIT_PRIMARY, FALL_BACK, TLS_CA, TLS_CLIENT_FILE};
 
@@ -28,6 +28,9 @@ pub(super) fn primary_service(group: &RedisGroup, inputs: &Inputs<'_>) -> Wanted
         // The primary's volume has the data, and an empty successor would overwrite it. So only a person decides that.
         service["metadata"]["annotations"]["vedette.dev/empty-replica-wait-milliseconds"] =
             u32::MAX.to_string().into();
+    }
+    if inputs.strict_replicas > 0 {
+        service["metadata"]["annotations"][strict::WANTED] = inputs.strict_replicas.to_string().into();
     }
     if inputs.awaits_last_primary {
         service["metadata"]["annotations"][AWAIT_PRIMARY] = "yes".into();
@@ -107,9 +110,9 @@ fn service(group: &RedisGroup, suffix: &str, spec: Value) -> Value {
 }
 
 /// Evictions take at most one instance at a time. Those that aren't ready don't block the drain of a node.
-pub(super) fn disruption_budget(group: &RedisGroup) -> Wanted {
+pub(super) fn disruption_budget(group: &RedisGroup, inputs: &Inputs<'_>) -> Wanted {
     let spec = json!({
-        "maxUnavailable": 1,
+        "maxUnavailable": u8::from(!inputs.forbids_evictions),
         "unhealthyPodEvictionPolicy": "AlwaysAllow",
         "selector": {"matchLabels": selector(group)},
     });

@@ -75,6 +75,8 @@ pub(in crate::operator) struct Passwords {
     pub(in crate::operator) recovery: String,
     /// Whether the users need the rights for a Redis Cluster.
     pub(in crate::operator) is_cluster: bool,
+    /// Whether the fleet needs the right for the checks of strict mode.
+    pub(in crate::operator) is_strict: bool,
 }
 
 impl Passwords {
@@ -123,7 +125,8 @@ impl Passwords {
 
     /// The ACL rules of the user `vedette`.
     pub(in crate::operator) fn fleet_rules(&self) -> String {
-        let rules = format!("on #{} {FLEET_RIGHTS}", password_hash(&self.fleet));
+        let checks = if self.is_strict { " +config|get" } else { "" };
+        let rules = format!("on #{} {FLEET_RIGHTS}{checks}", password_hash(&self.fleet));
         self.with_cluster_rights(rules, redis_cluster::REPLICA_RIGHTS)
     }
 }

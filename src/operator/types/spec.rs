@@ -23,6 +23,10 @@ use super::{Backup, PublishPods, Quantity, Service, Source};
      "message": "replicas can be 0 only with storage: without volumes, all data would be lost"},
     {"rule": "!has(self.failover) || !has(self.failover.minReplicas) || self.failover.minReplicas < self.replicas || self.replicas == 0",
      "message": "failover.minReplicas must be less than replicas"},
+    {"rule": "!has(self.failover) || !has(self.failover.strictReplicas) || self.failover.strictReplicas == 0 || self.replicas >= self.failover.strictReplicas + 2 || self.replicas == 0",
+     "message": "failover.strictReplicas needs 2 more replicas than its value, so that writes go on after the loss of one instance; raise replicas, or lower strictReplicas"},
+    {"rule": "!has(self.shards) || !has(self.failover) || !has(self.failover.strictReplicas) || self.failover.strictReplicas == 0",
+     "message": "failover.strictReplicas cannot be used with shards: a Redis Cluster does its own failovers"},
     {"rule": "has(self.shards) == has(oldSelf.shards)",
      "message": "shards cannot be added or removed after creation; create a new RedisGroup, and restore a backup into it"},
     {"rule": "!has(self.shards) || self.shards * self.replicas <= 1024",
@@ -410,11 +414,28 @@ pub struct Failover {
     /// replicas. A primary that is cut off then refuses writes before another one is promoted. Default: 0.
     #[cfg_attr(test, schemars(range(min = 0, max = 15)))]
     pub min_replicas: i32,
+    /// Strict mode: no failover loses a write that WAIT with this number has confirmed, and a primary that is cut off
+    /// refuses writes before another one is promoted. A failover then takes 4.5 seconds longer, and waits while more
+    /// instances than this number are missing. It needs 2 more replicas than its value: use 1 with 3 replicas, and 2 with 5. Changing
+    /// it restarts no instance. The condition Protected shows whether it is in force. Default: 0, which is off.
+    #[cfg_attr(test, schemars(range(min = 0, max = 14)))]
+    #[serde(skip_serializing_if = "is_zero")]
+    pub strict_replicas: i32,
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+const fn is_zero(number: &i32) -> bool {
+    *number == 0
 }
 
 impl Default for Failover {
     fn default() -> Self {
-        Self { down_after: "5s".to_owned(), fast_down_after: "200ms".to_owned(), min_replicas: 0 }
+        Self {
+            down_after: "5s".to_owned(),
+            fast_down_after: "200ms".to_owned(),
+            min_replicas: 0,
+            strict_replicas: 0,
+        }
     }
 }
 

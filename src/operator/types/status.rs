@@ -43,7 +43,8 @@ pub struct GroupStatus {
     /// with a line feed. BackedUp: the last backup is stored and verified; present only with spec.backup. Restored: present
     /// once the data of spec.source have arrived. DataKept: present for an hour after a shard has restarted without its data.
     /// RequestAccepted: present only while an annotation has a request that was refused. PodsPublished: the hashes are up to
-    /// date; present only with spec.publishPods.
+    /// date; present only with spec.publishPods. Protected: strict mode is in force, and the instances have what it needs;
+    /// present only with spec.failover.strictReplicas.
     #[cfg_attr(test, schemars(length(max = 16), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"])))]
     pub conditions: Vec<Condition>,
 }

@@ -374,6 +374,12 @@ spec:
                     maximum: 15
                     minimum: 0
                     type: integer
+                  strictReplicas:
+                    description: "Strict mode: no failover loses a write that WAIT with this number has confirmed, and a primary that is cut off refuses writes before another one is promoted. A failover then takes 4.5 seconds longer, and waits while more instances than this number are missing. It needs 2 more replicas than its value: use 1 with 3 replicas, and 2 with 5. Changing it restarts no instance. The condition Protected shows whether it is in force. Default: 0, which is off."
+                    format: int32
+                    maximum: 14
+                    minimum: 0
+                    type: integer
                 type: object
               image:
                 description: >-
@@ -930,6 +936,12 @@ spec:
             - message: failover.minReplicas must be less than replicas
               rule: "!has(self.failover) || !has(self.failover.minReplicas) || self.failover.minReplicas < self.replicas || self.replicas == 0"
             - message: >-
+                failover.strictReplicas needs 2 more replicas than its value, so that writes go
+                on after the loss of one instance; raise replicas, or lower strictReplicas
+              rule: "!has(self.failover) || !has(self.failover.strictReplicas) || self.failover.strictReplicas == 0 || self.replicas >= self.failover.strictReplicas + 2 || self.replicas == 0"
+            - message: "failover.strictReplicas cannot be used with shards: a Redis Cluster does its own failovers"
+              rule: "!has(self.shards) || !has(self.failover) || !has(self.failover.strictReplicas) || self.failover.strictReplicas == 0"
+            - message: >-
                 shards cannot be added or removed after creation; create a new RedisGroup, and
                 restore a backup into it
               rule: has(self.shards) == has(oldSelf.shards)
@@ -966,7 +978,7 @@ spec:
                 - name
                 type: object
               conditions:
-                description: "Available: the Service leads to a primary that accepts writes; with spec.shards, each slot has one. Ready: the observed state matches the spec. Reconciling and Stalled: present only while Ready is not true. Spread: present only while the loss of one node would take all instances, a majority of the vedettes, or half of the primaries. PasswordClean: present only while a password ends with a line feed. BackedUp: the last backup is stored and verified; present only with spec.backup. Restored: present once the data of spec.source have arrived. DataKept: present for an hour after a shard has restarted without its data. RequestAccepted: present only while an annotation has a request that was refused. PodsPublished: the hashes are up to date; present only with spec.publishPods."
+                description: "Available: the Service leads to a primary that accepts writes; with spec.shards, each slot has one. Ready: the observed state matches the spec. Reconciling and Stalled: present only while Ready is not true. Spread: present only while the loss of one node would take all instances, a majority of the vedettes, or half of the primaries. PasswordClean: present only while a password ends with a line feed. BackedUp: the last backup is stored and verified; present only with spec.backup. Restored: present once the data of spec.source have arrived. DataKept: present for an hour after a shard has restarted without its data. RequestAccepted: present only while an annotation has a request that was refused. PodsPublished: the hashes are up to date; present only with spec.publishPods. Protected: strict mode is in force, and the instances have what it needs; present only with spec.failover.strictReplicas."
                 items:
                   description: One condition, in the form of metav1.Condition.
                   properties:

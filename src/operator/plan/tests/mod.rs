@@ -14,6 +14,7 @@ mod requests;
 mod server;
 mod shards;
 mod sources;
+mod strict;
 
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -108,6 +109,7 @@ fn reconcile(cluster: &mut Cluster, mut writes: usize) -> bool {
     let Plan { steps, status, .. } = cluster.plan_within(&mut writes);
     for step in steps.iter().take(writes) {
         assert_safe(cluster, step);
+        strict::assert_safe(cluster, step);
         cluster.carry_out(step);
     }
     let has_changed = !steps.is_empty() || status.requests != cluster.group.status.requests;

@@ -10,6 +10,7 @@ use crate::operator::plan::model::lease_id;
 use crate::operator::render::digest;
 use crate::types::lease::PRIMARY as RECORDED_PRIMARY;
 use crate::types::objects::{AWAIT_PRIMARY, POD_KEY};
+use crate::types::strict::Record;
 
 /// What Kubernetes, a server or the fleet will do at some time.
 pub(super) enum Task {
@@ -23,6 +24,8 @@ pub(super) enum Task {
     Promote(usize),
     /// Let a new Service select the primary.
     Select(usize),
+    /// Write the record of strict mode, or remove it.
+    Record(Option<Record>),
 }
 
 impl Cluster {
@@ -85,6 +88,7 @@ impl Cluster {
                 .filter(|serving| has_service && self.primary() != Some(*serving))
                 .map(Task::Select),
         );
+        tasks.extend(self.next_record().filter(|next| *next != self.record()).map(Task::Record));
         let source = self.serving().filter(|primary| self.pods[primary].state.is_ready());
         let needs_primary = source.is_none_or(|primary| self.pods[&primary].is_asked_to_leave);
         let has_config = self.config().is_some();
@@ -183,7 +187,8 @@ impl Cluster {
             }
             Task::StartServer(ordinal) => {
                 let files = self.claims.get(&ordinal).map(|claim| claim.files).unwrap_or_default();
-                let server = Some(Server::start(self.config().unwrap(), files));
+                self.created += 1;
+                let server = Some(Server::start(self.config().unwrap(), files, self.created.to_string()));
                 let pod = self.pods.get_mut(&ordinal).unwrap();
                 (pod.state, pod.server) = (State::Starting, server);
             }
@@ -200,6 +205,7 @@ impl Cluster {
                 }
                 self.claims.retain(|other, claim| *other != ordinal || !claim.is_deleted);
             }
+            Task::Record(record) => self.write_record(record),
             Task::Promote(ordinal) => self.promote(ordinal),
             Task::Select(ordinal) => {
                 let service = self.objects.get_mut(&self.service_id()).unwrap();
@@ -220,7 +226,7 @@ impl Cluster {
         self.run(Task::Select(ordinal));
         if let Some(lease) = self.objects.get_mut(&lease_id(&self.group)) {
             lease["metadata"]["annotations"][RECORDED_PRIMARY] =
-                json!({"pod": format!("cache-{ordinal}")}).to_string().into();
+                json!({"pod": format!("cache-{ordinal}"), "epoch": 0}).to_string().into();
         }
     }
 }

@@ -16,7 +16,8 @@ pub(super) struct Files {
 
 #[derive(Debug)]
 pub(super) struct Server {
-    settings: BTreeMap<String, String>,
+    pub(super) settings: BTreeMap<String, String>,
+    pub(super) run_id: String,
     pub(super) data: u64,
     /// Whether the append-only file was just turned on, and doesn't have the data yet.
     pub(super) is_rewriting: bool,
@@ -26,12 +27,18 @@ pub(super) struct Server {
 
 impl Server {
     /// Starts with this redis.conf, and loads the one file that it names.
-    pub(super) fn start(config: &str, files: Files) -> Self {
-        let defaults = [("save", "3600 1"), ("maxmemory", "0")].into_iter();
+    pub(super) fn start(config: &str, files: Files, run_id: String) -> Self {
+        let defaults = [
+            ("save", "3600 1"),
+            ("maxmemory", "0"),
+            ("repl-backlog-ttl", "3600"),
+            ("replica-priority", "100"),
+        ]
+        .into_iter();
         let lines = defaults.chain(config.lines().filter_map(|line| line.split_once(' ')));
         let settings =
             lines.map(|(name, value)| (name.to_owned(), value.trim_matches('"').to_owned())).collect();
-        let mut server = Self { settings, data: 0, is_rewriting: false, is_promoted: false };
+        let mut server = Self { settings, run_id, data: 0, is_rewriting: false, is_promoted: false };
         server.data = if server.appends() { files.append_only } else { files.snapshot };
         server
     }
@@ -81,6 +88,7 @@ impl Server {
     pub(super) fn report(&self, is_primary: bool, is_linked: bool) -> Report {
         Report {
             version: (7, 2),
+            run_id: self.run_id.clone(),
             is_primary,
             is_linked: is_linked && !is_primary,
             offset: self.data,

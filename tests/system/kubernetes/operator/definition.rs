@@ -24,6 +24,8 @@ fn bad_input_is_refused_with_a_sentence_that_says_what_to_do() {
     assert_eq!(new.data["status"], json!({"observedGeneration": -1}), "Flux must wait for the operator");
     for spec in [
         json!({"replicas": 3}),
+        json!({"failover": {"strictReplicas": 1}}),
+        json!({"replicas": 0, "storage": {"size": "1Gi"}, "failover": {"strictReplicas": 2}}),
         json!({"replicas": 0, "storage": {"size": "1Gi"}}),
         json!({"config": {"maxmemory-policy": "allkeys-lru"}, "resources": {"limits": {"memory": "2Gi", "cpu": 2}}}),
         json!({"config": {"maxclients": 5000, "appendonly": true, "rename-command": ["FLUSHALL \"\"", "KEYS k"]}}),
@@ -43,6 +45,7 @@ fn bad_input_is_refused_with_a_sentence_that_says_what_to_do() {
         json!({"failover": {"minReplicas": 3}}),
         "failover.minReplicas must be less than replicas",
     );
+    refused("bad", json!({"failover": {"strictReplicas": 2}}), "needs 2 more replicas than its value");
     refused("bad", json!({"failover": {"downAfter": "soon"}}), "spec.failover.downAfter");
     refused("bad", json!({"config": {"port": "1"}}), "config cannot contain these directives");
     refused("bad", json!({"config": {"tls-port": 1}}), "config cannot contain these directives");
@@ -84,6 +87,7 @@ fn bad_input_is_refused_with_a_sentence_that_says_what_to_do() {
     }
 
     for (mut spec, expected) in [
+        (json!({"failover": {"strictReplicas": 1}}), "cannot be used with shards"),
         (json!({"shards": 2}), "greater than or equal to 3"),
         (json!({"shards": 256, "replicas": 5}), "shards times replicas"),
         (json!({"source": {"group": "other"}}), "source must be backup or object"),
