@@ -194,8 +194,14 @@ fn two_members_that_resume_at_once_cause_one_failover() {
 
 #[test]
 fn a_primary_on_a_lost_node_is_replaced() {
-    let world = World::new(0);
+    let mut world = World::new(0);
+    for member in &mut world.members {
+        member.terminate();
+        member.configure("vedette rescue-dir", "rescue");
+        member.start();
+    }
     let first = world.wait_for_primary();
+    world.put_a_key_everywhere(&first);
     let node = world.node(&first);
     world.kubelet.disconnect_node(&node);
     // The API server still shows the Pod as running, but the data node doesn't answer.
@@ -207,8 +213,14 @@ fn a_primary_on_a_lost_node_is_replaced() {
         if primaries == 1 { Ok(()) } else { Err(roles) }
     });
     // The old primary is reachable again at the same address, and becomes a replica.
+    assert_eq!(world.kubelet.connect(&first).unwrap().call(&["SET", "late", "1"]).text(), "OK");
     world.network.heal();
     world.wait_for_other_primary(&first);
+    poll("a member has saved the old primary's snapshot, and reports the loss", || {
+        let lines: Vec<String> = world.running().flat_map(|member| member.lines("old primary")).collect();
+        let is_report = |line: &String| line.contains("has up to") && line.contains("Its snapshot");
+        if lines.iter().any(is_report) { Ok(()) } else { Err(lines) }
+    });
 }
 
 /// Waits until the endpoints of the Service for replicas are the two replicas.
