@@ -65,7 +65,7 @@ fn record(lease: &GroupLease, past: &Past) -> Option<FailoverRecord> {
         without_primary_us: None,
         took_us: past.times.get("closed").map(|ms| ms.saturating_mul(1000)),
         behind: None,
-        promises_void: false,
+        promises_void: past.promises_void(),
         discarded: None,
         daemons: Vec::new(),
         nodes: Vec::new(),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::failover::{Input, is_recorded, start_after};
 use super::state::{LeaseContext, LeaseGroup, WrongRoles};
-use super::{actions, opinions, strict};
+use super::{actions, opinions};
 use crate::engine::fence::node_status;
 use crate::engine::state::instance::{Instance, InstanceRef};
 use crate::engine::state::links::Link;
@@ -69,7 +69,7 @@ fn roles_are_wrong(leased: &LeaseGroup, cx: &LeaseContext<'_, '_>) -> Option<Str
     if observed.lease.holder.is_some() || leased.machine.claimed().is_some() {
         return None;
     }
-    let work = strict::work(leased, cx);
+    let work = leased.strict_work.clone();
     if work.is_some() || group.down_evidence.is_some() {
         return work;
     }

@@ -19,7 +19,7 @@ use crate::engine::state::instance::InstanceRef;
 use crate::engine::state::timers::Key;
 use crate::engine::state::{State, jitter};
 use crate::types::action::{Action, Actions, Level};
-use crate::types::ids::{CallNo, ClaimId, ConnId, GroupId, GroupName, PodUid, RunId};
+use crate::types::ids::{CallNo, ClaimId, ConnId, GroupId, GroupName, PodUid, RunId, Version};
 use crate::types::lease::Purpose;
 use crate::types::time::Time;
 use crate::types::{names, settings};
@@ -98,6 +98,8 @@ impl LeaseGroup {
             further_services: FurtherServices::default(),
             listed: BTreeMap::new(),
             gathered: None,
+            record_version: None,
+            strict_work: None,
             wrong_roles: WrongRoles::default(),
             connections: BTreeMap::new(),
             delayed: Vec::new(),
@@ -221,6 +223,10 @@ pub(crate) struct LeaseGroup {
     pub(crate) listed: BTreeMap<PodUid, Listed>,
     pub(crate) gathered: Option<Gathered>,
     pub(crate) wrong_roles: WrongRoles,
+    /// The version of the Lease from which the record of strict mode was last read.
+    pub(crate) record_version: Option<Version>,
+    /// What a repair has to do for strict mode.
+    pub(crate) strict_work: Option<String>,
     pub(crate) connections: BTreeMap<CallNo, FencedConnection<PodUid>>,
     /// Inputs that are delayed, so that a failing API server isn't called without pause.
     pub(crate) delayed: Vec<(Time, Input)>,

@@ -12,9 +12,13 @@ use crate::types::lease::Purpose;
 /// Takes the record from the Lease, and gives the state machine what monitoring knows.
 pub(crate) fn update(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
     let observed = leased.machine.observed();
-    let record = observed.and_then(|observed| observed.lease.strict_record());
     let group = &mut *cx.group;
-    if record.is_none() && !group.is_strict_or_wanted() {
+    if leased.record_version.as_ref() != leased.machine.seen() {
+        leased.record_version = leased.machine.seen().cloned();
+        record::set(group, observed.and_then(|observed| observed.lease.strict_record()), cx.base);
+    }
+    if !group.is_strict_or_wanted() {
+        leased.strict_work = None;
         (leased.machine.strict.wanted, leased.machine.strict.is_refused) = (None, false);
         return;
     }
@@ -23,12 +27,12 @@ pub(crate) fn update(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
     group.strict.pods =
         Some(pods.into_iter().map(|place| (place.pod.clone(), place.address.clone())).collect());
     group.strict.fleet_size = Some(cx.config.size);
-    record::set(group, record, cx.base);
     group.strict.changed_at = observed.map_or(cx.base.now, |observed| observed.changed_at);
     let is_held = observed.is_some_and(|observed| observed.lease.holder.is_some());
     let facts = &mut leased.machine.strict;
     (facts.wanted, facts.daemons) = (wishes::agreed(group, cx.base), cx.config.size);
     facts.max_lag = strict::max_lag(group);
+    leased.strict_work = strict::work(group, facts.wanted, cx.base).filter(|_| !is_held);
     // The nodes of a claim that is at work reconnect, and their reports are outdated.
     let refusal =
         group.primary.down_since.filter(|_| !is_held).and_then(|_| strict::refusal(group, None, cx.base));
@@ -42,14 +46,6 @@ pub(crate) fn update(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
     }
 }
 
-/// What a repair has to do for strict mode.
-pub(crate) fn work(leased: &LeaseGroup, cx: &LeaseContext<'_, '_>) -> Option<String> {
-    cx.group
-        .is_strict_or_wanted()
-        .then(|| strict::work(cx.group, leased.machine.strict.wanted, cx.base))
-        .flatten()
-}
-
 /// Reports the progress of this member's claim.
 pub(crate) fn announce(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
     for note in std::mem::take(&mut leased.machine.strict.notes) {
@@ -61,7 +57,8 @@ pub(crate) fn announce(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
                 cx.base.event(Level::Warning, event, cx.group, &InstanceRef::Primary, "");
             }
         }
-        if let Some((reason, text)) = record::announce(cx.group, &note, cx.base) {
+        if let Some(text) = record::announce(cx.group, &note, cx.base) {
+            let reason = if matches!(note, Note::Refused(_)) { "FailoverRefused" } else { "PromisesVoid" };
             report::write_event(leased, true, reason, &text, cx);
         }
     }

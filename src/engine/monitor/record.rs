@@ -59,12 +59,8 @@ pub(crate) fn refuse(group: &mut Group, refusal: Option<String>, cx: &mut Contex
     Some(text)
 }
 
-/// Emits the events of a note. Returns the reason and the text of a warning that it has logged.
-pub(crate) fn announce(
-    group: &mut Group,
-    note: &Note,
-    cx: &mut Context<'_>,
-) -> Option<(&'static str, String)> {
+/// Emits the events of a note. Returns a warning that it has logged.
+pub(crate) fn announce(group: &mut Group, note: &Note, cx: &mut Context<'_>) -> Option<String> {
     let primary = &InstanceRef::Primary;
     match note {
         Note::Replaces | Note::Undone => {}
@@ -83,7 +79,7 @@ pub(crate) fn announce(
         }
         Note::Refused(refusal) => {
             let text = group.strict.record.as_ref().map(|record| refusal.text(group.name.as_str(), record));
-            return refuse(group, text, cx).map(|text| ("FailoverRefused", text));
+            return refuse(group, text, cx);
         }
         Note::Chosen(choice) => {
             let which = instance(group, &choice.name, cx).unwrap_or(InstanceRef::Primary);
@@ -97,7 +93,7 @@ pub(crate) fn announce(
                 };
                 let text = format!("This failover of '{}' may lose confirmed writes: {why}", group.name);
                 cx.log(Level::Warning, Some(group), text.clone());
-                return Some(("PromisesVoid", text));
+                return Some(text);
             }
         }
     }

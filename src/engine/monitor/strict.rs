@@ -17,9 +17,14 @@ use crate::engine::strict::node::{self, Node};
 use crate::engine::switchover::Order;
 use crate::protocol::resp::Reply;
 use crate::types::strict::Record;
+use crate::types::time::Time;
 
 /// The servers' default for `min-replicas-max-lag`, in seconds.
 const DEFAULT_MAX_LAG: u32 = 10;
+/// For this time after its last INFO, a node that is down counts as answering.
+const ANSWERS_FOR: Duration = Duration::from_millis(1500);
+/// Without news from the nodes, work is looked for again after this time.
+const CALM: Duration = Duration::from_secs(2);
 
 /// The address in a node's name, or in its report of its primary.
 pub(crate) fn address_in(name: &str, shared: &Shared) -> Option<Address> {
@@ -90,9 +95,6 @@ fn reported(group: &Group, is_fresh: bool, cx: &Context<'_>) -> Vec<Node> {
     named(group, cx.shared).into_iter().map(one).collect()
 }
 
-/// For this time after its last INFO, a node that is down counts as answering.
-const ANSWERS_FOR: Duration = Duration::from_millis(1500);
-
 /// The longest time for which the primary may count a replica that it has lost.
 pub(crate) fn max_lag(group: &Group) -> Duration {
     let of = |node: &Instance| Some(node.data()?.write_rules?.max_lag);
@@ -146,7 +148,19 @@ pub(crate) fn standing(group: &Group, cx: &Context<'_>) -> Standing {
 }
 
 /// What a claim has to do, for the log. `wanted` is the setting that the daemons agree on.
-pub(crate) fn work(group: &Group, wanted: Option<u32>, cx: &Context<'_>) -> Option<String> {
+pub(crate) fn work(group: &mut Group, wanted: Option<u32>, cx: &Context<'_>) -> Option<String> {
+    // A group is evaluated far more often than its nodes report.
+    let nodes = std::iter::once(&group.primary).chain(group.replicas.values());
+    let news = nodes.filter_map(|node| node.data()?.info_at).fold(group.strict.changed_at, Time::max);
+    if group.strict.calm.is_some_and(|(at, before)| news < at && cx.now < at + CALM && before == wanted) {
+        return None;
+    }
+    let work = find_work(group, wanted, cx);
+    group.strict.calm = work.is_none().then_some((cx.now, wanted));
+    work
+}
+
+fn find_work(group: &Group, wanted: Option<u32>, cx: &Context<'_>) -> Option<String> {
     let nodes = reported(group, true, cx);
     let leader = node::find(&nodes, &name_of(group, &group.primary, cx.shared).unwrap_or_default());
     let follows = |node: &&Node| {

@@ -25,6 +25,8 @@ pub(crate) struct Strict {
     pub(crate) fleet_size: Option<usize>,
     /// What the other daemons want, by their ids.
     pub(crate) wishes: BTreeMap<String, Asked>,
+    /// When no claim was last found to be needed, and the setting that the daemons agreed on then.
+    pub(crate) calm: Option<(Time, Option<u32>)>,
     /// The refusal that was logged last.
     pub(crate) refusal: Option<String>,
 }

@@ -45,8 +45,8 @@ fn is_known(record: &Record, id: &str) -> bool {
     !id.is_empty() && (id == record.id || id == record.earlier_id)
 }
 
-/// Whether a claim has promoted the node, but has not committed it. Parking it would lose the id that its data
-/// continue. It has no replicas, so it has confirmed nothing since.
+/// Whether a claim has promoted the node, but has not committed it. Parking it would lose the id that its data continue.
+/// If it is the old primary, its former replicas may have confirmed writes since. So it counts only if it is chosen.
 pub(crate) fn is_uncommitted(record: &Record, node: &Node) -> bool {
     let has_forked = |status: &NodeStatus| {
         !is_known(record, &status.replication_id) && is_known(record, &status.earlier_id)

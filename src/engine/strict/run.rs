@@ -63,6 +63,8 @@ pub(crate) struct Run {
     /// When the wait for the old primary ends.
     waits_until: Option<Time>,
     promotions: u8,
+    /// The last chosen node may lack confirmed writes.
+    is_void: bool,
     has_committed: bool,
     /// The node whose writes a switchover has paused.
     paused: Option<String>,
@@ -81,6 +83,7 @@ impl Run {
             stopped: None,
             waits_until: None,
             promotions: 0,
+            is_void: false,
             has_committed: false,
             paused: None,
             release: None,
@@ -91,6 +94,10 @@ impl Run {
     /// Whether this claim has promoted a node, and has asked for its commit.
     pub(crate) const fn has_committed(&self) -> bool {
         self.has_committed
+    }
+
+    pub(crate) const fn is_void(&self) -> bool {
+        self.is_void
     }
 
     /// What has happened since the last call.
@@ -296,13 +303,13 @@ impl Run {
         let Some(status) = status.filter(|_| self.promotions < MOST_PROMOTIONS) else {
             return self.enter(Stage::End, now);
         };
-        self.promotions += 1;
+        (self.promotions, self.is_void) = (self.promotions + 1, choice.is_void);
         self.notes.push(Note::Chosen(choice.clone()));
         self.enter(Stage::Promote(choice.name.clone(), status.run_id.clone()), now);
         Some(Step::Send(vec![(choice.name.clone(), Command::Promote)]))
     }
 
-    /// Commits the chosen node when it reports that it is a primary. Until then it has no replicas.
+    /// Commits the chosen node when it reports that it is a primary. Until then no node is told to follow it.
     fn commit(
         &mut self,
         record: &Record,

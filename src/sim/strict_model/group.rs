@@ -113,11 +113,8 @@ impl Model {
         if state.claims.len() < self.bounds.claims {
             let stops = Claim::Stops(state.record.clone(), vec![None; state.servers.len()]);
             steps.push(("claim", state.claims.len(), state.with(|next| next.claims.push(stops))));
-            // The last claim is always a failover.
-            if state.claims.len() + 1 < self.bounds.claims {
-                let leads = Claim::Leads(state.record.clone());
-                steps.push(("repair", state.claims.len(), state.with(|next| next.claims.push(leads))));
-            }
+            let leads = Claim::Leads(state.record.clone());
+            steps.push(("repair", state.claims.len(), state.with(|next| next.claims.push(leads))));
         }
         steps.iter_mut().for_each(|(.., next)| self.drop_finished_claims(next));
         steps
@@ -380,9 +377,9 @@ fn each_rule_is_needed() {
     use Rule::*;
     let [two_writes, restart, three_claims, joining, four, ..] = ALL;
     for (bounds, rules) in [
-        (two_writes, &[Barrier, Newest, Park, Count, Fork, History, Offset, Commit][..]),
+        (two_writes, &[Barrier, Newest, Park, Count, Fork, History, Offset][..]),
         (restart, &[Boot, Restarted]),
-        (three_claims, &[Uncommitted]),
+        (three_claims, &[Uncommitted, Commit]),
         (joining, &[Join]),
         (Bounds { claims: 3, ..four }, &[Leave]),
         (four, &[Raise]),

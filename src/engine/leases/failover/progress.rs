@@ -145,8 +145,15 @@ const BEGAN_AT: &str = "beganAt";
 const LED_BY: &str = "ledBy";
 /// The key of [`Failover::postponements`].
 const RESTED: &str = "rested";
+/// The key of [`Past::promises_void`].
+const PROMISES_VOID: &str = "promisesVoid";
 
 impl Failover {
+    /// Marks a failover of a strict group that may have lost confirmed writes.
+    pub(crate) fn void_promises(&mut self) {
+        self.rest.insert(PROMISES_VOID.to_owned(), Value::Bool(true));
+    }
+
     /// How often the work was postponed.
     pub(crate) fn postponements(&self) -> u64 {
         self.rest.get(RESTED).and_then(Value::as_u64).unwrap_or(0)
@@ -209,6 +216,11 @@ impl Past {
     /// The keys and values for [`Self::began_at`] and [`Self::led_by`].
     pub(crate) fn origin(began_at: u64, member: &str) -> [(String, Value); 2] {
         [(BEGAN_AT.to_owned(), began_at.into()), (LED_BY.to_owned(), member.into())]
+    }
+
+    /// Whether a failover of a strict group may have lost confirmed writes.
+    pub(crate) fn promises_void(&self) -> bool {
+        self.rest.contains_key(PROMISES_VOID)
     }
 
     /// The id of the member that finished the work. `None` if it isn't recorded.

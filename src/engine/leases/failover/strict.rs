@@ -106,7 +106,7 @@ pub(super) fn step(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Outpu
     let lease = match &step {
         Step::Confirm => Some(hold.lease.clone()),
         Step::Commit(Some(next)) if next.epoch > primary.epoch => {
-            pods.get(&next.primary).and_then(|uid| promotion(machine, hold, (uid, next), run.stop(), now))
+            pods.get(&next.primary).and_then(|uid| promotion(machine, hold, (uid, next), &run, now))
         }
         Step::Commit(next) => Some(hold.lease.clone().with_strict_record(next.as_ref())),
         Step::Wait | Step::Send(_) | Step::End => None,
@@ -149,7 +149,7 @@ fn promotion(
     machine: &FailoverMachine,
     hold: &HeldLease,
     (uid, record): (&PodUid, &Record),
-    stop: Option<Stop>,
+    run: &Run,
     now: Time,
 ) -> Option<GroupLease> {
     let status = hold.fences.status(uid)?;
@@ -162,7 +162,10 @@ fn promotion(
     }
     (failover.kind, failover.epoch, failover.from) = (Purpose::Failover, record.epoch, from);
     failover.candidate = Some(chosen.clone());
-    failover.fence = stop.map_or(Fence::None, |stop| match stop {
+    if run.is_void() {
+        failover.void_promises();
+    }
+    failover.fence = run.stop().map_or(Fence::None, |stop| match stop {
         Stop::Ended => Fence::Dead,
         Stop::Parked => Fence::Acknowledged,
         Stop::Starved => Fence::Starved,

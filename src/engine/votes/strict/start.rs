@@ -114,8 +114,8 @@ impl Turn {
         let differs =
             recorded.zip(wishes::daemons(group, cx)).is_some_and(|(recorded, known)| recorded != known);
         let count =
-            || (differs && group.primary_works()).then(|| "the number of daemons has changed".to_owned());
-        strict::work(group, wishes::agreed(group, cx), cx).or_else(count).map(Reason::Repair)
+            (differs && group.primary_works()).then(|| "the number of daemons has changed".to_owned());
+        strict::work(group, wishes::agreed(group, cx), cx).or(count).map(Reason::Repair)
     }
 }
 

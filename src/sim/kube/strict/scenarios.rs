@@ -98,6 +98,9 @@ fn an_administrator_accepts_the_loss() {
         fleet.run_for(Duration::from_secs(10));
         (0..3).for_each(|pod| fleet.world.start_container(pod, false));
         fleet.settle("the group recovers");
+        let is_marked =
+            fleet.world.lease().is_none_or(|lease| lease.history.last().is_some_and(|it| it.promises_void()));
+        fleet.expect("the Lease's history says so", is_marked);
         fleet.expect("the named node is the primary", fleet.primary() == Some(4) && fleet.void == 1);
     });
 }
@@ -170,4 +173,14 @@ fn a_daemon_that_has_forgotten_the_others_does_not_act_alone() {
     fleet.run_for(Duration::from_secs(20));
     let reply = fleet.world.command(0, &["SENTINEL", "FAILOVER", "g"]);
     assert!(matches!(&reply, Some(Reply::Error(error)) if error.starts_with("NOQUORUM")), "{reply:?}");
+}
+
+#[test]
+fn the_client_notices_what_the_default_mode_loses() {
+    let mut fleet = Fleet::new(1, Coordination::Votes, 5, 1);
+    fleet.set_strict("0");
+    fleet.run_for(Duration::from_secs(10));
+    fleet.isolate(&[0, 1]);
+    fleet.run_for(Duration::from_secs(10));
+    assert_eq!(fleet.world.rules.broken.map(|(rule, _)| rule), Some("no confirmed write is lost"));
 }
