@@ -191,11 +191,17 @@ impl Site {
     /// Starts clients of a group, and waits until they write.
     #[track_caller]
     pub(crate) fn writers(&self, group: &str) -> Writers {
+        self.confirming_writers(group, 0)
+    }
+
+    /// As [`Site::writers`], with a WAIT for this number of replicas after each write.
+    #[track_caller]
+    pub(crate) fn confirming_writers(&self, group: &str, replicas: i64) -> Writers {
         let start = |key, ask: fn(&Admin, &str) -> Option<String>| {
             let (plane, certs) = (Arc::clone(&self.plane), Arc::clone(&self.certs));
             let (group, password) = (group.to_owned(), self.password(group));
             let connect = move || log_in(&ask(plane.admin(), &group)?, &certs, &password).ok();
-            Writer::with_connections(self.client(), key, connect)
+            Writer::confirmed(self.client(), key, replicas, connect)
         };
         let writers = Writers([start("through-service", ask_service), start("through-sentinel", ask_fleet)]);
         writers.wait_for_writes();

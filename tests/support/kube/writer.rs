@@ -32,6 +32,16 @@ impl Writer {
     pub(crate) fn with_connections(
         place: Host,
         key: &'static str,
+        connect: impl FnMut() -> Option<Client> + Send + 'static,
+    ) -> Self {
+        Self::confirmed(place, key, 0, connect)
+    }
+
+    /// As [`Writer::with_connections`]. A write counts only if WAIT confirms it for this number of replicas.
+    pub(crate) fn confirmed(
+        place: Host,
+        key: &'static str,
+        replicas: i64,
         mut connect: impl FnMut() -> Option<Client> + Send + 'static,
     ) -> Self {
         let (acknowledged, stop) = (Arc::new(AtomicI64::new(0)), Arc::new(AtomicBool::new(false)));
@@ -42,6 +52,7 @@ impl Writer {
                 if let Some(mut client) = connect() {
                     while !ended.load(Ordering::SeqCst)
                         && write(&mut client, key, count.load(Ordering::SeqCst))
+                        && (replicas == 0 || is_confirmed(&mut client, replicas))
                     {
                         count.fetch_add(1, Ordering::SeqCst);
                         thread::sleep(Duration::from_millis(5));
@@ -94,6 +105,10 @@ fn write(client: &mut Client, key: &str, bit: i64) -> bool {
     let mut is_acknowledged = |words: &[&str]| matches!(client.command(words), Ok(Value::Int(_)));
     // An earlier client may have used the same key.
     (bit > 0 || is_acknowledged(&["DEL", key])) && is_acknowledged(&["SETBIT", key, &bit.to_string(), "1"])
+}
+
+fn is_confirmed(client: &mut Client, replicas: i64) -> bool {
+    matches!(client.command(&["WAIT", &replicas.to_string(), "1000"]), Ok(Value::Int(count)) if count >= replicas)
 }
 
 impl Drop for Writer {

@@ -16,4 +16,5 @@ mod outside;
 mod published;
 mod requests;
 mod shards;
+mod strict;
 mod surroundings;
