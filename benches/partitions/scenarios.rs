@@ -41,6 +41,12 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
     scenario("cut-from-replicas", 3, |lab, _| hold(lab, Fault::CutFromReplicas)),
     scenario("one-way-out", 3, |lab, _| hold(lab, Fault::DropOutgoing)),
     scenario("one-way-in", 3, |lab, _| hold(lab, Fault::DropIncoming)),
+    scenario("one-way-heal", 3, |lab, _| {
+        hold(lab, Fault::Isolate);
+        lab.network.heal_one_way(&lab.besides(0), &hosts([0]));
+        // TCP repeats a lost packet less and less often.
+        sleep(LONG_HOLD);
+    }),
     scenario("best-unreachable", 3, |lab, _| {
         let_site_2_lag(lab);
         lab.network.split_off(&[node(1)]);

@@ -226,11 +226,22 @@ impl Network {
         self.change(BTreeSet::clear);
     }
 
+    /// Lets the packets from the hosts `from` to the hosts `to` pass again.
+    pub(crate) fn heal_one_way(&self, from: &[usize], to: &[usize]) {
+        self.change(|cuts| {
+            cuts.retain(|(sender, receiver)| !(from.contains(sender) && to.contains(receiver)))
+        });
+    }
+
+    /// The filters change one after the other. Those of the most isolated hosts come last, so that such a host never
+    /// receives packets that it can't answer yet.
     fn change(&self, change: impl FnOnce(&mut BTreeSet<(usize, usize)>)) {
         let mut cuts = self.cuts.lock().unwrap();
         let before = cuts.clone();
         change(&mut cuts);
-        for index in 0..self.hosts.len() {
+        let mut order: Vec<usize> = (0..self.hosts.len()).collect();
+        order.sort_by_key(|index| before.iter().filter(|(_, to)| to == index).count());
+        for index in order {
             let to_it = |cuts: &BTreeSet<(usize, usize)>| -> BTreeSet<usize> {
                 cuts.iter().filter(|(_, to)| *to == index).map(|(from, _)| *from).collect()
             };
