@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::addresses::Address;
 use crate::types::ids::ConnId;
-use crate::types::strict::{Record, Share};
+use crate::types::strict::{Record, Share, Ticket};
 use crate::types::time::Time;
 
 #[derive(Debug, Default)]
@@ -17,8 +17,8 @@ pub(crate) struct Strict {
     pub(crate) share: Share,
     /// With votes: the highest number of a claim that another daemon has reported.
     pub(crate) highest_ticket: u64,
-    /// With votes: the daemon whose claim was granted last is at work until this time, unless it reports again.
-    pub(crate) held_until: Option<Time>,
+    /// With votes: the claim that is at work, and until when that is assumed unless it reports again.
+    pub(crate) holder: Option<(Ticket, Time)>,
     /// With Leases: the addresses of the Pods, by their names. With votes a node's name is its address.
     pub(crate) pods: Option<BTreeMap<String, Address>>,
     /// With Leases: the size of the fleet.

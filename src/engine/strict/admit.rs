@@ -19,7 +19,7 @@ use crate::types::time::Time;
 /// How long replicas may take to connect to the primary.
 const LINK_LIMIT: Duration = Duration::from_millis(300);
 /// After this time the replicas that are behind are left to a later claim.
-const LIMIT: Duration = Duration::from_millis(1300);
+const LIMIT: Duration = Duration::from_secs(3);
 /// The time between two questions to a replica.
 const PACE: Duration = Duration::from_millis(10);
 

@@ -40,6 +40,11 @@ impl Node {
         self.connection.is_some() && self.status.is_none()
     }
 
+    /// Whether it has not answered, although it is up.
+    pub(crate) const fn is_awaited(&self) -> bool {
+        self.status.is_none() && !self.is_down
+    }
+
     pub(crate) fn follows(&self, address: &str) -> bool {
         self.status
             .as_ref()

@@ -18,10 +18,10 @@ use crate::types::ids::{CallNo, RunId};
 use crate::types::strict::{PARKED, Record};
 use crate::types::time::Time;
 
-/// How long a node that isn't down is waited for.
+/// How long a node that isn't down is waited for, if the work can go on without it.
 const PATIENCE: Duration = Duration::from_millis(500);
-/// How long nodes may take to be parked, or to follow the primary.
-const COMMAND_LIMIT: Duration = Duration::from_secs(3);
+/// How long it is waited for otherwise.
+const COMMAND_LIMIT: Duration = Duration::from_secs(4);
 /// A primary counts a lost replica for `min-replicas-max-lag` and up to two of its one-second timers. The rest is a
 /// margin.
 pub(crate) const STARVE_MARGIN: Duration = Duration::from_millis(2500);
@@ -162,8 +162,14 @@ impl Run {
                 self.commit(record, chosen, view, now)
             }
             (Stage::Follow(told), Some(record)) => match follow::step(told, record, view) {
-                Some(Step::Wait) if now >= self.entered_at + COMMAND_LIMIT => self.enter(Stage::End, now),
+                Some(Step::End) => self.enter(Stage::End, now),
+                Some(step @ Step::Commit(_)) => Some(step),
+                _ if now >= self.entered_at + COMMAND_LIMIT => {
+                    self.enter(Stage::Admit(Admission::default()), now)
+                }
                 Some(step) => Some(step),
+                // A repair may have begun for a node that is slow to answer.
+                None if !self.has_committed && view.nodes.iter().any(Node::is_awaited) => Some(Step::Wait),
                 None => self.enter(Stage::Admit(Admission::default()), now),
             },
         }
@@ -174,9 +180,13 @@ impl Run {
         None
     }
 
+    /// Without a reason for a failover, nothing can be done without the primary.
     fn awaits_any(&self, view: &View<'_>, now: Time) -> bool {
-        let may_answer = |node: &Node| !node.is_down && now < self.entered_at + PATIENCE;
-        view.nodes.iter().any(|node| node.status.is_none() && may_answer(node))
+        let primary = view.record.map_or(view.primary.0, |record| &record.primary);
+        let is_forced = self.request.as_ref().is_some_and(|request| request.hand_over.is_none());
+        let is_needed = |node: &Node| node.name == primary && !view.is_down && !is_forced;
+        let limit = |node: &Node| if is_needed(node) { COMMAND_LIMIT } else { PATIENCE };
+        view.nodes.iter().any(|node| node.is_awaited() && now < self.entered_at + limit(node))
     }
 
     fn end_pause(&mut self, view: &View<'_>) -> Option<Step> {
@@ -243,7 +253,7 @@ impl Run {
         let is_pending = view.nodes.iter().any(Node::is_pending);
         // If too few nodes would count, none is changed.
         if let Err(refusal) = choose::choose(record, view.nodes, target) {
-            if is_pending && !is_late || self.awaits_any(view, now) {
+            if !is_late && (is_pending || view.nodes.iter().any(Node::is_awaited)) {
                 return Some(Step::Wait);
             }
             self.notes.push(Note::Refused(refusal));

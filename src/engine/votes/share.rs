@@ -11,31 +11,31 @@ use crate::engine::state::group::Group;
 use crate::types::strict::Ask;
 
 /// A claim that has written nothing for this time may be replaced.
-const HOLD: Duration = Duration::from_secs(2);
+const HOLD: Duration = Duration::from_secs(3);
 
 /// Handles a request of any daemon's claim, also of this one's. Returns whether it is accepted. The caller then saves
 /// before it says so.
 pub(crate) fn receive(group: &mut Group, ask: &Ask, cx: &mut Context<'_>) -> bool {
     let is_failing_over = !group.is_strict() && takes_part_in_default_failover(group, cx);
     let strict = &mut group.strict;
+    // A claim that is at work is never overtaken. Claims that begin together may all fail, and are repeated at random.
+    let is_free = strict
+        .holder
+        .as_ref()
+        .is_none_or(|(holder, until)| holder.daemon == ask.ticket().daemon || cx.now >= *until);
     let is_accepted = match ask {
-        Ask::Claim(ticket) => {
-            // Claims that have written nothing yet may overtake each other, so that one of them wins.
-            let holder = &strict.share.granted;
-            let is_at_work = strict.share.stored.ticket == *holder && holder.daemon != ticket.daemon;
-            let is_held = is_at_work && strict.held_until.is_some_and(|until| cx.now < until);
-            !is_held && !is_failing_over && strict.share.grant(ticket)
-        }
+        Ask::Claim(ticket) => is_free && !is_failing_over && strict.share.grant(ticket),
         Ask::Store(stored) => strict.share.store(stored),
         Ask::Release(ticket) => {
-            if strict.share.granted == *ticket && strict.held_until.take().is_some() {
+            if strict.holder.take_if(|(holder, _)| holder == ticket).is_some() {
                 record::refresh(group, cx);
             }
             false
         }
     };
-    if is_accepted {
-        group.strict.held_until = Some(cx.now + HOLD);
+    // A claim that writes has a majority, even if this daemon has granted a later one that has failed.
+    if is_accepted || is_free && matches!(ask, Ask::Store(_)) {
+        group.strict.holder = Some((ask.ticket().clone(), cx.now + HOLD));
         record::take_share(group, cx);
     }
     cx.shared.marked.insert(group.id);

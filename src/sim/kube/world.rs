@@ -131,6 +131,8 @@ pub(crate) struct World {
     pub(super) loads: bool,
     /// `min-replicas-to-write` of data nodes that start.
     pub(super) min_replicas: usize,
+    /// What each message takes in addition.
+    pub(super) latency: Duration,
     /// How long a daemon's disk takes.
     pub(super) save_lag: Duration,
     /// The messages that wait. `None`: messages across a cut are lost.
@@ -161,6 +163,7 @@ impl World {
             has_boot_guard: false,
             loads: false,
             min_replicas: 0,
+            latency: Duration::ZERO,
             save_lag: Duration::ZERO,
             delayed: None,
             link_ends: BTreeMap::new(),
@@ -184,7 +187,7 @@ impl World {
     }
 
     pub(super) fn due_after(&mut self, stream: (u8, u64, u64), lag: Duration) -> Time {
-        let at = self.now + lag + Duration::from_micros(self.rng.range(100, 600));
+        let at = self.now + lag + self.latency + Duration::from_micros(self.rng.range(100, 600));
         let last = self.last.entry(stream).or_insert(at);
         *last = at.max(*last);
         *last

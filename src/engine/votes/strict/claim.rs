@@ -21,8 +21,8 @@ use crate::types::strict::{Ask, Record, Stored, Ticket};
 use crate::types::text::cut;
 use crate::types::time::Time;
 
-/// How long a data node may take for a reply.
-const NODE_LIMIT: Duration = Duration::from_secs(1);
+/// How long a data node may take for a reply, or for the three round trips of the fencing.
+const NODE_LIMIT: Duration = Duration::from_secs(3);
 
 /// A request that a majority of the daemons must accept.
 #[derive(Debug)]

@@ -78,7 +78,7 @@ impl Claims {
             progress::abort(group, result, cx);
         }
         claim.release(group, cx);
-        self.turns.entry(group.id).or_default().rest(cx.now);
+        self.turns.entry(group.id).or_default().rest(cx);
     }
 
     /// Closes the connections for groups that were removed.

@@ -10,12 +10,14 @@ use crate::engine::strict::run::Request;
 use crate::types::action::Level;
 use crate::types::time::Time;
 
-/// The pause after a claim. It doubles while the reason stays the same.
-const FIRST_PAUSE: Duration = Duration::from_millis(250);
+/// The longest pause after a claim. It doubles while the reason stays the same.
+const FIRST_PAUSE: Duration = Duration::from_millis(400);
 const LONGEST_REPAIR_PAUSE: Duration = Duration::from_secs(32);
 const LONGEST_FAILOVER_PAUSE: Duration = Duration::from_secs(4);
 /// Each daemon waits up to this time, at random, so that they rarely claim at once.
 const CHANCE_MS: u64 = 200;
+/// A reason that returns within this time counts as the same.
+const MEMORY: Duration = Duration::from_secs(5);
 /// How long SENTINEL FAILOVER waits for another claim to end.
 const ORDER_LIMIT: Duration = Duration::from_secs(10);
 
@@ -60,13 +62,14 @@ impl Turn {
             );
             cx.log(Level::Warning, Some(group), text);
         }
-        let is_held = group.strict.held_until.is_some_and(|until| !cx.due(until, "another daemon's claim"));
+        let is_held =
+            group.strict.holder.as_ref().is_some_and(|(_, until)| !cx.due(*until, "another daemon's claim"));
         if is_held || group.failover.is_some() || group.adoption.is_some() {
             return None;
         }
         let Some(reason) = self.reason(group, cx) else {
             // After a claim, the reason is unknown until the nodes have reported again.
-            self.last.take_if(|(_, at, _)| cx.now >= *at);
+            self.last.take_if(|(_, at, _)| cx.now >= *at + MEMORY);
             return None;
         };
         if self.last.as_ref().is_none_or(|(last, ..)| *last != reason) {
@@ -77,23 +80,18 @@ impl Turn {
             };
             self.last = Some((reason.clone(), at, 0));
         }
-        let (_, at, claims) = self.last.as_mut()?;
-        if !cx.due(*at, "turn to claim") || group.usable() < claim::majority(group) {
-            return None;
-        }
+        let (_, at, _) = self.last.as_ref()?;
+        (cx.due(*at, "turn to claim") && group.usable() >= claim::majority(group)).then_some(reason)
+    }
+
+    /// A claim has ended. The next one for the same reason waits for a random time, which grows with each claim.
+    pub(super) fn rest(&mut self, cx: &mut Context<'_>) {
+        let Some((reason, at, claims)) = &mut self.last else { return };
         let longest =
             if matches!(reason, Reason::Repair(_)) { LONGEST_REPAIR_PAUSE } else { LONGEST_FAILOVER_PAUSE };
         let pause = FIRST_PAUSE.saturating_mul(2_u32.saturating_pow(*claims)).min(longest);
-        *at = cx.now + pause + Duration::from_millis(cx.shared.jitter.below(CHANCE_MS));
+        *at = cx.now + pause * u32::try_from(250 + cx.shared.jitter.below(750)).unwrap_or(0) / 1000;
         *claims = claims.saturating_add(1);
-        Some(reason)
-    }
-
-    /// A claim has ended. Its reason is remembered until the nodes have had time to report.
-    pub(super) fn rest(&mut self, now: Time) {
-        if let Some((_, at, _)) = &mut self.last {
-            *at = (*at).max(now + FIRST_PAUSE);
-        }
     }
 
     fn reason(&self, group: &mut Group, cx: &mut Context<'_>) -> Option<Reason> {

@@ -122,6 +122,10 @@ fn run(seed: u64) -> Fleet {
     let (nodes, replicas) = [(3, 1), (3, 1), (4, 1), (5, 2)][usize::try_from(seed / 2 % 4).unwrap()];
     let mut fleet = Fleet::new(seed, coordination, nodes, replicas);
     fleet.world.loads = seed.is_multiple_of(5);
+    // On a slow network, claims begin at the same time and compete.
+    if coordination == Coordination::Votes && seed.is_multiple_of(3) {
+        fleet.world.latency = Duration::from_millis(fleet.world.rng.below(200));
+    }
     let mut snapshots = vec![Durable::default(); nodes];
     let mut undo: Vec<(Time, Undo)> = Vec::new();
     for _ in 0..fleet.world.rng.range(3, 16) {

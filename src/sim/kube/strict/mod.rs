@@ -175,7 +175,8 @@ impl Fleet {
         let mut running =
             world.pods.iter().enumerate().filter_map(|(at, pod)| Some((at, pod.redis.as_ref()?)));
         let agree = (0..SIZE).all(|at| world.answer(at).is_some_and(|(host, _)| host == ip));
-        (agree && running.all(has_role) && world.now.since(self.confirmed_at) <= PACE * 2).then_some(pod)
+        (agree && running.all(has_role) && world.now.since(self.confirmed_at) <= (PACE + world.latency) * 3)
+            .then_some(pod)
     }
 
     /// Whether the group works, and the record of each daemon has the process of every running node.

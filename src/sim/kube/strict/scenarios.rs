@@ -184,3 +184,20 @@ fn the_client_notices_what_the_default_mode_loses() {
     fleet.run_for(Duration::from_secs(10));
     assert_eq!(fleet.world.rules.broken.map(|(rule, _)| rule), Some("no confirmed write is lost"));
 }
+
+#[test]
+fn claims_on_a_slow_network_do_not_undo_each_other() {
+    for seed in 0..10 {
+        let mut fleet = Fleet::new(seed, Coordination::Votes, 5, 2);
+        fleet.run_for(Duration::from_secs(6));
+        fleet.world.latency = Duration::from_millis(200);
+        fleet.isolate(&[0, 1]);
+        let outage = fleet.outage();
+        fleet.expect("the outage is short", outage < Duration::from_secs(20));
+        fleet.expect("nothing is refused", !fleet.has_logged("Strict mode refuses"));
+        fleet.world.cut.clear();
+        let is_repaired = fleet.run_to(Duration::from_secs(25), Fleet::is_protected);
+        fleet.expect("the repair is quick", is_repaired);
+        assert_eq!(fleet.failure(150).inspect(|text| println!("{text}")), None);
+    }
+}
