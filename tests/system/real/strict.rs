@@ -168,7 +168,8 @@ fn init_writes_the_setting_and_prints_what_the_nodes_lack() {
         ..NodeSpec::default()
     });
     let init = format!("vedette init {}:{} --strict", node.host(), node.port());
-    assert_eq!(machine.run(&format!("{init} 101")).0, 2);
+    let (status, text) = machine.run(&format!("{init} 101"));
+    assert!(status == 1 && text.contains("0..=100"), "{text}");
     let report = machine.ok(&format!("{init} 2"));
     for text in [
         "Attach 3 replicas",
