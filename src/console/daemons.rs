@@ -129,7 +129,8 @@ fn version(own: &Facts, other: &Facts, at: &str) -> Option<Finding> {
 
 /// A failover would fail for the other daemon, and not for this one.
 fn view(own: &Facts, other: &Explanation, at: &str) -> Option<Finding> {
-    let theirs = other.checkup.findings.first().filter(|finding| finding.severity == Severity::Fails)?;
+    let theirs = other.checkup.findings.iter().find(|finding| !finding.is_about_promises());
+    let theirs = theirs.filter(|finding| finding.severity == Severity::Fails)?;
     if !own.could_fail_over() || theirs.is_disagreement() {
         return None;
     }

@@ -42,10 +42,10 @@ fn print(explanation: &Explanation, terminal: &mut Terminal) -> Result<(), Failu
         let rows: Vec<_> = std::iter::once(head).chain(replicas.iter().map(row)).collect();
         terminal.columns(&rows, &[])?;
     }
-    if let Some(refusal) = explanation.facts.strict_refusal() {
+    let lacks_primary = explanation.facts.writes.lacks_primary();
+    if let Some(refusal) = explanation.facts.strict_refusal().filter(|_| lacks_primary) {
         terminal.line("")?;
-        let when = if explanation.facts.writes.lacks_primary() { "" } else { "If the primary fails: " };
-        terminal.paragraph("", &format!("{when}{refusal}"))?;
+        terminal.paragraph("", refusal)?;
     }
     for finding in explanation.checkup.findings.iter().filter(|finding| finding.is_about_promises()) {
         terminal.line("")?;

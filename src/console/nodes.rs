@@ -67,16 +67,17 @@ async fn ask(client: &mut Client, facts: &Facts, at: &str) -> Option<[Option<Fin
         short: String::new(),
     };
     // With half of the nodes, a primary in the smaller part of a partition has too few replicas.
-    let half = facts.replicas.len().div_ceil(2);
+    let nodes = facts.nodes_up();
+    let half = nodes.len() / 2;
     let is_default = facts.strict.is_none();
     let too_low = guard.parse().ok().filter(|guard| is_default && (1..half).contains(guard)).map(|guard: usize| {
         let why = format!(
-            "min-replicas-to-write is {guard} on {at}, and the group has {} data nodes. If it is cut off as the primary \
+            "min-replicas-to-write is {guard} on {at}, and {} data nodes are up. If it is cut off as the primary \
              together with {guard} of them, it takes writes that are lost.",
-            facts.replicas.len() + 1
+            nodes.len()
         );
-        let remedy = facts.set_on_nodes(&facts.nodes_up(), "min-replicas-to-write", &half.to_string());
-        finding("cut-off-primary", "A primary that is cut off with a replica takes writes", why, remedy)
+        let remedy = facts.set_on_nodes(&nodes, "min-replicas-to-write", &half.to_string());
+        finding("cut-off-primary", "A cut-off primary can take writes", why, remedy)
     });
     let unguarded = (is_default && guard == "0").then(|| {
         let why = format!("min-replicas-to-write is 0 on {at}. If it is cut off as the primary, it takes writes that are lost.");

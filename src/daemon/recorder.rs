@@ -29,6 +29,8 @@ struct Running {
     awaits_attempt: bool,
     /// The primary is subjectively down.
     is_down: bool,
+    /// The outage began at an unknown time before `began_at`.
+    is_late: bool,
     /// Ids and addresses of the daemons.
     daemons: Vec<(String, String)>,
 }
@@ -72,7 +74,7 @@ impl Recorder {
             }
             "+try-failover" => {
                 if !self.running.contains_key(name) {
-                    self.begin(name, address(&words), Reason::Requested, now, circumstances.wall);
+                    self.begin_without_down(name, address(&words), circumstances);
                 }
                 if let Some(running) = self.running.get_mut(name) {
                     running.record.requested = (circumstances.facts)().and_then(|facts| facts.requested);
@@ -235,6 +237,18 @@ impl Recorder {
         }
     }
 
+    /// An attempt begins although the primary isn't subjectively down. A client has requested it, or the primary of a
+    /// strict group has restarted parked.
+    fn begin_without_down(&mut self, name: &str, from: String, circumstances: &Circumstances<'_>) {
+        let is_parked = |facts: Facts| facts.strict_in_force().is_some() && facts.writes.lacks_primary();
+        let is_parked = (circumstances.facts)().is_some_and(is_parked);
+        let reason = if is_parked { Reason::PrimaryDown } else { Reason::Requested };
+        self.begin(name, from, reason, circumstances.now, circumstances.wall);
+        if let Some(running) = self.running.get_mut(name) {
+            running.is_late = is_parked;
+        }
+    }
+
     fn begin(&mut self, name: &str, from: String, reason: Reason, began_at: Time, started_at: u64) {
         let record = FailoverRecord {
             group: name.to_owned(),
@@ -255,8 +269,14 @@ impl Recorder {
             nodes: Vec::new(),
             steps: Vec::new(),
         };
-        let running =
-            Running { record, began_at, awaits_attempt: false, is_down: false, daemons: Vec::new() };
+        let running = Running {
+            record,
+            began_at,
+            awaits_attempt: false,
+            is_down: false,
+            is_late: false,
+            daemons: Vec::new(),
+        };
         self.running.insert(name.to_owned(), running);
     }
 
@@ -276,6 +296,7 @@ impl Recorder {
     fn writable(&mut self, name: &str, now: Time) {
         if let Some(running) = self.running.get_mut(name)
             && running.record.reason != Reason::Unknown
+            && !running.is_late
         {
             let since = micros(now.since(running.began_at));
             running.record.without_primary_us.get_or_insert(since);
@@ -307,7 +328,14 @@ impl Recorder {
                 ..record.clone()
             };
             let (began_at, daemons) = (running.began_at, running.daemons);
-            let next = Running { record: next, began_at, awaits_attempt: true, is_down: true, daemons };
+            let next = Running {
+                record: next,
+                began_at,
+                awaits_attempt: true,
+                is_down: true,
+                is_late: running.is_late,
+                daemons,
+            };
             self.running.insert(name.to_owned(), next);
         }
         self.ended.push(record.clone());

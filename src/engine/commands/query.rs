@@ -76,7 +76,14 @@ pub(crate) fn check_quorum(
     let text = line(format!("{daemons}. Strict mode: {}", protection.text));
     match (&reply, facts.strict_refusal()) {
         (Reply::Error(_), _) => Reply::error(text),
-        (_, Some(refusal)) => Reply::error(line(format!("NOQUORUM {refusal}"))),
+        (_, Some(refusal)) if facts.writes.lacks_primary() => {
+            Reply::error(line(format!("NOQUORUM {refusal}")))
+        }
+        // The refusal offers ACCEPT-LOSS, which is wrong while the primary works.
+        (_, Some(_)) => Reply::error(line(format!(
+            "NOQUORUM A failover would be refused. Strict mode: {}",
+            protection.text
+        ))),
         (_, None) => Reply::Simple(text.into()),
     }
 }

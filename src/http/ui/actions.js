@@ -86,7 +86,8 @@ const consent = (id, words) => h("label", { for: id }, h("input", { id, type: "c
 /** What a switchover can promote, and whether that loses writes. */
 export function choices(group) {
   const fit = group.replicas.filter((replica) => !replica.obstacle);
-  const waits = Boolean(group.paused) && group.activity.state === "watching" && ["down", "not_primary"].includes(group.writes.state);
+  const isHeld = Boolean(group.strict?.refusal) || (Boolean(group.paused) && group.activity.state === "watching");
+  const waits = isHeld && ["down", "not_primary"].includes(group.writes.state);
   if (fit.length || (group.activity.state === "watching" && !waits)) return [fit, waits];
   return [group.replicas.filter((replica) => LOSSY.includes(replica.obstacle.reason)), true];
 }
@@ -107,7 +108,8 @@ export async function switchOver(group) {
     h("option", { value: replica.node.address }, `${replica.node.address}${behind(replica)}${index || down ? "" : " (the best)"}`)));
   const reason = h("input", { id: "reason", maxlength: 1000, autocomplete: "off" });
   let loss = line("ok", "No write is lost", "Writes wait for some milliseconds, never for more than 1 s. A switchover that needs longer is undone.");
-  if (down) loss = line("at_risk", "Writes are lost", "The primary is down, and this replica lacks what it wrote last.");
+  if (down && group.strict?.in_force) loss = line("at_risk", "Confirmed writes can be lost", "The promises of strict mode are void for this failover.");
+  else if (down) loss = line("at_risk", "Writes are lost", "The primary is down, and this replica lacks what it wrote last.");
   else if (unheld) loss = line("at_risk", "Writes are lost", check.detail);
   else if (check.problem) loss = line("at_risk", "The check has failed", check.problem);
   const notes = [loss, !down && line("advice", "Clients reconnect", clients === null ? "The old primary closes their connections." : `The old primary closes ${clients} connections.`)];

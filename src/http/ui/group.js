@@ -115,10 +115,10 @@ const forgetButton = (group, finding) =>
   finding.check === "stale-daemons" && h("button", { class: "button", type: "button", onclick: () => forget(group) }, "Forget it here …");
 
 /** Whether strict mode protects the group. Doctor lists all reasons, with their remedies. */
-function strict({ protection, strict: facts }) {
+function strict({ protection, writes, strict: facts }) {
   if (!protection) return [];
   const kind = { protected: "ok", not_protected: "at_risk" }[protection.state] || "unknown";
-  const details = [facts.refusal, facts.parked.length > 0 && `Parked: ${facts.parked.join(", ")}`].filter(Boolean);
+  const details = [["down", "not_primary"].includes(writes.state) && facts.refusal, facts.parked.length > 0 && `Parked: ${facts.parked.join(", ")}`].filter(Boolean);
   return [heading("Strict mode"), h("ul", { class: "findings strict" }, h("li", {}, mark(kind, ""), h("div", {},
     h("p", {}, protection.text[0].toUpperCase() + protection.text.slice(1)), details.map((detail) => h("p", { class: "muted small" }, detail)))))];
 }

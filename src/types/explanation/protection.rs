@@ -235,6 +235,9 @@ fn failover(facts: &Facts, strict: &StrictFacts) -> Option<Gap> {
     );
     let text = "Start the nodes that are down, or repair their links to the primary. A node counts when it has caught up.";
     let short = match strict.uncounted.first() {
+        Some(one) if facts.nodes_up().iter().all(|node| node.address != one.node) => {
+            format!("Bring {} back", one.node)
+        }
         Some(one) => format!("Let {} catch up with the primary", one.node),
         None => format!("Repair the replicas of {}", facts.group),
     };

@@ -112,7 +112,7 @@ fn a_refusal_lasts_until_the_loss_is_accepted_and_a_restarted_primary_erases_not
     group.node(old).write_replicated("key", "confirmed", 2);
     group.node(lost).kill();
     wait_for_output(&group.sentinels[0], "status", "a failover would fail: too few data nodes count");
-    assert!(check_quorum(&group.sentinels[0]).starts_with("NOQUORUM Strict mode refuses"));
+    assert!(check_quorum(&group.sentinels[0]).starts_with("NOQUORUM A failover would be refused"));
 
     group.node(old).kill();
     group.wait_for_log("Strict mode refuses a failover");
@@ -133,6 +133,8 @@ fn a_refusal_lasts_until_the_loss_is_accepted_and_a_restarted_primary_erases_not
     group.wait_for_replicas(new);
     wait_until_protected(&group);
     assert!(group.nodes.iter().all(|node| node.call(&["GET", "key"]).text() == "confirmed"));
+    let history = ask(&group.sentinels[0], &["history", NAME]).1;
+    assert!(history.lines().nth(1).is_some_and(|newest| newest.ends_with("primary down")), "{history}");
 }
 
 #[test]
