@@ -229,7 +229,7 @@ impl Network {
     /// Lets the packets from the hosts `from` to the hosts `to` pass again.
     pub(crate) fn heal_one_way(&self, from: &[usize], to: &[usize]) {
         self.change(|cuts| {
-            cuts.retain(|(sender, receiver)| !(from.contains(sender) && to.contains(receiver)))
+            cuts.retain(|(sender, receiver)| !(from.contains(sender) && to.contains(receiver)));
         });
     }
 
