@@ -194,7 +194,12 @@ fn missing(
 fn removed_by(instances: &Instances, next: Next) -> Option<i32> {
     match next {
         Next::Evict(ordinal) | Next::Scale(ordinal) if instances.primary != Some(ordinal) => Some(ordinal),
-        _ => None,
+        Next::Evict(_)
+        | Next::Scale(_)
+        | Next::HandOver(_)
+        | Next::SwitchOver(_)
+        | Next::Wait(_)
+        | Next::Rest => None,
     }
 }
 

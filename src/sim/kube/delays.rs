@@ -81,7 +81,12 @@ impl World {
             Event::ToReplica { to, link, .. } | Event::ReplUp { to, link } | Event::ReplGone { to, link } => {
                 (Stream::ToReplica(*link), is_stalled(to.0, link))
             }
-            _ => return None,
+            Event::DaemonWakes(_)
+            | Event::Daemon(..)
+            | Event::NodeWakes(_)
+            | Event::ReplDialled { .. }
+            | Event::Deliver
+            | Event::Call { .. } => return None,
         })
     }
 }

@@ -33,10 +33,12 @@ pub(super) fn abort(group: &mut Group, result: FailoverResult, cx: &mut Context<
     if group.failover.as_ref().is_none_or(|failover| failover.promoted.is_some()) {
         return;
     }
-    let event = match result {
-        FailoverResult::NoGoodReplica => "-failover-abort-no-good-slave",
-        FailoverResult::ReplicaTimeout => "-failover-abort-slave-timeout",
-        _ => "-failover-abort-not-elected",
+    let event = if result == FailoverResult::NoGoodReplica {
+        "-failover-abort-no-good-slave"
+    } else if result == FailoverResult::ReplicaTimeout {
+        "-failover-abort-slave-timeout"
+    } else {
+        "-failover-abort-not-elected"
     };
     cx.event(Level::Warning, event, group, &InstanceRef::Primary, "");
     attempt::abort(group, result, cx);
