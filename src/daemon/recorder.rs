@@ -119,7 +119,8 @@ impl Recorder {
                 name.clone_into(&mut self.promoted);
             }
             "+switch-master" => {
-                if let [_, _, _, host, port] = words[..] {
+                if let [_, old_host, old_port, host, port] = words[..] {
+                    self.follow_record(name, with_port(old_host, old_port), circumstances);
                     self.writable(name, now);
                     if let Some(running) = self.running.get_mut(name) {
                         running.record.to = Some(with_port(host, port));
@@ -234,6 +235,14 @@ impl Recorder {
                 || epoch().is_some_and(|epoch| epoch != running.record.epoch))
         {
             running.record.leader = with_port(host, port);
+        }
+    }
+
+    /// A daemon that votes can learn the new primary of a strict group from the record, without any earlier event.
+    fn follow_record(&mut self, name: &str, from: String, circumstances: &Circumstances<'_>) {
+        let has_record = |facts: Facts| facts.strict.is_some() && facts.access.kubernetes.is_none();
+        if !self.running.contains_key(name) && (circumstances.facts)().is_some_and(has_record) {
+            self.begin(name, from, Reason::Unknown, circumstances.now, circumstances.wall);
         }
     }
 

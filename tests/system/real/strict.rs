@@ -133,8 +133,13 @@ fn a_refusal_lasts_until_the_loss_is_accepted_and_a_restarted_primary_erases_not
     group.wait_for_replicas(new);
     wait_until_protected(&group);
     assert!(group.nodes.iter().all(|node| node.call(&["GET", "key"]).text() == "confirmed"));
-    let history = ask(&group.sentinels[0], &["history", NAME]).1;
-    assert!(history.lines().nth(1).is_some_and(|newest| newest.ends_with("primary down")), "{history}");
+    for sentinel in group.running() {
+        poll("the history has the restart as an outage", || {
+            let history = ask(sentinel, &["history", NAME]).1;
+            let is_newest = history.lines().nth(1).is_some_and(|newest| newest.ends_with("primary down"));
+            if is_newest { Ok(()) } else { Err(history) }
+        });
+    }
 }
 
 #[test]
