@@ -62,6 +62,7 @@ fn remove(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>) {
         InstanceRef::Peer(run_id) => {
             cx.event(Level::Notice, "-sentinel", group, which, "");
             registry::remove_peer(group, run_id, cx);
+            group.strict.removed_daemons += usize::from(group.is_strict());
             group.lower_quorum();
         }
     }

@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 
+use crate::engine::monitor::lineage;
 use crate::engine::monitor::strict::{named, standing};
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
@@ -59,7 +60,10 @@ pub(super) fn facts(group: &Group, replicas: &mut [Replica], cx: &Context<'_>) -
             .into_iter()
             .map(|(node, why)| UncountedNode { node, why: why.text().to_owned() })
             .collect(),
-        outside: outside.chain(unknown_followers(group, cx)).collect(),
+        outside: outside
+            .chain(unknown_followers(group, cx))
+            .chain(replicas_up().flat_map(|node| chained(group, node, cx)))
+            .collect(),
         parked: nodes().filter(|node| is_parked(node)).map(shown).collect(),
         settings: nodes().map(|node| settings(node, shown(node))).collect(),
         daemons: daemons.into_iter().map(other).collect(),
@@ -96,6 +100,14 @@ fn settings(node: &Instance, address: String) -> NodeSettings {
         backlog_ttl: rules.map(|rules| rules.backlog_ttl),
         error,
     }
+}
+
+/// The servers outside the group that replicate from a replica. They confirm its writes once it is promoted.
+fn chained(group: &Group, replica: &Instance, cx: &Context<'_>) -> Vec<String> {
+    let info = replica.data().and_then(|data| Info::parse(data.info_text.as_ref()?));
+    let listed = info.iter().flat_map(|info| &info.replicas);
+    let unknown = listed.filter(|it| !lineage::has_node(group, it.host, it.port, &cx.shared.names));
+    unknown.map(|it| with_port(it.host, it.port)).collect()
 }
 
 /// What the primary counts as replicas, but this daemon doesn't know as nodes of the group.

@@ -51,6 +51,8 @@ pub(crate) struct Details {
     pub(crate) fork: Option<u64>,
     /// How many replicas are connected to it, also those that it lists without a port.
     pub(crate) replicas: usize,
+    /// The number of its keys.
+    pub(crate) keys: u64,
     /// It has given up its data for a full synchronization, although it still reports their replication id.
     pub(crate) is_emptied: bool,
 }

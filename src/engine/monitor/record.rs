@@ -26,6 +26,8 @@ pub(crate) fn set(group: &mut Group, record: Option<Record>, cx: &mut Context<'_
     let Some(record) = record else {
         return cx.log(Level::Warning, Some(group), format!("Strict mode of '{}' is off", group.name));
     };
+    let surplus = record.daemons.saturating_sub(group.peers.len() + 1);
+    group.strict.removed_daemons = group.strict.removed_daemons.min(surplus);
     let counted = record.nodes.values().filter(|run_id| !run_id.is_empty()).count();
     let rest = format!(" #replicas {} #nodes {counted}/{}", record.replicas, record.nodes.len());
     cx.event(Level::Notice, "+strict-record", group, &InstanceRef::Primary, &rest);

@@ -75,11 +75,22 @@ pub(crate) fn on_reply(
 }
 
 /// The number of daemons, unless some may still be unknown.
-pub(crate) fn daemons(group: &Group, cx: &Context<'_>) -> Option<usize> {
+fn daemons(group: &Group, cx: &Context<'_>) -> Option<usize> {
     let known = group.peers.len() + 1;
     let is_complete = group.discovery_until.is_none_or(|until| cx.now >= until)
         && usize::try_from(group.options.quorum).is_ok_and(|quorum| known >= quorum);
     group.strict.fleet_size.or(is_complete.then_some(known))
+}
+
+/// With votes: the number of daemons for the next record. It changes by one at a time, so that the old and the new
+/// majority have a daemon in common. Only an administrator lowers it: a daemon that isn't known here may be cut off.
+pub(crate) fn daemons_to_record(group: &Group, cx: &Context<'_>) -> Option<usize> {
+    let known = daemons(group, cx)?;
+    let Some(recorded) = group.strict.record.as_ref().map(|record| record.daemons) else {
+        return Some(known);
+    };
+    let may_shrink = group.strict.removed_daemons > 0;
+    Some(known.clamp(recorded.saturating_sub(usize::from(may_shrink)), recorded.saturating_add(1)))
 }
 
 /// This daemon's setting, if a majority shares it and no daemon that is up differs. The first record needs all daemons:

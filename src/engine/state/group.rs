@@ -229,7 +229,9 @@ impl Group {
 
     /// Votes needed: a majority of all known daemons, including this one and those that are down.
     pub(crate) fn majority(&self) -> usize {
-        ballot::majority(self.peers.len())
+        // In a strict group, SENTINEL RESET doesn't lower it.
+        let recorded = self.strict.record.as_ref().map_or(0, |record| record.daemons.saturating_sub(1));
+        ballot::majority(self.peers.len().max(recorded))
     }
 
     /// The primary is up and reports that it is a primary.

@@ -19,6 +19,8 @@ pub(crate) struct Strict {
     pub(crate) highest_ticket: u64,
     /// With votes: the claim that is at work, and until when that is assumed unless it reports again.
     pub(crate) holder: Option<(Ticket, Time)>,
+    /// With votes: how many daemons an administrator has removed here, and the record still counts.
+    pub(crate) removed_daemons: usize,
     /// With Leases: the addresses of the Pods, by their names. With votes a node's name is its address.
     pub(crate) pods: Option<BTreeMap<String, Address>>,
     /// With Leases: the size of the fleet.

@@ -38,16 +38,17 @@ pub(super) fn step(admission: &mut Admission, view: &View<'_>, began: Time, now:
     let Some(from) = leader.status.as_ref().filter(|_| leads) else { return Step::End };
     let following: Vec<&Node> =
         others(view.nodes, leader).filter(|node| node.follows(&leader.address)).collect();
+    let (linked, unlinked): (Vec<&Node>, Vec<&Node>) =
+        following.iter().partition(|node| node.status.as_ref().is_some_and(|status| status.linked));
+    let connected = linked.len();
     let change = |caught_up: &[&Node]| {
-        let next = updated(view, (leader, from), following.len(), caught_up);
+        let next = updated(view, (leader, from), connected, caught_up);
         (next.as_ref() != view.record).then_some(next)
     };
     if change(&following).is_none() {
         return Step::End;
     }
     let ask_again = |nodes: Vec<&Node>| ask(nodes.into_iter().filter(|node| now >= node.answered_at + PACE));
-    let (linked, unlinked): (Vec<&Node>, Vec<&Node>) =
-        following.iter().partition(|node| node.status.as_ref().is_some_and(|status| status.linked));
     if admission.0.is_none() && !unlinked.is_empty() && now < began + LINK_LIMIT {
         return ask_again(unlinked);
     }
@@ -71,11 +72,11 @@ pub(super) fn step(admission: &mut Admission, view: &View<'_>, began: Time, now:
     change(&caught_up).map_or(Step::End, Step::Commit)
 }
 
-/// The record if these replicas have caught up. `following` is the number of nodes that replicate from the primary.
+/// The record if these replicas have caught up. `connected` is the number of listed nodes with a link to the primary.
 fn updated(
     view: &View<'_>,
     (leader, from): (&Node, &NodeStatus),
-    following: usize,
+    connected: usize,
     caught_up: &[&Node],
 ) -> Option<Record> {
     let mut record = view.record.cloned().unwrap_or_else(|| first(view, (leader, from)));
@@ -102,7 +103,7 @@ fn updated(
         record.replicas = wanted;
     }
     // A node that is no longer listed may still be connected to the primary.
-    if holders >= record.replicas && leader.details.replicas <= following {
+    if holders >= record.replicas && leader.details.replicas <= connected {
         let gone = record.nodes.keys().filter(|name| node::find(view.nodes, name).is_none());
         // With fewer than n + 2 nodes, the survivors of a failover would refuse all writes.
         for name in gone.take(record.needed().saturating_sub(2)).cloned().collect::<Vec<_>>() {

@@ -109,6 +109,10 @@ pub(crate) fn choose(record: &Record, nodes: &[Node], target: Option<&Target>) -
     }
     let loaded = || members().filter(|node| node.status.as_ref().is_some_and(|status| !status.loading));
     let likeliest = loaded().max_by_key(|node| likelihood(record, node));
+    // A replica that kept running may have lost its link long ago.
+    let has_more_keys = |node: &&Node| likeliest.is_some_and(|other| node.details.keys > other.details.keys);
+    let reloaded = loaded().find(|node| node.name == record.primary && position(record, node).is_none());
+    let likeliest = reloaded.filter(has_more_keys).or(likeliest);
     // No further node can answer, as after a power cut.
     let is_final = safe.is_none() && loaded().count() == record.nodes.len();
     // Data are never replaced by none.

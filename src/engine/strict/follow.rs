@@ -23,21 +23,26 @@ pub(super) fn step(told: &mut BTreeSet<String>, record: &Record, view: &View<'_>
     // The primary accepts no writes until enough replicas follow. Only full synchronizations cost it much.
     let (partial, mut full): (Vec<&Node>, Vec<&Node>) =
         members.iter().copied().filter(can_follow).partition(|node| can_continue(record, node));
-    let is_copying = |node: &Node| {
-        node.status.as_ref().is_some_and(|status| !status.linked) && !can_continue(record, node)
-            || node.is_pending()
-    };
     // The command for an old primary is held back while its data are rescued.
     let is_held = |node: &&Node| told.contains(&node.name) && node.is_primary();
     let held: Vec<&Node> = members.iter().copied().filter(is_held).collect();
-    let (copying, ready): (Vec<&Node>, Vec<&Node>) = members
+    let coming = || members.iter().filter(|node| is_coming(node) && !is_held(node));
+    let linked = coming().filter(|node| node.status.as_ref().is_some_and(|status| status.linked)).count();
+    // A node that can't connect to the primary keeps no other one waiting.
+    let is_copying = |node: &Node| {
+        let has_begun = told.contains(&node.name) && !can_continue(record, node);
+        node.status.as_ref().is_none_or(|status| !status.linked && (status.busy || has_begun))
+    };
+    let soon = members
         .iter()
-        .copied()
-        .filter(|node| is_coming(node) && !is_held(node))
-        .partition(|node| is_copying(node));
-    let lacking = record.confirming().saturating_sub(ready.len() + partial.len());
-    full.sort_by_key(|node| !node.is_primary());
-    full.truncate(view.parallel_syncs.max(lacking).max(1).saturating_sub(copying.len()));
+        .filter(|node| told.contains(&node.name) && can_continue(record, node) && !node.is_primary());
+    // While the primary refuses all writes, nothing is gained by waiting.
+    if linked.max(soon.count()) + partial.len() >= record.confirming() {
+        full.sort_by_key(|node| !node.is_primary());
+        full.truncate(
+            view.parallel_syncs.max(1).saturating_sub(coming().filter(|node| is_copying(node)).count()),
+        );
+    }
     let next: Vec<String> =
         partial.into_iter().chain(full).chain(held).map(|node| node.name.clone()).collect();
     if !next.is_empty() {

@@ -14,3 +14,5 @@ pub(crate) mod node;
 pub(crate) mod refusal;
 pub(crate) mod run;
 pub(crate) mod step;
+#[cfg(test)]
+mod tests;

@@ -217,10 +217,10 @@ fn outside(_: &Facts, strict: &StrictFacts) -> Option<Gap> {
         ),
         None => (
             format!("the replica {at} is not in the record, so a failover wouldn't stop it"),
-            "A new node of the group is recorded within seconds. Let any other server replicate from a replica.",
+            "A new node of the group is recorded within seconds. Disconnect any other server, or let it replicate from the primary, so that it joins the group.",
         ),
     };
-    Some(gap(because, "Let only recorded nodes replicate from the primary", in_words(remedy)))
+    Some(gap(because, "Let only recorded nodes replicate", in_words(remedy)))
 }
 
 fn failover(facts: &Facts, strict: &StrictFacts) -> Option<Gap> {

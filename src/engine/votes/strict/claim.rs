@@ -125,7 +125,7 @@ impl Claim {
     /// Whether a majority has accepted the request. `None` while that is open.
     pub(super) fn verdict(&self, group: &Group) -> Option<bool> {
         let round = self.round.as_ref()?;
-        let needed = majority(group);
+        let needed = group.majority();
         let is_decided = round.accepted >= needed || round.accepted + round.open.len() < needed;
         is_decided.then_some(round.accepted >= needed)
     }
@@ -227,11 +227,6 @@ impl Claim {
             self.fences.answered(&connection.node, fence, None, Duration::ZERO, now);
         }
     }
-}
-
-/// How many daemons must accept a request. SENTINEL RESET doesn't lower this.
-pub(super) fn majority(group: &Group) -> usize {
-    group.majority().max(group.strict.record.as_ref().map_or(0, |record| record.daemons / 2 + 1))
 }
 
 const fn next_call(calls: &mut u64) -> CallNo {

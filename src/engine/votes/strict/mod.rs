@@ -102,7 +102,7 @@ impl Claims {
         let running = group.failover.is_some() || group.adoption.is_some() || turn.has_order();
         let reachable = primary_is_reachable(group, cx);
         let planned = manual::check_request(group, &order, reachable, running, cx.shared, cx.now)?;
-        if group.usable() < claim::majority(group) {
+        if group.usable() < group.majority() {
             return Err("NOQUORUM A failover of a strict group needs a majority of the Sentinels");
         }
         let hand_over = planned.then(|| HandOver::new(manual::write_pause(group, cx), cx.now + READY_LIMIT));
@@ -250,8 +250,9 @@ fn next_step(claim: &mut Claim, nodes: &[Node], group: &Group, cx: &Context<'_>)
     let primary = strict::name_of(group, &group.primary, cx.shared).unwrap_or_default();
     let is_about_record =
         record.is_none_or(|record| record.primary == primary && record.epoch == group.config_epoch);
-    // Two processes can't listen at one address.
-    let has_ended = record.is_some_and(|record| {
+    // Two processes can't listen at one address. But a host name may have moved to another machine.
+    let is_fixed = is_about_record && group.primary.address.is_literal();
+    let has_ended = record.filter(|_| is_fixed).is_some_and(|record| {
         node::find(nodes, &record.primary)
             .is_some_and(|node| node.status.is_some() && !node.is_recorded(record))
     });
@@ -262,7 +263,7 @@ fn next_step(claim: &mut Claim, nodes: &[Node], group: &Group, cx: &Context<'_>)
         primary: (&primary, group.config_epoch),
         next_epoch: attempt.max(record.map_or(0, |record| record.epoch + 1)),
         wanted: wishes::agreed(group, cx),
-        daemons: wishes::daemons(group, cx),
+        daemons: wishes::daemons_to_record(group, cx),
         is_down: is_about_record && start::is_down(group, cx),
         has_ended,
         is_paused: group.pause.holds(cx.now),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{claim, progress};
+use super::progress;
 use crate::engine::monitor::{record, strict, wishes};
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
@@ -81,7 +81,7 @@ impl Turn {
             self.last = Some((reason.clone(), at, 0));
         }
         let (_, at, _) = self.last.as_ref()?;
-        (cx.due(*at, "turn to claim") && group.usable() >= claim::majority(group)).then_some(reason)
+        (cx.due(*at, "turn to claim") && group.usable() >= group.majority()).then_some(reason)
     }
 
     /// A claim has ended. The next one for the same reason waits for a random time, which grows with each claim.
@@ -109,8 +109,9 @@ impl Turn {
             return Some(Reason::Down);
         }
         let recorded = group.strict.record.as_ref().map(|record| record.daemons);
-        let differs =
-            recorded.zip(wishes::daemons(group, cx)).is_some_and(|(recorded, known)| recorded != known);
+        let differs = recorded
+            .zip(wishes::daemons_to_record(group, cx))
+            .is_some_and(|(recorded, known)| recorded != known);
         let count =
             (differs && group.primary_works()).then(|| "the number of daemons has changed".to_owned());
         strict::work(group, wishes::agreed(group, cx), cx).or(count).map(Reason::Repair)

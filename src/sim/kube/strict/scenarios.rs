@@ -165,6 +165,18 @@ fn nodes_join_and_leave_and_the_setting_changes() {
 }
 
 #[test]
+fn only_a_daemon_that_an_administrator_removes_leaves_the_majority() {
+    let mut fleet = Fleet::new(1, Coordination::Votes, 3, 1);
+    fleet.world.kill_daemon(2);
+    fleet.world.command(0, &["SENTINEL", "RESET", "g"]);
+    fleet.run_for(Duration::from_secs(30));
+    assert_eq!(fleet.record(1).unwrap().daemons, 3);
+    assert!(!fleet.has_logged("the number of daemons has changed"));
+    fleet.world.command(1, &["SENTINEL", "FORGET", "g", &format!("{:040}", 2)]);
+    assert!(fleet.run_to(Duration::from_secs(30), |it| it.record(0).unwrap().daemons == 2));
+}
+
+#[test]
 fn a_daemon_that_has_forgotten_the_others_does_not_act_alone() {
     let mut fleet = Fleet::new(1, Coordination::Votes, 3, 1);
     fleet.run_for(Duration::from_secs(2));
