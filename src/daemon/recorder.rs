@@ -134,6 +134,16 @@ impl Recorder {
                     self.end(name, "switched", now);
                 }
             }
+            // The old primary was promoted again, so no switch follows.
+            "+failover-end" => {
+                if self
+                    .running
+                    .get(name)
+                    .is_some_and(|running| running.record.to.as_ref() == Some(&running.record.from))
+                {
+                    self.end(name, "switched", now);
+                }
+            }
             "-failover-abort-not-elected" => self.end(name, "not_elected", now),
             "-failover-abort-no-good-slave" => self.end(name, "no_good_replica", now),
             "-failover-abort-slave-timeout" => self.end(name, "replica_timeout", now),

@@ -145,6 +145,7 @@ impl Engine {
     /// The state is in the configuration file, or could not be written. Continues with what waited for this.
     fn saved(&mut self, upto: SaveNo, ok: bool, now: Time, out: &mut Actions) {
         let (mut cx, groups) = self.state.split(now, out);
+        cx.shared.last_save_failed = !ok;
         let (done, epoch) = cx.shared.saves.answered(upto);
         if let Some(epoch) = epoch {
             cx.shared.durable_epoch = cx.shared.durable_epoch.max(epoch);

@@ -11,6 +11,8 @@ use crate::protocol::info::MAX_REPLICAS;
 pub(crate) const ANNOTATION: &str = "vedette.dev/strict";
 /// The address that a parked node replicates from. No server listens there.
 pub(crate) const PARKED: &str = "127.0.0.1:1";
+/// The last word of SENTINEL STRICT from a daemon that has a record. A daemon that has lost its file then asks for it.
+pub(crate) const RECORDED: &str = "recorded";
 /// Most data nodes in a record.
 pub(crate) const MOST_NODES: usize = MAX_REPLICAS + 1;
 /// Longest name or id in a record, in bytes.
@@ -158,6 +160,9 @@ pub(crate) struct Answer {
     /// It has accepted the request, and has saved that.
     #[serde(rename = "accepted")]
     pub(crate) is_accepted: bool,
+    /// The last write of its configuration file has failed.
+    #[serde(rename = "cannotSave")]
+    pub(crate) cannot_save: bool,
     #[serde(flatten)]
     pub(crate) share: Share,
 }

@@ -84,7 +84,10 @@ pub(crate) fn check_quorum(
             "NOQUORUM A failover would be refused. Strict mode: {}",
             protection.text
         ))),
-        (_, None) => Reply::Simple(text.into()),
+        (_, None) => match facts.problems.first() {
+            Some(problem) => Reply::error(line(format!("NOQUORUM {problem}"))),
+            None => Reply::Simple(text.into()),
+        },
     }
 }
 

@@ -10,7 +10,7 @@ use crate::engine::state::group::Group;
 use crate::protocol::resp::Reply;
 use crate::types::action::Actions;
 use crate::types::ids::ClientId;
-use crate::types::strict::{Answer, Ask};
+use crate::types::strict::{Answer, Ask, RECORDED};
 use crate::types::time::Time;
 
 pub(crate) fn strict(
@@ -24,13 +24,17 @@ pub(crate) fn strict(
     let Some((group, mut cx)) = outcome::named_mut(state, words, now, out) else {
         return Reply::NO_SUCH_GROUP.into();
     };
+    if words.text(3) == Some(RECORDED) && !group.is_strict() {
+        group.strict.lacks_record = true;
+        cx.shared.marked.insert(group.id);
+    }
     let is_accepted = match request(group, words, &cx) {
         Ok(ask) => ask.is_some_and(|ask| coordination.on_claim(group, &ask, &mut cx)),
         Err(error) => return Reply::error(format!("ERR {error}")).into(),
     };
-    let share = &group.strict.share;
+    let (wants, cannot_save) = (group.options.strict, cx.shared.last_save_failed);
     let answer = |is_accepted| {
-        Reply::bulk(Answer { wants: group.options.strict, is_accepted, share: share.clone() }.print())
+        Reply::bulk(Answer { wants, is_accepted, cannot_save, share: group.strict.share.clone() }.print())
     };
     if !is_accepted {
         return answer(false).into();
@@ -43,6 +47,7 @@ pub(crate) fn strict(
 fn request(group: &Group, words: &Words<'_>, cx: &Context<'_>) -> Result<Option<Ask>, String> {
     let text = match words.len() {
         3 => return Ok(None),
+        4 if words.text(3) == Some(RECORDED) => return Ok(None),
         4 => words.text(3).unwrap_or_default(),
         _ => return Err("wrong number of arguments for 'sentinel|strict' command".to_owned()),
     };

@@ -284,6 +284,10 @@ fn info_due(group: &Group, instance: &Instance, cx: &Context<'_>) -> Option<Time
     if in_role && group.duties.discover && data.replication.is_forming(cx.now) {
         period = period.min(FAST_INFO);
     }
+    // A new replica of a strict group must be in the record before it confirms a write.
+    if instance.kind == Kind::Primary && group.duties.discover && group.is_strict() {
+        period = period.min(FAST_INFO);
+    }
     // People wait for the end of this outage.
     if data.write_refusal.is_some() {
         period = period.min(FAST_INFO);

@@ -4,14 +4,14 @@
 use std::time::Duration;
 
 use super::record;
-use crate::engine::state::context::{Context, words};
+use crate::engine::state::context::{Context, Shared, words};
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef};
 use crate::engine::state::links::{MAX_PENDING, Tag};
 use crate::engine::state::strict::{Asked, Wish};
 use crate::protocol::resp::Reply;
 use crate::types::maintenance::is_unknown_subcommand;
-use crate::types::strict::Answer;
+use crate::types::strict::{Answer, RECORDED};
 
 /// The time between two questions while something differs, and while nothing does.
 const SHORT_PERIOD: Duration = Duration::from_millis(500);
@@ -20,7 +20,7 @@ const LONG_PERIOD: Duration = Duration::from_secs(5);
 const VALID: Duration = Duration::from_secs(2);
 
 pub(crate) fn ask_peers(group: &mut Group, cx: &mut Context<'_>) {
-    if !group.is_strict_or_wanted() {
+    if !std::mem::take(&mut group.strict.lacks_record) && !group.is_strict_or_wanted() {
         return;
     }
     let (own, peers, strict) = (group.options.strict, &group.peers, &mut group.strict);
@@ -28,17 +28,20 @@ pub(crate) fn ask_peers(group: &mut Group, cx: &mut Context<'_>) {
     let is_in_force = strict.record.as_ref().is_some_and(|record| record.replicas == own);
     for peer in group.peers.values() {
         let last = group.strict.wishes.get(&peer.name).copied();
-        let is_settled = is_in_force && last.is_some_and(|last| last.wish == Wish::Wants(own));
+        let is_settled =
+            is_in_force && last.is_some_and(|last| last.wish == Wish::Wants(own) && !last.cannot_save);
         let period = if is_settled && !group.primary.is_down() { LONG_PERIOD } else { SHORT_PERIOD };
         if last.is_some_and(|last| !cx.due(last.at + period, "strict mode")) || !has_room(peer, cx) {
             continue;
         }
+        let question = [group.renamed("SENTINEL"), "strict", group.name.as_str()];
+        let has_share = group.strict.share.stored.record.is_some();
         cx.send(
             peer.link,
-            words([group.renamed("SENTINEL"), "strict", group.name.as_str()]),
+            words(question.into_iter().chain(has_share.then_some(RECORDED))),
             Tag::Wish(group.id),
         );
-        let first = Asked { at: cx.now, answered_at: None, wish: Wish::Unknown };
+        let first = Asked { at: cx.now, answered_at: None, wish: Wish::Unknown, cannot_save: false };
         group.strict.wishes.insert(peer.name.clone(), Asked { at: cx.now, ..last.unwrap_or(first) });
         cx.wake_at(cx.now + period, "strict mode");
     }
@@ -63,7 +66,8 @@ pub(crate) fn on_reply(
     let other = if lacks { Wish::Lacks } else { Wish::Unknown };
     let wish = answer.as_ref().map_or(other, |answer| Wish::Wants(answer.wants));
     let at = group.strict.wishes.get(id).map_or(cx.now, |asked| asked.at);
-    group.strict.wishes.insert(id.clone(), Asked { at, answered_at: Some(cx.now), wish });
+    let cannot_save = answer.as_ref().is_some_and(|answer| answer.cannot_save);
+    group.strict.wishes.insert(id.clone(), Asked { at, answered_at: Some(cx.now), wish, cannot_save });
     if let Some(answer) = &answer
         && group.strict.pods.is_none()
         && group.strict.share.learn(&answer.share.stored)
@@ -108,4 +112,20 @@ pub(crate) fn agreed(group: &Group, cx: &Context<'_>) -> Option<u32> {
     let needed =
         if group.is_strict() { group.usable().max(all / 2 + 1) } else { all.max(group.peers.len() + 1) };
     (agreeing >= needed).then_some(own)
+}
+
+/// With votes: why no claim is possible, although a majority of the daemons is up.
+pub(crate) fn unsaved(group: &Group, shared: &Shared) -> Option<String> {
+    let cannot_save =
+        |peer: &&Instance| group.strict.wishes.get(&peer.name).is_some_and(|asked| asked.cannot_save);
+    let peers = group.peers.values().filter(|peer| !peer.is_down()).filter(cannot_save);
+    let own = shared.last_save_failed.then(|| "this one".to_owned());
+    let all: Vec<String> = own
+        .into_iter()
+        .chain(peers.map(|peer| peer.address.shown_with_port(shared.announce_hostnames)))
+        .collect();
+    let is_short = group.is_strict() && !all.is_empty() && group.usable() < group.majority() + all.len();
+    is_short.then(|| {
+        format!("Strict mode needs a majority of the Sentinels to write their configuration files, and these can't: {}", all.join(", "))
+    })
 }

@@ -90,6 +90,7 @@ pub(crate) struct Shared {
     pub(crate) tilt: Tilt,
     pub(crate) jitter: Jitter,
     pub(crate) saves: Saves<Deferred>,
+    pub(crate) last_save_failed: bool,
     /// The configuration file could not be written at the start. This daemon gives no vote before this time.
     pub(crate) no_vote_until: Option<Time>,
     /// Warnings that are not repeated.

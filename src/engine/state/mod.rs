@@ -116,6 +116,7 @@ impl State {
             scripts: Scripts::default(),
             tilt: Tilt::default(),
             jitter,
+            last_save_failed: false,
             saves: Saves::default(),
             no_vote_until: None,
             warning_history: WarningHistory::default(),

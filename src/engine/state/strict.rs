@@ -21,6 +21,8 @@ pub(crate) struct Strict {
     pub(crate) holder: Option<(Ticket, Time)>,
     /// With votes: how many daemons an administrator has removed here, and the record still counts.
     pub(crate) removed_daemons: usize,
+    /// With votes: another daemon has a record, and this one must ask for it.
+    pub(crate) lacks_record: bool,
     /// With Leases: the addresses of the Pods, by their names. With votes a node's name is its address.
     pub(crate) pods: Option<BTreeMap<String, Address>>,
     /// With Leases: the size of the fleet.
@@ -39,6 +41,8 @@ pub(crate) struct Asked {
     pub(crate) at: Time,
     pub(crate) answered_at: Option<Time>,
     pub(crate) wish: Wish,
+    /// The last write of its configuration file has failed.
+    pub(crate) cannot_save: bool,
 }
 
 /// Another daemon's setting of `vedette strict`.

@@ -2,7 +2,7 @@
 
 use super::{candidates, election, turns};
 use crate::engine::coordination::Plan;
-use crate::engine::monitor::access;
+use crate::engine::monitor::{access, wishes};
 use crate::engine::state::addresses::Address;
 use crate::engine::state::ballot;
 use crate::engine::state::context::Context;
@@ -18,7 +18,7 @@ pub(super) fn explain(group: &Group, cx: &Context<'_>) -> Plan {
     Plan {
         activity: activity(group, could_promote, cx),
         majority: group.majority(),
-        problems: Vec::new(),
+        problems: wishes::unsaved(group, cx.shared).into_iter().collect(),
         kubernetes: None,
         no_route: None,
         ranking,

@@ -27,6 +27,7 @@ pub(super) struct Daemon {
     pub(super) engine: Option<Engine>,
     /// The configuration file of a daemon that votes. A member of a fleet has none.
     pub(super) file: Option<Settings>,
+    pub(super) has_full_disk: bool,
     /// What the saves under way will write there.
     saving: VecDeque<Settings>,
     /// The process is stopped until then.
@@ -62,6 +63,7 @@ impl World {
             observes: false,
             engine: None,
             file: None,
+            has_full_disk: false,
             saving: VecDeque::new(),
             frozen_until: None,
             waiting: VecDeque::new(),
@@ -174,8 +176,10 @@ impl World {
         if daemon.life != life.1 {
             return;
         }
-        if matches!(input, Input::Persisted { .. }) && daemon.file.is_some() {
-            daemon.file = daemon.saving.pop_front();
+        if let Input::Persisted { ok, .. } = input
+            && let Some(saved) = daemon.saving.pop_front().filter(|_| ok)
+        {
+            daemon.file = Some(saved);
         }
         if let Some(until) = daemon.frozen_until {
             if now < until {
@@ -270,7 +274,8 @@ impl World {
                         .saving
                         .extend(daemon.file.as_ref().and(daemon.engine.as_ref()).map(Engine::snapshot));
                     let due = self.due_after((5, at as u64, life.1), self.save_lag);
-                    self.queue.push(due, Event::Daemon(life, Input::Persisted { upto: save, ok: true }));
+                    let ok = !self.daemons[at].has_full_disk;
+                    self.queue.push(due, Event::Daemon(life, Input::Persisted { upto: save, ok }));
                 }
                 Action::Api { call, request, limit } => {
                     let due = self.due((6, at as u64, call.0));

@@ -82,7 +82,7 @@ fn a_running_group_becomes_strict_keeps_its_writes_and_returns_to_the_default_mo
     eventually("the metric is 1", || is_protected(" 1"));
 
     let first = group.primary_port();
-    group.node(first).write_replicated("first", "confirmed", 1);
+    group.node(first).write_replicated("first", "confirmed", 2);
     group.node(first).kill();
     let second = group.wait_for_switch_from(first);
     restart_parked(&mut group, first);

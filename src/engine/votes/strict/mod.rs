@@ -231,7 +231,13 @@ fn accepted(claim: &mut Claim, turn: &mut Turn, group: &mut Group, cx: &mut Cont
         }
         return;
     }
-    // A failover without strict mode has made an older record void.
+    if group.strict.record.as_ref().is_some_and(|record| record.epoch < group.config_epoch) {
+        let text = format!(
+            "A failover of '{}' has not followed strict mode, and may have lost confirmed writes",
+            group.name
+        );
+        cx.log(Level::Warning, Some(group), text);
+    }
     claim.record = group.strict.record.clone().filter(|record| record.epoch >= group.config_epoch);
     if claim.record.as_ref().is_some_and(|record| !progress::is_followed(group, record, cx)) {
         // The reason for this claim was about an earlier primary.

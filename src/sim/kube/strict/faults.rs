@@ -18,6 +18,7 @@ enum Undo {
     Daemon(usize),
     Heal(Vec<(String, String)>),
     Api,
+    Disk(usize),
 }
 
 impl Fleet {
@@ -87,7 +88,11 @@ impl Fleet {
                 world.recreate_pod(pod, false);
                 None
             }
-            13 if !votes => {
+            13 if votes => {
+                world.daemons[daemon].has_full_disk = true;
+                Some(Undo::Disk(daemon))
+            }
+            13 => {
                 (world.api_faults.refused, world.api_faults.failed) =
                     (world.rng.below(300), world.rng.below(300));
                 world.api_faults.watch_lag = Duration::from_millis(world.rng.below(3000));
@@ -112,6 +117,7 @@ impl Fleet {
                     !paths.iter().any(|(a, b)| (a, b) == (one, other) || (b, a) == (one, other))
                 });
             }
+            Undo::Disk(daemon) => world.daemons[daemon].has_full_disk = false,
             Undo::Api => world.api_faults = Default::default(),
         }
     }

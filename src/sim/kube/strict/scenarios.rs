@@ -177,6 +177,49 @@ fn only_a_daemon_that_an_administrator_removes_leaves_the_majority() {
 }
 
 #[test]
+fn a_daemon_that_has_lost_its_file_follows_the_strict_rules() {
+    let mut fleet = Fleet::new(1, Coordination::Votes, 3, 1);
+    fleet.world.kill_daemon(2);
+    fleet.world.daemons[2].file = Some(super::file(&fleet.world, 2));
+    fleet.world.start_daemon(2, SIZE);
+    assert!(fleet.run_to(Duration::from_secs(10), |it| it.record(2).is_some()));
+    fleet.world.kill_daemon(0);
+    fleet.isolate(&[0]);
+    fleet.outage();
+    assert!(fleet.has_logged("+strict-wait"));
+    assert_eq!(fleet.failure(150), None);
+}
+
+#[test]
+fn a_new_replica_is_recorded_within_two_seconds() {
+    in_both(3, 1, |fleet| {
+        fleet.run_for(Duration::from_secs(60));
+        fleet.world.add_pod(Some(fleet.world.pods[0].ip.clone()));
+        let is_recorded = fleet.run_to(Duration::from_secs(2), |it| it.record(0).unwrap().nodes.len() == 4);
+        fleet.expect("the record has it", is_recorded);
+    });
+}
+
+#[test]
+fn daemons_that_cannot_save_are_named_as_the_reason() {
+    let mut fleet = Fleet::new(1, Coordination::Votes, 3, 1);
+    (1..SIZE).for_each(|daemon| fleet.world.daemons[daemon].has_full_disk = true);
+    fleet.isolate(&[0]);
+    fleet.run_for(Duration::from_secs(10));
+    assert!(!fleet.has_logged("SLAVEOF"));
+    for daemon in 0..SIZE {
+        let reply = fleet.world.command(daemon, &["SENTINEL", "CKQUORUM", "g"]);
+        assert!(
+            matches!(&reply, Some(Reply::Error(error)) if error.contains("configuration files")),
+            "{reply:?}"
+        );
+    }
+    fleet.world.daemons[1].has_full_disk = false;
+    fleet.outage();
+    assert_eq!(fleet.failure(150), None);
+}
+
+#[test]
 fn a_daemon_that_has_forgotten_the_others_does_not_act_alone() {
     let mut fleet = Fleet::new(1, Coordination::Votes, 3, 1);
     fleet.run_for(Duration::from_secs(2));
