@@ -134,16 +134,7 @@ impl Recorder {
                     self.end(name, "switched", now);
                 }
             }
-            // The old primary was promoted again, so no switch follows.
-            "+failover-end" => {
-                if self
-                    .running
-                    .get(name)
-                    .is_some_and(|running| running.record.to.as_ref() == Some(&running.record.from))
-                {
-                    self.end(name, "switched", now);
-                }
-            }
+            "+failover-end" if self.is_promoted_again(name) => self.end(name, "switched", now),
             "-failover-abort-not-elected" => self.end(name, "not_elected", now),
             "-failover-abort-no-good-slave" => self.end(name, "no_good_replica", now),
             "-failover-abort-slave-timeout" => self.end(name, "replica_timeout", now),
@@ -221,6 +212,11 @@ impl Recorder {
             }
             running.enter(StepName::Agree, now);
         }
+    }
+
+    /// Whether the failover has promoted the old primary, so that no switch follows.
+    fn is_promoted_again(&self, name: &str) -> bool {
+        self.running.get(name).is_some_and(|running| running.record.to.as_ref() == Some(&running.record.from))
     }
 
     fn primary_up(&mut self, name: &str) {
