@@ -214,7 +214,7 @@ fn the_readme_has_the_figures_of_the_benchmarks() {
     let (readme, benchmarks) = (read("README.md"), read("docs/benchmarks.md"));
     let (_, table) = readme.split_once(" ---: |\n").unwrap();
     let rows: Vec<&str> = table.lines().take_while(|line| line.starts_with('|')).collect();
-    assert_eq!(rows.len(), 6);
+    assert_eq!(rows.len(), 7);
     for row in rows {
         let shown = figures(row);
         let is_measured = |line: &str| {

@@ -49,7 +49,7 @@ pub struct NodeStatus {
 pub(crate) struct Details {
     /// The offset at which its earlier history ends.
     pub(crate) fork: Option<u64>,
-    /// How many replicas are connected to it, also those that it lists without a port.
+    /// How many replicas are connected to it, including clients without a port.
     pub(crate) replicas: usize,
     /// The number of its keys.
     pub(crate) keys: u64,

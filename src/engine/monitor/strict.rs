@@ -130,7 +130,7 @@ pub(crate) fn standing(group: &Group, cx: &Context<'_>) -> Standing {
     let outside = nodes.iter().filter(|node| !record.nodes.contains_key(&node.name));
     standing.outside = outside.map(|node| node.name.clone()).collect();
     nodes.retain(|node| !node.leads(record));
-    // Replicas report at different times. Those that are linked soon have the same data.
+    // Replicas report at different times. Linked ones soon have the same data.
     let newest =
         nodes.iter().filter_map(|node| node.status.as_ref()).filter(|it| it.linked).map(|it| it.offset).max();
     for status in nodes.iter_mut().filter_map(|node| node.status.as_mut()).filter(|status| status.linked) {

@@ -72,7 +72,7 @@ pub struct GroupLease {
     pub failover: Option<Failover>,
     /// The last finished failovers, the newest last.
     pub history: Vec<Past>,
-    /// The other annotations: the record of strict mode, and those that this version doesn't know.
+    /// The other annotations: the record of strict mode, and any that this version doesn't know.
     pub unknown: BTreeMap<String, String>,
 }
 
