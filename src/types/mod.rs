@@ -18,6 +18,7 @@ pub mod outside;
 pub mod rescue;
 pub mod settings;
 #[cfg_attr(not(feature = "daemon"), allow(dead_code))]
+pub(crate) mod restorable;
 pub(crate) mod strict;
 pub mod text;
 pub mod time;

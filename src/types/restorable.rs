@@ -1,0 +1,78 @@
+//! The time that a continuous backup can restore, and what `vedette backup follow` says about itself.
+
+use serde::{Deserialize, Serialize};
+
+/// Gaps and failovers in a report. It then stays below [`super::backup::LARGEST_REPORT`].
+pub(crate) const MOST_GAPS: usize = 12;
+pub(crate) const MOST_FAILOVERS: usize = 32;
+
+/// The state of a follower. It sends this by SENTINEL BACKUP-REPORT, and serves it at `/status`. Readers ignore fields
+/// that they don't know.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Following {
+    pub(crate) command: Follow,
+    /// The group's name at the daemons.
+    pub(crate) group: String,
+    /// A folder or a URL. It never has a login.
+    pub(crate) store: String,
+    /// The group's name in the store.
+    pub(crate) stored_as: String,
+    /// When the follower started, and when it made this report, in milliseconds since 1970.
+    pub(crate) started_ms: u64,
+    pub(crate) sent_ms: u64,
+    /// The value of `--interval`.
+    pub(crate) interval_ms: u64,
+    pub(crate) encrypted: bool,
+    /// Why new writes don't become restorable now.
+    pub(crate) error: Option<String>,
+    /// What the store has. `None` if it has no restorable time, or hasn't been read yet.
+    pub(crate) restorable: Option<Restorable>,
+    /// How often this process has lost its place in the stream.
+    pub(crate) gaps: u64,
+    /// The bytes of the segments that this process has stored, and of those that wait for the store.
+    pub(crate) stored_bytes: u64,
+    pub(crate) queued_bytes: u64,
+}
+
+/// Tells a [`Following`] from a [`super::backup::Report`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Follow {
+    #[default]
+    Follow,
+}
+
+/// Each time from `from_ms` to `to_ms` can be restored, except in the gaps. Times are in milliseconds since 1970, by
+/// the clocks of the data nodes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
+pub(crate) struct Restorable {
+    pub(crate) from_ms: u64,
+    pub(crate) to_ms: u64,
+    /// The oldest first. A report has only the newest ones.
+    pub(crate) gaps: Vec<Gap>,
+    /// The number of all gaps. If it is higher than that of `gaps`, earlier ones aren't listed.
+    pub(crate) gap_count: u64,
+    /// When another primary began, or the same after a restart. The oldest first. A report has only the newest ones.
+    pub(crate) failovers_ms: Vec<u64>,
+    pub(crate) failover_count: u64,
+}
+
+/// No time between these two can be restored. They themselves can.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
+pub(crate) struct Gap {
+    pub(crate) from_ms: u64,
+    pub(crate) to_ms: u64,
+    /// The store has the writes of the gap, but not their times. `--before` and `--position` can restore them.
+    pub(crate) has_writes: bool,
+}
+
+impl Restorable {
+    /// With only as many gaps and failovers as a report may have.
+    pub(crate) fn abridged(mut self) -> Self {
+        self.gaps.drain(..self.gaps.len().saturating_sub(MOST_GAPS));
+        self.failovers_ms.drain(..self.failovers_ms.len().saturating_sub(MOST_FAILOVERS));
+        self
+    }
+}
