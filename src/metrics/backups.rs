@@ -6,7 +6,7 @@ use super::Error;
 use crate::types::backup::{Operation, Verdict};
 use crate::types::explanation::NewestSnapshot;
 
-const GROUP: &[&str] = &["master_name"];
+pub(super) const GROUP: &[&str] = &["master_name"];
 const COMMAND: &[&str] = &["master_name", "command"];
 
 pub(crate) struct BackupMetrics {
@@ -21,11 +21,7 @@ pub(crate) struct BackupMetrics {
 
 impl BackupMetrics {
     pub(super) fn new(registry: &Registry) -> Result<Self, Error> {
-        let gauge = |name: &str, help: &str, labels: &[&str]| -> Result<GaugeVec, Error> {
-            let family = GaugeVec::new(Opts::new(name, help), labels)?;
-            registry.register(Box::new(family.clone()))?;
-            Ok(family)
-        };
+        let gauge = |name: &str, help: &str, labels: &[&str]| gauge(registry, name, help, labels);
         let failures = Opts::new("vedette_backup_failures_total", "Backup commands that have failed.");
         let failures = IntCounterVec::new(failures, COMMAND)?;
         registry.register(Box::new(failures.clone()))?;
@@ -100,8 +96,14 @@ impl BackupMetrics {
     }
 }
 
+pub(super) fn gauge(registry: &Registry, name: &str, help: &str, labels: &[&str]) -> Result<GaugeVec, Error> {
+    let family = GaugeVec::new(Opts::new(name, help), labels)?;
+    registry.register(Box::new(family.clone()))?;
+    Ok(family)
+}
+
 /// Sets a series, or removes it.
-fn set(family: &GaugeVec, labels: &[&str], value: Option<f64>) {
+pub(super) fn set(family: &GaugeVec, labels: &[&str], value: Option<f64>) {
     match value {
         Some(value) => family.with_label_values(labels).set(value),
         // Fails only if the series doesn't exist.
@@ -109,6 +111,6 @@ fn set(family: &GaugeVec, labels: &[&str], value: Option<f64>) {
     }
 }
 
-fn seconds(millis: u64) -> f64 {
+pub(super) fn seconds(millis: u64) -> f64 {
     millis as f64 / 1000.0
 }

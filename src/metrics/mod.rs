@@ -4,6 +4,7 @@
 //! aren't kept here again. Each scrape reads them from a [`Snapshot`].
 
 mod backups;
+pub(crate) mod follower;
 mod groups;
 mod kubernetes;
 pub(crate) mod nodes;
@@ -13,6 +14,7 @@ mod process;
 use prometheus::{Registry, TextEncoder};
 
 use self::backups::BackupMetrics;
+use self::follower::FollowerMetrics;
 pub use self::kubernetes::ClusterMetrics;
 use crate::types::view::View;
 pub use own::{CoreMetrics, LinkMetrics, LinkState, LoopMetrics, StoreMetrics};
@@ -30,6 +32,8 @@ pub struct Metrics {
     pub turns: LoopMetrics,
     /// The reports of backup commands.
     pub(crate) backups: BackupMetrics,
+    /// The reports of `backup follow`.
+    pub(crate) followers: FollowerMetrics,
 }
 
 /// Values that a scrape reads from the event loop.
@@ -64,6 +68,7 @@ impl Metrics {
             store: StoreMetrics::new(&registry)?,
             turns: LoopMetrics::new(&registry)?,
             backups: BackupMetrics::new(&registry)?,
+            followers: FollowerMetrics::new(&registry)?,
             registry,
         })
     }

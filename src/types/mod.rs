@@ -16,9 +16,9 @@ pub mod names;
 pub mod objects;
 pub mod outside;
 pub mod rescue;
-pub mod settings;
 #[cfg_attr(not(feature = "daemon"), allow(dead_code))]
 pub(crate) mod restorable;
+pub mod settings;
 pub(crate) mod strict;
 pub mod text;
 pub mod time;

@@ -1,5 +1,6 @@
 //! `vedette backup` and `vedette restore`: what the user gives and reads. `crate::backup` does the work.
 
+mod admin;
 mod args;
 mod bar;
 mod list;
