@@ -74,10 +74,14 @@ impl Node {
         }
     }
 
-    /// Whether it lists a replica with this port.
-    pub(super) fn lists_port(&self, port: &str) -> bool {
+    /// Whether a replica with this port waits for a snapshot or receives one. A follower is online, and stays.
+    pub(super) fn sends_snapshot_to(&self, port: &str) -> bool {
         let mut replicas = fields(self.info.as_bytes()).filter(|(key, _)| key.starts_with("slave"));
-        replicas.any(|(_, value)| value.split(',').any(|pair| pair.strip_prefix("port=") == Some(port)))
+        replicas.any(|(_, value)| {
+            let has =
+                |name, wanted| value.split(',').any(|pair| pair.split_once('=') == Some((name, wanted)));
+            has("port", port) && !has("state", "online")
+        })
     }
 
     pub(super) fn is_in_cluster(&self) -> bool {
@@ -147,6 +151,14 @@ pub(super) mod tests {
             assert_eq!(with(harmless), None);
         }
         assert!(matches!(with("port=7,state=wait_bgsave"), Some(Unfit::ForNow(_))));
+    }
+
+    #[test]
+    fn a_follower_receives_no_snapshot() {
+        let sends =
+            |replica| node("a", &format!("slave0:ip=h,{replica},offset=0")).sends_snapshot_to("65536");
+        assert!(sends("port=65536,state=wait_bgsave") && sends("port=65536,state=send_bulk"));
+        assert!(!sends("port=65536,state=online") && !sends("port=7,state=send_bulk"));
     }
 
     #[test]

@@ -144,7 +144,7 @@ async fn wait_for_others(request: &Request, client: &Client, earliest: Instant) 
     while failures < ATTEMPTS {
         match examine(request, client).await {
             Ok((_, node)) if !node.is_primary() => return,
-            Ok((_, node)) if !node.lists_port(NO_PORT) && Instant::now() >= earliest => return,
+            Ok((_, node)) if !node.sends_snapshot_to(NO_PORT) && Instant::now() >= earliest => return,
             Ok(_) => {}
             Err(_) => failures += 1,
         }
