@@ -69,7 +69,7 @@ fn check_service(debian: &Debian) {
         format!("{FILES} | diff files -; diff passwd /etc/passwd; diff group /etc/group"),
         // A purge keeps the backups.
         printed("docs/packages.md", "apt install ./"),
-        "ls /usr/lib/systemd/system/vedette-backup@.{service,timer}".to_owned(),
+        "ls /usr/lib/systemd/system/vedette-{backup@.service,backup@.timer,follow@.service}".to_owned(),
         "install -D /dev/null /var/lib/vedette/backups/kept; apt purge vedette".to_owned(),
         "rm /var/lib/vedette/backups/kept; rmdir /var/lib/vedette{/backups,}; userdel vedette".to_owned(),
     ];

@@ -17,6 +17,7 @@ fn the_unit_is_valid_and_its_command_takes_a_backup() {
     let mut verify = Command::new("systemd-analyze");
     verify.args(["verify", "--man=no"]);
     verify.args(["service", "timer"].map(|kind| units.join(format!("vedette-backup@{NAME}.{kind}"))));
+    verify.arg(units.join(format!("vedette-follow@{NAME}.service")));
     let verified = verify.output().unwrap();
     // Unknown settings are only warnings. Those about other units of this machine don't matter.
     let warnings = String::from_utf8_lossy(&verified.stderr);
@@ -41,4 +42,17 @@ fn the_unit_is_valid_and_its_command_takes_a_backup() {
     assert_eq!(files.filter(|path| path.extension().is_some_and(|end| end == "zst")).count(), 1);
     let (_, text) = ask(&group.sentinels[0], &["status", NAME]);
     assert!(text.contains("its checksum is verified"), "{text}");
+}
+
+#[test]
+fn the_follower_does_not_start_if_only_the_snapshots_are_encrypted() {
+    let unit = include_str!("../../../deploy/vedette-follow@.service");
+    let check = unit.lines().find_map(|line| line.strip_prefix("ExecStartPre=")).unwrap().replace("$$", "$");
+    let key = "--encrypt-to age1";
+    for (take, follow, starts) in [("", "", true), (key, key, true), (key, "--interval 5s", false)] {
+        let mut shell = Command::new("/bin/sh");
+        let output =
+            shell.args(["-c", &check]).env("OPTIONS", take).env("FOLLOW_OPTIONS", follow).output().unwrap();
+        assert_eq!(output.status.success(), starts, "{output:?}");
+    }
 }
