@@ -48,8 +48,9 @@ groups:
           summary: "Group {{ $labels.master_name }} has no replica that could take over"
           runbook_url: docs/alerts.md#vedettefewreplicas
 
+      # The port 65536 is that of a backup.
       - alert: VedetteReplicaBehind
-        expr: max by (master_name, instance) (redis_connected_slave_lag_seconds) > 10
+        expr: max by (master_name, instance) (redis_connected_slave_lag_seconds{slave_port!="65536"}) > 10
         for: 5m
         labels:
           severity: warning
@@ -149,6 +150,24 @@ groups:
         annotations:
           summary: "The newest backup of {{ $labels.master_name }} has {{ $value | humanizePercentage }} of the keys of the one before"
           runbook_url: docs/alerts.md#vedettebackupshrank
+
+      # Without a restorable time, the follower's start counts. The last part ends the alert for a group that the daemons
+      # no longer monitor. A Redis Cluster has no daemon.
+      - alert: VedetteBackupBehind
+        expr: time() - (max by (master_name) (max_over_time(vedette_backup_restorable_timestamp_seconds[7d])) or min by (master_name) (min_over_time(vedette_backup_follower_start_timestamp_seconds[7d]))) > 300 unless on (master_name) (last_over_time(redis_sentinel_master_status[7d]) unless on (master_name) last_over_time(redis_sentinel_master_status[1h]))
+        labels:
+          severity: warning
+        annotations:
+          summary: "The continuous backup of {{ $labels.master_name }} is {{ $value | humanizeDuration }} behind"
+          runbook_url: docs/alerts.md#vedettebackupbehind
+
+      - alert: VedetteBackupGap
+        expr: time() - max by (master_name) (max_over_time(vedette_backup_gap_timestamp_seconds[1h])) < 3600
+        labels:
+          severity: warning
+        annotations:
+          summary: "The continuous backup of {{ $labels.master_name }} has a gap that ended {{ $value | humanizeDuration }} ago"
+          runbook_url: docs/alerts.md#vedettebackupgap
 
       - alert: VedetteLate
         expr: sum by (instance) (rate(vedette_loop_lateness_seconds_count[5m])) - sum by (instance) (rate(vedette_loop_lateness_seconds_bucket{le="0.25"}[5m])) > 0

@@ -5,12 +5,15 @@ use super::source::Source;
 use super::table::{Terminal, sentence};
 use super::{Exit, Failure, history};
 use crate::types::explanation::{
-    BackupStatus, Explanation, Fleet, GroupDetails, Obstacle, Row, Status, shell_word, short_span, size,
+    BackupStatus, Explanation, Fleet, GroupDetails, Obstacle, Row, Status, rfc3339, shell_word, short_span,
+    size,
 };
 use crate::types::history::{CHECK as HISTORY_CHECK, FailoverRecord};
 
 /// Groups that are listed without `--all`, unless more need attention.
 const LISTED: usize = 10;
+/// Only the newest gaps of a continuous backup are listed.
+const LISTED_GAPS: usize = 3;
 
 pub(super) async fn run(args: &StatusArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let mut source = Source::new(&args.connect)?;
@@ -170,6 +173,20 @@ fn backups(backup: &BackupStatus, terminal: &mut Terminal) -> Result<(), Failure
     }
     for failure in &backup.failures {
         terminal.paragraph(INDENT, &failure.text())?;
+    }
+    for follower in &backup.followers {
+        terminal.paragraph("  stream   ", &follower.text)?;
+        if let Some(error) = &follower.error {
+            terminal.paragraph(INDENT, &format!("its last error: {error}"))?;
+        }
+        let Some(all) = &follower.restorable else { continue };
+        terminal.paragraph(INDENT, &format!("{} has {}", follower.store, follower.restorable_text))?;
+        for gap in &all.gaps[all.gaps.len().saturating_sub(LISTED_GAPS)..] {
+            let remark = if gap.has_writes { "; --before and --position work in it" } else { "" };
+            let (from, to) = (rfc3339(gap.from_ms), rfc3339(gap.to_ms));
+            terminal.paragraph(INDENT, &format!("gap from {from} to {to}{remark}"))?;
+        }
+        terminal.commands(INDENT.len(), &follower.restore_command)?;
     }
     Ok(())
 }

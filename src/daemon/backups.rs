@@ -3,8 +3,10 @@
 
 use std::collections::VecDeque;
 
+use super::followers::Followers;
 use crate::types::backup::{LARGEST_REPORT, Operation, Report, Summary, Verdict};
 use crate::types::explanation::{BackupFailure, NewestSnapshot};
+use crate::types::restorable::Following;
 use crate::types::text::cut;
 
 /// This many reports are remembered, to recognize a repeated one.
@@ -13,20 +15,62 @@ const REMEMBERED: usize = 32;
 const LONGEST_ERROR: usize = 1000;
 /// Longest name of a snapshot, in bytes.
 const LONGEST_NAME: usize = 64;
+/// The last millisecond of the year 9998. No later time can be shown everywhere.
+const LATEST_TIME: u64 = 253_370_764_799_999;
+
+/// The two kinds of reports.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Received {
+    Result(Report),
+    State(Following),
+}
 
 /// Reads a report about `group`.
-pub(super) fn parse(group: &str, json: &[u8]) -> Result<Report, String> {
+pub(super) fn parse(group: &str, json: &[u8]) -> Result<Received, String> {
+    #[derive(serde::Deserialize)]
+    struct Head {
+        command: String,
+        group: String,
+        store: String,
+    }
     if json.len() > LARGEST_REPORT {
         return Err(format!("it has {} bytes, and {LARGEST_REPORT} are allowed", json.len()));
     }
-    let report: Report = serde_json::from_slice(json).map_err(|error| error.to_string())?;
-    if report.group != group {
-        return Err(format!("it is about the group '{}', not '{group}'", report.group));
+    let text = |error: serde_json::Error| error.to_string();
+    let head: Head = serde_json::from_slice(json).map_err(text)?;
+    if head.group != group {
+        return Err(format!("it is about the group '{}', not '{group}'", head.group));
     }
-    let authority = report.store.split_once("://").and_then(|(_, rest)| rest.split('/').next());
+    let authority = head.store.split_once("://").and_then(|(_, rest)| rest.split('/').next());
     if authority.and_then(|text| text.rsplit_once('@')).is_some_and(|(login, _)| login.contains(':')) {
         return Err("'store' contains a password".to_owned());
     }
+    if head.command == "follow" {
+        checked_state(serde_json::from_slice(json).map_err(text)?).map(Received::State)
+    } else {
+        checked_result(serde_json::from_slice(json).map_err(text)?).map(Received::Result)
+    }
+}
+
+fn checked_state(state: Following) -> Result<Following, String> {
+    if state.store.is_empty() || state.stored_as.is_empty() {
+        return Err("a follower needs 'store' and 'stored_as'".to_owned());
+    }
+    let Some(mut all) = state.restorable else { return Ok(state) };
+    let gaps = all.gaps.iter().map(|gap| (gap.from_ms, gap.to_ms));
+    let failovers = all.failovers_ms.iter().map(|at| (*at, *at));
+    let mut ranges = gaps.chain(failovers).chain([(all.from_ms, all.to_ms)]);
+    if let Some((from, to)) = ranges.find(|(from, to)| from > to || *to > LATEST_TIME) {
+        return Err(format!(
+            "'restorable' has the time from {from} to {to}, which runs backwards or is too late"
+        ));
+    }
+    all.gap_count = all.gap_count.max(all.gaps.len() as u64);
+    all.failover_count = all.failover_count.max(all.failovers_ms.len() as u64);
+    Ok(Following { restorable: Some(all.abridged()), ..state })
+}
+
+fn checked_result(report: Report) -> Result<Report, String> {
     let Some(snapshot) = &report.snapshot else {
         let has_result = report.error.is_some() || report.command == Operation::Restore;
         return if has_result { Ok(report) } else { Err("it has neither 'snapshot' nor 'error'".to_owned()) };
@@ -65,6 +109,7 @@ pub(super) struct Backups {
     take: Runs,
     verify: Runs,
     restore: Runs,
+    pub(super) followers: Followers,
     /// The command and the end of the latest reports, as they were sent, and whether they were failures.
     seen: VecDeque<(Operation, u64, bool)>,
 }
@@ -173,6 +218,7 @@ impl Runs {
 mod tests {
     use super::*;
     use crate::types::backup::Verified;
+    use crate::types::restorable::Restorable;
 
     fn report(command: Operation, name: &str, taken_ms: u64, ended_ms: u64, result: Verdict) -> Report {
         let snapshot = Summary {
@@ -254,10 +300,29 @@ mod tests {
     }
 
     #[test]
+    fn a_bad_report_of_a_follower_is_refused_with_its_cause() {
+        let parsed = |state: &Following| parse("cache", &serde_json::to_vec(state).unwrap());
+        let [group, store, stored_as] = ["cache", "/srv", "cache"].map(str::to_owned);
+        let good = Following { group, store, stored_as, ..Following::default() };
+        assert_eq!(parsed(&good), Ok(Received::State(good.clone())));
+        let with = |all| Following { restorable: Some(all), ..good.clone() };
+        for (bad, cause) in [
+            (Following { group: "other".to_owned(), ..good.clone() }, "about the group 'other'"),
+            (Following { store: "s3://me:secret@host/x".to_owned(), ..good.clone() }, "contains a password"),
+            (Following { stored_as: String::new(), ..good.clone() }, "needs 'store'"),
+            (with(Restorable { from_ms: 2, to_ms: 1, ..Restorable::default() }), "from 2 to 1"),
+            (with(Restorable { failovers_ms: vec![u64::MAX], ..Restorable::default() }), "too late"),
+        ] {
+            let error = parsed(&bad).unwrap_err();
+            assert!(error.contains(cause) && !error.contains("secret"), "{error}");
+        }
+    }
+
+    #[test]
     fn a_bad_report_is_refused_with_its_cause() {
         let parsed = |report: &Report| parse("cache", &serde_json::to_vec(report).unwrap());
         let good = take("a", 100);
-        assert_eq!(parsed(&good), Ok(good.clone()));
+        assert_eq!(parsed(&good), Ok(Received::Result(good.clone())));
         for (bad, cause) in [
             (Report { group: "other".to_owned(), ..good.clone() }, "about the group 'other'"),
             (Report { store: "s3://me:secret@host/x".to_owned(), ..good.clone() }, "contains a password"),

@@ -6,6 +6,7 @@ pub mod clock;
 mod credential;
 mod driver;
 pub(crate) mod file_saver;
+mod followers;
 pub(crate) mod journal;
 pub mod kubernetes;
 mod ports;

@@ -16,6 +16,7 @@ const SHARED: &[File] = &[
     ("dom.js", SCRIPT, include_bytes!("ui/dom.js")),
     ("keys.js", SCRIPT, include_bytes!("ui/keys.js")),
     ("findings.js", SCRIPT, include_bytes!("ui/findings.js")),
+    ("restorable.js", SCRIPT, include_bytes!("ui/restorable.js")),
     ("topology.js", SCRIPT, include_bytes!("ui/topology.js")),
 ];
 

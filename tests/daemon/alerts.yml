@@ -17,6 +17,9 @@ tests:
       - {series: 'redis_sentinel_master_ok_sentinels{master_name="m",instance="1"}', values: '3x90'}
       - {series: 'redis_sentinel_master_config_epoch{master_name="m",instance="1"}', values: '4x10 5x80'}
       - {series: 'redis_connected_slave_lag_seconds{master_name="m",instance="a",slave_port="1"}', values: '0x9 30x2 1x79'}
+      - {series: 'redis_connected_slave_lag_seconds{master_name="m",instance="a",slave_port="65536"}', values: '30x90'}
+      - {series: 'vedette_backup_restorable_timestamp_seconds{master_name="m",instance="1"}', values: '0+60x90'}
+      - {series: 'vedette_backup_follower_start_timestamp_seconds{master_name="m",instance="1"}', values: '0x90'}
       - {series: 'vedette_group_paused{master_name="m",instance="1"}', values: '0x90'}
       - {series: 'redis_sentinel_tilt{instance="1"}', values: '0x90'}
       - {series: 'vedette_failovers_total{reason="down",result="switched",instance="1"}', values: '0x10 1x80'}
@@ -185,6 +188,43 @@ tests:
     promql_expr_test:
       - {eval_time: 2m, expr: *firing, exp_samples: [{labels: '{alertname="VedetteBackupShrank"}', value: 1}]}
       - {eval_time: 7m, expr: *firing, exp_samples: []}
+
+  # The follower dies after 10 minutes, and the daemon restarts. The alert lasts until a follower reports a new time.
+  - interval: 1m
+    input_series:
+      - {series: 'vedette_backup_restorable_timestamp_seconds{master_name="m",instance="1"}', values: '0+60x10 600x1 stale _x86 6000+60x10'}
+      - {series: 'redis_sentinel_master_status{master_name="m",master_address="a",instance="1"}', values: '1x110'}
+    promql_expr_test:
+      - {eval_time: 15m, expr: *firing, exp_samples: []}
+      - {eval_time: 16m, expr: *firing, exp_samples: &behind [{labels: '{alertname="VedetteBackupBehind"}', value: 1}]}
+      - {eval_time: 95m, expr: *firing, exp_samples: *behind}
+      - {eval_time: 105m, expr: *firing, exp_samples: []}
+
+  # The follower of a Redis Cluster dies with its metrics. The alert of a group that was removed ends.
+  - interval: 1m
+    input_series:
+      - {series: 'vedette_backup_restorable_timestamp_seconds{master_name="cluster",instance="f"}', values: '0+60x10 stale'}
+      - {series: 'vedette_backup_restorable_timestamp_seconds{master_name="gone",instance="1"}', values: '0+60x10 stale'}
+      - {series: 'redis_sentinel_master_status{master_name="gone",master_address="a",instance="1"}', values: '1x10 stale'}
+    promql_expr_test:
+      - {eval_time: 95m, expr: 'count by (master_name) (ALERTS)', exp_samples: [{labels: '{master_name="cluster"}', value: 1}]}
+
+  # A follower restarts again and again, and never has a restorable time.
+  - interval: 1m
+    input_series:
+      - {series: 'vedette_backup_follower_start_timestamp_seconds{master_name="m",instance="1"}', values: '0+60x10'}
+    promql_expr_test:
+      - {eval_time: 4m, expr: *firing, exp_samples: []}
+      - {eval_time: 7m, expr: *firing, exp_samples: *behind}
+
+  # A gap is an alert for an hour, also while the daemon restarts, and not again after that.
+  - interval: 1m
+    input_series:
+      - {series: 'vedette_backup_gap_timestamp_seconds{master_name="m",instance="1"}', values: '_x10 600x5 stale _x60 600x10'}
+    promql_expr_test:
+      - {eval_time: 5m, expr: *firing, exp_samples: []}
+      - {eval_time: 30m, expr: *firing, exp_samples: [{labels: '{alertname="VedetteBackupGap"}', value: 1}]}
+      - {eval_time: 80m, expr: *firing, exp_samples: []}
 
   # A failover in a cluster is no alert. A shard that stays away is one.
   - interval: 1m

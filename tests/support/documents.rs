@@ -14,10 +14,17 @@ pub(crate) fn printed(page: &str, text: &str) -> String {
 }
 
 /// The metrics that a daemon has only after reports about backups.
-pub(crate) const BACKUP_METRICS: [&str; 7] = [
+pub(crate) const BACKUP_METRICS: [&str; 14] = [
     "vedette_backup_failure_timestamp_seconds",
     "vedette_backup_failures_total",
+    "vedette_backup_follower_failing",
+    "vedette_backup_follower_queued_bytes",
+    "vedette_backup_follower_start_timestamp_seconds",
+    "vedette_backup_gap_timestamp_seconds",
+    "vedette_backup_gaps_total",
+    "vedette_backup_oldest_restorable_timestamp_seconds",
     "vedette_backup_previous_snapshot_keys",
+    "vedette_backup_restorable_timestamp_seconds",
     "vedette_backup_snapshot_keys",
     "vedette_backup_snapshot_timestamp_seconds",
     "vedette_backup_success_timestamp_seconds",

@@ -5,6 +5,7 @@ import { get, state, watch } from "./store.js";
 import { phases } from "./phases.js";
 import { choices, forget, pauseOrResume, settings, switchOver, unlocked } from "./actions.js";
 import findings from "./findings.js";
+import { restorableBar } from "./restorable.js";
 import topology from "./topology.js";
 
 const host = (address) => (address || "–").replace(/:6379$/, "");
@@ -123,14 +124,26 @@ function strict({ protection, writes, strict: facts }) {
     h("p", {}, protection.text[0].toUpperCase() + protection.text.slice(1)), details.map((detail) => h("p", { class: "muted small" }, detail)))))];
 }
 
+const backupLine = (kind, words, detail) =>
+  h("li", {}, mark(kind, ""), h("div", {}, h("p", {}, words[0].toUpperCase() + words.slice(1)), detail && h("p", { class: "muted small" }, detail)));
+
+/** What the follower of one store has reported last, and the command that restores a time. */
+function follower({ state: kind, text, store, error, restorable, restorable_text: range, restore_command: command }) {
+  const shown = { following: "ok", starting: "unknown" }[kind] || "at_risk";
+  return [h("ul", { class: "findings backup" }, backupLine(shown, text, restorable ? `${store} has ${range}` : store), error && backupLine("at_risk", "its last error", error)),
+    ...(restorable ? [restorableBar(restorable)] : []),
+    ...(command ? [h("p", { class: "muted small" }, "To restore a time, without deleting a key, change --time. Or replace it with --before FLUSHALL:"), code(command)] : [])];
+}
+
+const followers = ({ followers: all = [] }) => (all.length ? [heading("Continuous backup", "as reported to this daemon"), ...all.flatMap(follower)] : []);
+
 /** The newest snapshot, and the command that restores it. Doctor lists what is wrong with it. */
 function backup({ text, snapshot, failures, restore_command: command }) {
   const verdict = snapshot?.verified?.result;
   const state = !snapshot ? "unknown" : verdict === "damaged" ? "at_risk" : verdict ? "ok" : "advice";
-  const line = (kind, words, detail) => h("li", {}, mark(kind, ""), h("div", {}, h("p", {}, words), detail && h("p", { class: "muted small" }, detail)));
   return [heading("Backup", "as reported to this daemon"), h("ul", { class: "findings backup" },
-    line(state, text[0].toUpperCase() + text.slice(1), snapshot && `${snapshot.name} in ${snapshot.store}, ${snapshot.server}${snapshot.encrypted ? ", encrypted" : ""}`),
-    failures.map((failure) => line("at_risk", `'${failure.command}' failed ${span(failure.age_ms)} ago`, failure.error))),
+    backupLine(state, text, snapshot && `${snapshot.name} in ${snapshot.store}, ${snapshot.server}${snapshot.encrypted ? ", encrypted" : ""}`),
+    failures.map((failure) => backupLine("at_risk", `'${failure.command}' failed ${span(failure.age_ms)} ago`, failure.error))),
   ...(command ? [h("p", { class: "muted small" }, "To restore it, without deleting a key:"), code(command)] : [])];
 }
 
@@ -161,7 +174,7 @@ export default function (main, name) {
     const past = records.filter((record) => record.result).slice(0, 10);
     left.replaceChildren(heading("Topology"), topology(group), ...strict(group),
       ...(refused && group.replicas.length && group.replicas.every((replica) => replica.obstacle) ? [heading("Why no replica may be promoted"), obstacles(group)] : []),
-      ...(past.length ? [heading("Failovers", "as this daemon saw them"), failoverTable(past)] : []), ...backup(group.backup));
+      ...(past.length ? [heading("Failovers", "as this daemon saw them"), failoverTable(past)] : []), ...followers(group.backup), ...backup(group.backup));
     lost.offer(group);
     right.replaceChildren(...[refused ? remedies(group) : order(group, lost.element), !refused && (!waits && group.daemons.some((daemon) => daemon.reports_down) ? evidence(group) : findings(group.checkup, (finding) => forgetButton(group, finding)))].flat().filter(Boolean));
     main.classList.toggle("refused", refused);

@@ -3,11 +3,12 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::commands::{chain, needs, shell_word};
+use super::commands::chain;
 use super::facts::Facts;
 use super::findings::Finding;
+use super::follower::{self, FollowerStatus};
+use super::stored::{Stored, advice, option};
 use super::text::{grouped, size, span};
-use super::verdict::Severity;
 use crate::types::backup::{Operation, Summary, Verdict};
 
 /// A snapshot is old after this time, in milliseconds: a day, and two hours for delays. VedetteBackupOld has the same.
@@ -26,6 +27,12 @@ pub(crate) struct BackupStatus {
     pub(crate) failures: Vec<BackupFailure>,
     /// A shell command that restores the snapshot. Empty if the snapshot is unknown or damaged.
     pub(crate) restore_command: String,
+    /// The continuous backups, one for each store. Absent if no follower has reported.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) followers: Vec<FollowerStatus>,
+    /// What the primary has written within a minute, in bytes. It is measured only while a follower reports.
+    #[serde(skip)]
+    pub(crate) minute_bytes: u64,
 }
 
 /// The newest snapshot, and its place.
@@ -70,22 +77,15 @@ impl BackupStatus {
         };
         let usable = snapshot.as_ref().filter(|snapshot| snapshot.verdict() != Some(Verdict::Damaged));
         let restore_command = usable.map(|snapshot| snapshot.restore_command(facts)).unwrap_or_default();
-        Self { text, snapshot, failures, restore_command }
+        Self { text, snapshot, failures, restore_command, followers: Vec::new(), minute_bytes: 0 }
     }
 
     /// What needs attention, the worst first.
     pub(super) fn findings(&self, facts: &Facts) -> Vec<Finding> {
-        let advice = |check: &str, title: &str, why: String, remedy: &str, command: String| Finding {
-            group: facts.group.clone(),
-            check: check.to_owned(),
-            severity: Severity::Advice,
-            title: title.to_owned(),
-            why,
-            remedy: remedy.to_owned(),
-            command,
-            short: String::new(),
+        let advice = |check: &str, title: &str, why: String, remedy: &str, command: String| {
+            advice(facts, check, title, why, remedy, command)
         };
-        let mut found = Vec::new();
+        let mut found = follower::findings(facts, &self.followers, self.minute_bytes);
         if !self.failures.is_empty() {
             let why: Vec<String> = self.failures.iter().map(BackupFailure::text).collect();
             let why = format!("{}.", why.join("; ").trim_end_matches('.'));
@@ -94,7 +94,7 @@ impl BackupStatus {
         }
         let Some(snapshot) = &self.snapshot else { return found };
         let Summary { name, keys, .. } = &snapshot.summary;
-        let list = || snapshot.command("backup list", &[]).unwrap_or_default();
+        let list = || snapshot.stored().command("backup list", &[]).unwrap_or_default();
         if snapshot.verdict() == Some(Verdict::Damaged) {
             let why = format!("Snapshot {name} is missing or changed, and can't be restored.");
             let remedy = "Take a new backup now. Then check the store and its other snapshots.";
@@ -149,45 +149,19 @@ impl NewestSnapshot {
         format!("{} old, {keys} {unit}, {stored}; {verified}", span(self.age_ms))
     }
 
-    /// A command of vedette about this store. `None` for a name that it would take for an option.
-    fn command(&self, command: &str, options: &[String]) -> Option<String> {
-        let words = [self.stored_as.clone()].into_iter().chain(option("--store", &self.store));
-        let words: Vec<String> = words.chain(options.iter().cloned()).map(|word| shell_word(&word)).collect();
-        (!self.stored_as.starts_with('-')).then(|| format!("vedette {command} {}", words.join(" ")))
+    fn stored(&self) -> Stored<'_> {
+        Stored { store: &self.store, name: &self.stored_as }
     }
 
     /// Empty on Kubernetes, where the daemon's address is of no use outside the cluster.
     fn verify_command(&self, facts: &Facts) -> String {
         let options = [option("--snapshot", &self.summary.name), facts.daemon_options()].concat();
-        let command = self.command("backup verify", &options).filter(|_| facts.access.kubernetes.is_none());
+        let command =
+            self.stored().command("backup verify", &options).filter(|_| facts.access.kubernetes.is_none());
         command.map(|command| chain(facts.daemon_login().into_iter().chain([command]))).unwrap_or_default()
     }
 
-    /// Copies the keys into the group. On Kubernetes it writes a folder instead, which needs no access to the Pods.
     fn restore_command(&self, facts: &Facts) -> String {
-        let (target, login) = match facts.access.kubernetes {
-            Some(_) => (option("--into", "restored"), None),
-            None => (
-                [option("--into-group", &facts.group), facts.daemon_options()].concat(),
-                facts.node_login().or_else(|| facts.daemon_login()),
-            ),
-        };
-        let options = [option("--snapshot", &self.summary.name), target].concat();
-        let Some(mut command) = self.command("restore", &options) else { return String::new() };
-        let identity =
-            self.summary.encrypted.then(|| needs("IDENTITY", "path of the file with the private key"));
-        if identity.is_some() {
-            command.push_str(" --identity \"$IDENTITY\"");
-        }
-        chain(login.into_iter().chain(identity).chain([command]))
-    }
-}
-
-/// An option with its value, also if the value looks like an option.
-fn option(name: &str, value: &str) -> Vec<String> {
-    if value.starts_with('-') {
-        vec![format!("{name}={value}")]
-    } else {
-        vec![name.to_owned(), value.to_owned()]
+        self.stored().restore_command(facts, option("--snapshot", &self.summary.name), self.summary.encrypted)
     }
 }

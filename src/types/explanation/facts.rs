@@ -254,6 +254,9 @@ pub struct Server {
     /// The path of its configuration file.
     #[serde(default)]
     pub config_file: Option<String>,
+    /// `repl-backlog-size`, in bytes.
+    #[serde(default)]
+    pub(crate) backlog_bytes: Option<u64>,
 }
 
 /// A replica, or another data node that is not the primary.

@@ -11,6 +11,8 @@ mod commands;
 mod facts;
 mod findings;
 mod fleet;
+#[cfg(feature = "daemon")]
+mod follower;
 mod loss;
 mod numbers;
 mod outage;
@@ -21,6 +23,8 @@ mod remedies;
 mod replication;
 mod server;
 mod servers;
+#[cfg(feature = "daemon")]
+mod stored;
 mod strict;
 mod strict_facts;
 mod text;
@@ -42,6 +46,8 @@ pub use self::facts::{
 };
 pub use self::findings::{Checkup, Finding, STALE_AFTER, why_not};
 pub use self::fleet::{Fleet, NodeMark, Row, Status};
+#[cfg(feature = "daemon")]
+pub(crate) use self::follower::{FollowerStatus, time as rfc3339};
 pub use self::loss::{Aftermath, Lost};
 pub use self::protection::Protection;
 #[cfg(feature = "daemon")]

@@ -45,6 +45,7 @@ impl Server {
                 "config_file" => server.config_file = Some(cut(value, LONGEST_PATH).to_owned()),
                 "role" => is_primary = value == "master",
                 "min_slaves_good_slaves" => server.good_replicas = value.parse().ok(),
+                "repl_backlog_size" => server.backlog_bytes = number(),
                 "aof_enabled" => appends = Some(value != "0"),
                 "rdb_last_save_time" => saved_at = number(),
                 "rdb_changes_since_last_save" => unsaved = number().unwrap_or(0),

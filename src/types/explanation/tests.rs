@@ -244,7 +244,7 @@ fn an_explanation_survives_json() {
 fn the_server_is_read_from_info() {
     let info = "redis_version:7.2.4\r\nvalkey_version:8.1.3\r\nserver_time_usec:9000000000\r\nuptime_in_seconds:8000\r\n\
                 connected_clients:7\r\ninstantaneous_input_kbps:38.21\r\nrole:master\r\naof_enabled:0\r\n\
-                rdb_last_save_time:1000\r\nrdb_changes_since_last_save:5\r\n";
+                rdb_last_save_time:1000\r\nrdb_changes_since_last_save:5\r\nrepl_backlog_size:16384\r\n";
     let expected = Server {
         version: Some("Valkey 8.1.3".to_owned()),
         clock: Some(9_000_000),
@@ -255,6 +255,7 @@ fn the_server_is_read_from_info() {
         appends: Some(false),
         good_replicas: None,
         config_file: None,
+        backlog_bytes: Some(16384),
     };
     assert_eq!(Server::parse(info.as_bytes()), expected);
     let saved = info.replace("save_time:1000", "save_time:5000");
@@ -308,4 +309,50 @@ fn problems_of_backups_are_advice_only() {
     assert_eq!(check(Some(Verdict::Loaded), 0, 0, 99).0, "");
     assert_eq!(check(None, 27, 50, 101).0, "backup-old backup-shrank backup-unverified");
     assert_eq!(check(Some(Verdict::Damaged), 0, 1, 1), ("backup-damaged".to_owned(), String::new()));
+}
+
+#[cfg(feature = "daemon")]
+#[test]
+fn a_follower_gets_advice_when_it_is_silent_fails_or_is_behind() {
+    use crate::types::restorable::{Following, Restorable};
+    let mut facts = healthy();
+    facts.replicas[1].node.server.backlog_bytes = Some(1 << 20);
+    let check = |report: &Following, report_age: u64, behind: u64, minute_bytes: u64| {
+        let followers = vec![FollowerStatus::new(&facts, report, report_age * 1000, behind * 1000)];
+        let backups = BackupStatus { followers, minute_bytes, ..BackupStatus::new(&facts, None, Vec::new()) };
+        let found = backups.findings(&facts);
+        found.iter().map(|one| format!("{}: {} {}", one.check, one.why, one.remedy)).collect::<String>()
+    };
+    let [store, stored_as] = ["/srv", "cache"].map(str::to_owned);
+    let starting = Following { store, stored_as, interval_ms: 10_000, ..Following::default() };
+    let restorable = Some(Restorable { to_ms: 1_799_071_670_100, gap_count: 2, ..Restorable::default() });
+    let good = Following { restorable, ..starting.clone() };
+    let failing = Following { error: Some("the disk is full".to_owned()), ..good.clone() };
+    let slow = Following { interval_ms: 600_000, ..good.clone() };
+    assert_eq!(
+        [check(&good, 30, 300, 1 << 20), check(&starting, 0, 9, 0), check(&slow, 90, 900, 0)].concat(),
+        ""
+    );
+    for (found, expected) in [
+        (
+            check(&failing, 31, 40, 0),
+            "-silent: For /srv, the follower has not reported for 31 s. Its last error: the",
+        ),
+        (
+            check(&failing, 1, 400, 0),
+            "-failing: For /srv, the follower fails; the newest restorable time is 6 min",
+        ),
+        (check(&good, 1, 301, 0), "backup-behind: "),
+        (check(&starting, 1, 301, 0), "is behind; it has reported no restorable time for 5 min 1 s."),
+        (check(&good, 1, 1, 3 << 20), "Set repl-backlog-size to 6mb on 10.0.3.1:6379"),
+    ] {
+        assert!(found.contains(expected), "{found}");
+    }
+    let status = FollowerStatus::new(&facts, &good, 0, 0);
+    let range =
+        "any time from 1970-01-01T00:00:00.000Z to 2027-01-04T14:07:50.100Z, except in 2 gaps (no failover)";
+    assert_eq!(status.restorable_text, range);
+    let command =
+        "vedette restore cache --store /srv --time 2027-01-04T14:07:50.100Z --into-group orders --at ";
+    assert!(status.restore_command.contains(command), "{}", status.restore_command);
 }

@@ -24,6 +24,21 @@ fn taken(name: &str, hours: u64) -> Json {
     })
 }
 
+/// The report of a follower whose newest restorable time is some minutes old.
+fn following(minutes: u64, error: Option<&str>) -> Json {
+    let to = taken("", 0)["ended_ms"].as_u64().unwrap() - minutes * 60_000;
+    let before = |hours: u64| to - hours * 3_600_000;
+    let gap = |from, to, has_writes| json!({"from_ms": before(from), "to_ms": before(to), "has_writes": has_writes});
+    json!({
+        "command": "follow", "group": NAME, "store": "s3://all/<i>", "stored_as": NAME, "started_ms": 1, "sent_ms": to,
+        "interval_ms": 30_000, "encrypted": false, "error": error, "gaps": 1, "stored_bytes": 0, "queued_bytes": 0,
+        "restorable": {
+            "from_ms": before(100), "to_ms": to, "gaps": [gap(70, 67, false), gap(20, 18, true)], "gap_count": 3,
+            "failovers_ms": [before(40), before(0)], "failover_count": 2,
+        },
+    })
+}
+
 fn send(daemon: &Sentinel, report: &Json) {
     daemon.ok(&["SENTINEL", "BACKUP-REPORT", NAME, &report.to_string()]);
 }
@@ -50,10 +65,20 @@ fn a_report_is_shown_everywhere() {
     (failed["snapshot"], failed["error"]) = (Json::Null, "the store said <b>full</b>".into());
     send(daemon, &failed);
     send(daemon, &failed);
+    send(daemon, &following(9, Some("no <b>route</b>")));
+    send(daemon, &following(8, Some("no <b>route</b>")));
     let text = output(daemon, &["status", NAME]);
     assert!(text.contains("backup 1 day old, 600,000 keys") && text.contains("'take' failed 1 h"), "{text}");
     assert!(text.contains("a failover would work"), "{text}");
+    for part in [
+        "the follower fails; the newest restorable time is",
+        "except in 3 gaps (2 failovers) gap from",
+        " --time ",
+    ] {
+        assert!(text.contains(part), "{text}");
+    }
     let text = output(daemon, &["doctor"]);
+    assert!(text.contains("The continuous backup fails"), "{text}");
     assert!(text.contains("The newest backup is old") && text.contains("said <b>full</b>"), "{text}");
     let mut status = Command::new(env!("CARGO_BIN_EXE_vedette"));
     status.args(["status", NAME, "--output", "json", "--at", &format!("127.0.0.1:{}", daemon.port())]);
@@ -64,14 +89,27 @@ fn a_report_is_shown_everywhere() {
     assert_eq!(names.filter(|name| name.starts_with("vedette_backup_")).collect::<Vec<_>>(), BACKUP_METRICS);
     assert!(metrics.contains(&format!("_failures_total{{command=\"take\",master_name=\"{NAME}\"}} 1\n")));
     assert!(metrics.contains(&format!("_backup_snapshot_keys{{master_name=\"{NAME}\"}} 600000\n")));
+    assert!(metrics.contains(&format!("_backup_gaps_total{{master_name=\"{NAME}\"}} 1\n")));
     let mut browser = Command::new("node");
     browser.arg(external("browser").join("backup.mjs")).arg(format!("http://127.0.0.1:{}", admin.number()));
     assert!(browser.arg(NAME).args(std::env::var_os("PICTURE")).status().unwrap().success(), "see above");
 
     send(daemon, &taken("20270105T090000Z-0001", 0));
+    send(daemon, &following(0, None));
+    eventually("the daemon logs the end of the errors", || {
+        daemon.log().contains("reports no error any more")
+    });
+    assert_eq!(daemon.log().matches("The continuous backup of").count(), 2);
     assert!(!output(daemon, &["doctor"]).contains("backup"));
     assert!(!get("/metrics").contains("vedette_backup_failure_timestamp_seconds"));
     assert!(get(&format!("/api/v1/groups/{NAME}")).contains("--snapshot 20270105T090000Z-0001"));
+    let primary = &group.nodes[0];
+    primary.set("repl-backlog-size", "16384");
+    eventually("doctor finds the backlog too small", || {
+        primary.call(&["SET", "large", &"x".repeat(20_000)]);
+        send(daemon, &following(0, None));
+        output(daemon, &["doctor"]).contains("The backlog holds less than a minute of writes")
+    });
     daemon.ok(&["SENTINEL", "REMOVE", NAME]);
     assert!(!get("/metrics").contains("vedette_backup_"));
 }
