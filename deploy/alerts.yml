@@ -151,10 +151,10 @@ groups:
           summary: "The newest backup of {{ $labels.master_name }} has {{ $value | humanizePercentage }} of the keys of the one before"
           runbook_url: docs/alerts.md#vedettebackupshrank
 
-      # Without a restorable time, the follower's start counts. The last part ends the alert for a group that the daemons
-      # no longer monitor. A Redis Cluster has no daemon.
+      # Without a restorable time, the follower's start counts. The last two parts end the alert for a group that the
+      # daemons no longer monitor, and for a Redis Cluster that the operator no longer has.
       - alert: VedetteBackupBehind
-        expr: time() - (max by (master_name) (max_over_time(vedette_backup_restorable_timestamp_seconds[7d])) or min by (master_name) (min_over_time(vedette_backup_follower_start_timestamp_seconds[7d]))) > 300 unless on (master_name) (last_over_time(redis_sentinel_master_status[7d]) unless on (master_name) last_over_time(redis_sentinel_master_status[1h]))
+        expr: time() - (max by (namespace, master_name) (max_over_time(vedette_backup_restorable_timestamp_seconds[7d])) or min by (namespace, master_name) (min_over_time(vedette_backup_follower_start_timestamp_seconds[7d]))) > 300 unless on (master_name) (last_over_time(redis_sentinel_master_status[7d]) unless on (master_name) last_over_time(redis_sentinel_master_status[1h])) unless on (namespace, master_name) (last_over_time(redis_up{shard="0"}[7d]) unless on (namespace, master_name) last_over_time(redis_up{shard="0"}[1h]))
         labels:
           severity: warning
         annotations:
@@ -162,7 +162,7 @@ groups:
           runbook_url: docs/alerts.md#vedettebackupbehind
 
       - alert: VedetteBackupGap
-        expr: time() - max by (master_name) (max_over_time(vedette_backup_gap_timestamp_seconds[1h])) < 3600
+        expr: time() - max by (namespace, master_name) (max_over_time(vedette_backup_gap_timestamp_seconds[1h])) < 3600
         labels:
           severity: warning
         annotations:

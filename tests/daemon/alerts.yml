@@ -206,8 +206,11 @@ tests:
       - {series: 'vedette_backup_restorable_timestamp_seconds{master_name="cluster",instance="f"}', values: '0+60x10 stale'}
       - {series: 'vedette_backup_restorable_timestamp_seconds{master_name="gone",instance="1"}', values: '0+60x10 stale'}
       - {series: 'redis_sentinel_master_status{master_name="gone",master_address="a",instance="1"}', values: '1x10 stale'}
+      - {series: 'vedette_backup_restorable_timestamp_seconds{master_name="cluster",namespace="runs"}', values: '0+60x100'}
+      - {series: 'vedette_backup_restorable_timestamp_seconds{master_name="cluster",namespace="deleted"}', values: '0+60x10 stale'}
+      - {series: 'redis_up{master_name="cluster",namespace="deleted",shard="0"}', values: '1x10 stale'}
     promql_expr_test:
-      - {eval_time: 95m, expr: 'count by (master_name) (ALERTS)', exp_samples: [{labels: '{master_name="cluster"}', value: 1}]}
+      - {eval_time: 95m, expr: 'count by (namespace, master_name) (ALERTS)', exp_samples: [{labels: '{master_name="cluster"}', value: 1}]}
 
   # A follower restarts again and again, and never has a restorable time.
   - interval: 1m

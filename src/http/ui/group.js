@@ -130,7 +130,7 @@ const backupLine = (kind, words, detail) =>
 /** What the follower of one store has reported last, and the command that restores a time. */
 function follower({ state: kind, text, store, error, restorable, restorable_text: range, restore_command: command }) {
   const shown = { following: "ok", starting: "unknown" }[kind] || "at_risk";
-  return [h("ul", { class: "findings backup" }, backupLine(shown, text, restorable ? `${store} has ${range}` : store), error && backupLine("at_risk", "its last error", error)),
+  return [h("ul", { class: "findings backup" }, backupLine(shown, text, restorable ? `${store} can restore ${range}` : store), error && backupLine("at_risk", "its last error", error)),
     ...(restorable ? [restorableBar(restorable)] : []),
     ...(command ? [h("p", { class: "muted small" }, "To restore a time, without deleting a key, change --time. Or replace it with --before FLUSHALL:"), code(command)] : [])];
 }
