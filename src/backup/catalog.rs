@@ -8,6 +8,7 @@ use serde::de::DeserializeOwned;
 
 use super::format::{self, Kind, MARKER, MARKER_TEXT, Manifest, SNAPSHOTS, Verification};
 use super::store::{Object, Store};
+use super::stream::replay::Replay;
 use super::{Error, millis};
 use crate::types::backup::{Summary, Verdict, Verified};
 
@@ -17,6 +18,8 @@ const PARALLEL_READS: usize = 16;
 const CLOCK_ERROR: SignedDuration = SignedDuration::from_hours(1);
 
 pub(crate) struct Catalog {
+    /// The group's folder.
+    pub(super) group: Store,
     /// The folder of the snapshots.
     pub(super) store: Store,
     /// The oldest first.
@@ -25,8 +28,7 @@ pub(crate) struct Catalog {
     pub(crate) unreadable: BTreeMap<String, String>,
     /// Objects of commands that were killed, or that still run.
     pub(super) leftovers: Vec<Object>,
-    /// The group's folder, if it has no marker yet.
-    unmarked: Option<Store>,
+    is_marked: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -40,6 +42,8 @@ pub(crate) struct Snapshot {
     pub(super) bad_data: BTreeMap<String, String>,
     /// In the order in which they are deleted.
     pub(super) objects: Vec<String>,
+    /// The writes that a restore adds to each of its parts. Empty for the snapshot alone.
+    pub(super) replays: Vec<Replay>,
 }
 
 enum Found {
@@ -63,12 +67,13 @@ impl Snapshot {
 
     /// One snapshot for each RDB file: see [`Manifest::parts`].
     pub(super) fn parts(&self) -> Vec<Self> {
-        let part = |manifest: Manifest| {
+        let part = |(number, manifest): (usize, Manifest)| {
             let bad = self.bad_data.get_key_value(&manifest.data_object());
             let bad_data = bad.map(|(name, why)| (name.clone(), why.clone())).into_iter().collect();
-            Self { manifest, bad_data, ..Self::default() }
+            let replays = Vec::from_iter(self.replays.get(number).cloned());
+            Self { manifest, bad_data, replays, ..Self::default() }
         };
-        self.manifest.parts().into_iter().map(part).collect()
+        self.manifest.parts().into_iter().enumerate().map(part).collect()
     }
 
     /// A wrong clock has dated it, so its age is unknown.
@@ -137,25 +142,26 @@ impl Catalog {
         }
         snapshots.sort_by_key(|snapshot| snapshot.manifest.time);
         Ok(Self {
+            group: group.clone(),
             store,
             snapshots,
             unreadable,
             leftovers,
-            unmarked: marker.is_none().then(|| group.clone()),
+            is_marked: marker.is_some(),
         })
     }
 
     /// Prepares the folder for its first snapshot.
     pub(super) async fn mark(&mut self) -> Result<(), Error> {
-        match self.unmarked.take() {
-            Some(group) => group.write(MARKER, MARKER_TEXT.into()).await,
-            None => Ok(()),
+        if std::mem::replace(&mut self.is_marked, true) {
+            return Ok(());
         }
+        self.group.write(MARKER, MARKER_TEXT.into()).await
     }
 
     /// Whether the folder is none of vedette's.
     pub(crate) const fn is_unused(&self) -> bool {
-        self.unmarked.is_some()
+        !self.is_marked
     }
 
     /// Everything that is known to be wrong.
@@ -261,7 +267,7 @@ async fn examine(store: &Store, name: String, mut objects: Vec<(Kind, Object)>) 
 }
 
 /// Reads a document. `name` gives the name under which it was written.
-async fn document<T: DeserializeOwned>(
+pub(super) async fn document<T: DeserializeOwned>(
     store: &Store,
     listed: &Object,
     name: impl Fn(&T) -> String,

@@ -11,9 +11,9 @@ use super::{Error, Progress};
 use crate::protocol::hex::hex;
 
 /// Level 3 takes almost three times as long, and the result of an RDB file is no smaller.
-const LEVEL: i32 = 1;
+pub(super) const LEVEL: i32 = 1;
 /// A frame that needs a window above 8 MiB is refused.
-const WINDOW_LOG: u32 = 23;
+pub(super) const WINDOW_LOG: u32 = 23;
 const BUFFER: usize = 256 << 10;
 
 /// Copies an RDB file, and checks it. It must have at most `limit` bytes. The inner error says what is wrong with it.

@@ -66,7 +66,8 @@ pub(crate) struct Copier<'a> {
     request: &'a Request,
     loader: &'a Loader,
     store: &'a Store,
-    snapshot: String,
+    /// The options that select the same data again.
+    options: String,
     targets: Targets,
     parts: Vec<Part>,
     /// The scratch server of the last part.
@@ -147,7 +148,10 @@ impl<'a> Copier<'a> {
             request,
             loader,
             store: &catalog.store,
-            snapshot: whole.manifest.name.clone(),
+            options: whole
+                .replays
+                .first()
+                .map_or_else(|| format!("--snapshot {}", whole.manifest.name), |one| one.options.clone()),
             targets: request.targets(screen).await?,
             parts: Vec::new(),
             loaded: None,
@@ -168,9 +172,12 @@ impl<'a> Copier<'a> {
             for index in 0..needed.len() {
                 links.transfer(&copy.targets, index, 0).await?.check_format(&scratch.node).await?;
             }
+            let earlier = copy.plan.selected;
             let databases = copy.survey(&scratch, &mut links, &slots, &mut needed, screen).await?;
             if request.pattern.is_none() {
-                copy.expired += scratch.expired();
+                // During a replay no key expires.
+                let uncounted = scratch.node.server().keys().saturating_sub(copy.plan.selected - earlier);
+                copy.expired += if snapshot.replays.is_empty() { scratch.expired() } else { uncounted };
                 copy.read_the_rest(&mut links, screen).await?;
             }
             if !databases.is_empty() {
@@ -305,8 +312,8 @@ impl<'a> Copier<'a> {
         };
         let result = copy.await;
         // A later snapshot may be one of the half restored group.
-        let (keys, name) = (grouped(copied.keys), &self.snapshot);
-        let advice = format!("at least {keys} keys were copied; repeat the command with --snapshot {name}");
+        let (keys, options) = (grouped(copied.keys), &self.options);
+        let advice = format!("at least {keys} keys were copied; repeat the command with {options}");
         result.map_err(|error| error.map(|text| format!("{text}; {advice}")))
     }
 

@@ -153,10 +153,15 @@ impl Fleet {
         listed.chain(nodes.primary().await).any(|member| member == *node)
     }
 
+    /// The other daemons of the group that aren't down.
+    pub(super) async fn others(&self, group: &str) -> Result<Vec<Address>, Error> {
+        Ok(members(&self.ask("SENTINELS", group).await?))
+    }
+
     /// Sends a report to all daemons of the group. A Sentinel doesn't know the command, which is no error.
     pub(crate) async fn report(&self, group: &str, report: &str, progress: &dyn Progress) {
-        let others = self.ask("SENTINELS", group).await;
-        let daemons = others.iter().flat_map(members).chain([self.at.clone()]);
+        let others = self.others(group).await;
+        let daemons = others.iter().flatten().cloned().chain([self.at.clone()]);
         let send = async |at: Address| {
             let daemon = Self { at, login: self.login.clone() };
             match daemon.login.client(&daemon.at).ask(&["SENTINEL", "BACKUP-REPORT", group, report]).await {

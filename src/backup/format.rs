@@ -21,6 +21,9 @@ pub(super) const MARKER_TEXT: &str = "{\"format\": 1}\n";
 pub(super) const SNAPSHOTS: &str = "snapshots";
 /// Limit for a JSON document, in bytes.
 pub(super) const LARGEST_DOCUMENT: u64 = 1 << 20;
+/// The commands that take snapshots.
+pub(crate) const TAKE: &str = "vedette backup take";
+pub(super) const FOLLOW: &str = "vedette backup follow";
 const CHECKSUM: &str = "checksum";
 /// In the names of a cluster's documents and data. A version without clusters ignores such objects, so it neither restores
 /// one shard as the whole nor prunes it as a leftover.
@@ -124,6 +127,11 @@ impl Server {
 }
 
 impl Manifest {
+    /// Such a snapshot stays as long as the window needs it, whatever `--keep` says.
+    pub(super) fn is_by_follower(&self) -> bool {
+        self.taken_by.starts_with(FOLLOW)
+    }
+
     pub(super) fn data_object(&self) -> String {
         data_object(&self.name, !self.recipients.is_empty())
     }

@@ -105,11 +105,15 @@ impl Identities {
         // A post-quantum key has 2,000 letters.
         let short: Vec<String> =
             recipients.iter().take(3).map(|key| key.chars().take(62).collect()).collect();
-        let start = format!("{what} is encrypted to {}", short.join(", "));
-        Err(match &self.file {
+        Err(self.mismatch(&format!("{what} is encrypted to {}", short.join(", "))))
+    }
+
+    /// The error for something that none of the keys opens. `start` says what that is.
+    pub(super) fn mismatch(&self, start: &str) -> Error {
+        match &self.file {
             None => Error::Usage(format!("{start}; name the file with the private key in --identity")),
             Some(file) => Error::Failed(format!("{start}, but the identity file '{file}' has another key")),
-        })
+        }
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &dyn age::Identity> {

@@ -42,16 +42,21 @@ pub(super) struct Owner {
 }
 
 /// Why there is no layout.
-enum Unsettled {
+pub(super) enum Unsettled {
     /// The node doesn't reply, or is another one.
     Absent(Error),
+    /// A slot is open, or a migration runs.
+    Moving(Error),
     ForNow(Error),
     ForGood(Error),
 }
 
 impl From<Unsettled> for Error {
     fn from(unsettled: Unsettled) -> Self {
-        let (Unsettled::Absent(error) | Unsettled::ForNow(error) | Unsettled::ForGood(error)) = unsettled;
+        let (Unsettled::Absent(error)
+        | Unsettled::Moving(error)
+        | Unsettled::ForNow(error)
+        | Unsettled::ForGood(error)) = unsettled;
         error
     }
 }
@@ -82,7 +87,7 @@ impl Layout {
         }
     }
 
-    async fn read(login: &Login, entry: &Address) -> Result<Self, Unsettled> {
+    pub(super) async fn read(login: &Login, entry: &Address) -> Result<Self, Unsettled> {
         let nodes = view(&mut login.client(entry), &with_port(&entry.0, entry.1)).await?;
         // A primary without slots may be importing its first.
         let primaries = nodes
@@ -102,6 +107,23 @@ impl Layout {
         check_coverage(owners.iter().map(|owner| &owner.slots))
             .map_err(|why| Unsettled::ForNow(Error::Failed(why)))?;
         Ok(Self(owners))
+    }
+
+    /// Whether no slot has moved since an earlier layout. A shard may have another primary.
+    pub(super) fn continues(&self, earlier: &Self) -> bool {
+        let is_same = |(now, then): (&Owner, &Owner)| {
+            now.slots == then.slots
+                && (now.id != then.id || (now.epoch, &now.history) == (then.epoch, &then.history))
+        };
+        self.0.len() == earlier.0.len() && self.0.iter().zip(&earlier.0).all(is_same)
+    }
+
+    /// Whether one of its primaries is a node of the other layout.
+    pub(super) fn shares_a_primary(&self, other: &Self) -> bool {
+        let is_known = |one: &Owner| {
+            other.0.iter().any(|then| then.id == one.id || then.replicas.contains(&one.address))
+        };
+        self.0.iter().any(is_known)
     }
 
     /// Fails if a slot has moved since the layout was read, or may have.
@@ -172,7 +194,7 @@ impl Owner {
     /// Without the replicas.
     async fn read(Reached { at, client, own, .. }: &mut Reached) -> Result<Self, Unsettled> {
         let name = with_port(&at.0, at.1);
-        let unsettled = |why: String| Unsettled::ForNow(Error::Failed(why));
+        let unsettled = |why: String| Unsettled::Moving(Error::Failed(why));
         if let Some(slot) = own.migrating.keys().chain(own.importing.keys()).next() {
             return Err(unsettled(format!("slot {slot} is open on {name}, so its keys may be on two nodes")));
         }

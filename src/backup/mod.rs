@@ -1,7 +1,8 @@
 //! Backups: snapshots of a group in a folder or an object storage. `docs/backup-format.md` describes the objects.
 //!
 //! A snapshot streams from a server ([`source`]) through a thread that compresses and encrypts it ([`codec`]) into the
-//! [`store`], and the same way back. No step holds more than a few megabytes.
+//! [`store`], and the same way back. No step holds more than a few megabytes. A continuous backup adds the writes
+//! between the snapshots: [`follow`] stores them, and [`stream`] reads them.
 
 pub(crate) mod catalog;
 mod cloud;
@@ -9,6 +10,7 @@ mod codec;
 pub(crate) mod copy;
 pub(crate) mod fleet;
 mod folder;
+pub(crate) mod follow;
 pub(crate) mod format;
 pub(crate) mod keys;
 mod layout;
@@ -23,6 +25,7 @@ pub(crate) mod scratch;
 pub(crate) mod shards;
 pub(crate) mod source;
 pub(crate) mod store;
+pub(crate) mod stream;
 pub(crate) mod take;
 mod targets;
 mod transfer;

@@ -1,21 +1,21 @@
-//! Deletes old snapshots.
+//! Deletes old snapshots and segments.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
-use jiff::SignedDuration;
 use serde::Serialize;
 
 use super::catalog::{Catalog, Snapshot, much_larger};
-use super::store::Object;
-use super::{Error, format};
-
-/// After this time an object without a manifest belongs to no running command, whose longest timeout is one day.
-const ABANDONED_AFTER: SignedDuration = SignedDuration::from_hours(48);
+use super::stream::history::History;
+use super::{Error, format, millis};
 
 /// Which snapshots stay.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Retention<'a> {
-    pub(crate) keep: usize,
+    /// The number of snapshots of `take`. `None`: all.
+    pub(crate) keep: Option<usize>,
+    /// The time that stays restorable. `None`: all segments, and all snapshots of a follower.
+    pub(crate) window: Option<Duration>,
     /// Snapshots of other owners are neither counted nor deleted.
     pub(crate) owner: Option<&'a str>,
     /// The snapshot that was just taken. Others look newer if a clock is wrong.
@@ -26,23 +26,24 @@ pub(crate) struct Retention<'a> {
 pub(crate) struct Pruned {
     pub(crate) deleted: Vec<String>,
     pub(crate) kept: Vec<String>,
+    pub(crate) deleted_segments: usize,
     pub(crate) dry_run: bool,
 }
 
-/// The names of the snapshots to delete. `snapshots` begins with the oldest.
+/// The names of the snapshots that `keep` has no room for. `snapshots` begins with the oldest.
 fn surplus(snapshots: &[Snapshot], retention: Retention<'_>) -> BTreeSet<String> {
+    let Some(keep) = retention.keep else { return BTreeSet::new() };
     let own = snapshots.iter().rev().filter(|one| one.manifest.owner.as_deref() == retention.owner);
-    let own = own.filter(|one| !one.is_from_future());
+    let own = own.filter(|one| !one.is_from_future() && !one.manifest.is_by_follower());
     let whole = own.clone().filter(|one| one.damage().is_none());
-    let Some(oldest_counted) = whole.clone().nth(retention.keep.saturating_sub(1)) else {
+    let Some(oldest_counted) = whole.clone().nth(keep.saturating_sub(1)) else {
         return BTreeSet::new();
     };
     // Neither snapshots that no verification has passed, nor those of a group that has lost its data, displace good ones.
     let verified = whole.clone().filter(|one| one.is_verified());
-    let most_keys =
-        whole.clone().take(retention.keep).map(|one| one.manifest.server.keys()).max().unwrap_or(0);
-    let emptied = with_emptied_shards(&whole.clone().collect::<Vec<_>>(), retention.keep);
-    let kept = verified.take(retention.keep).chain(much_larger(whole, most_keys)).chain(emptied);
+    let most_keys = whole.clone().take(keep).map(|one| one.manifest.server.keys()).max().unwrap_or(0);
+    let emptied = with_emptied_shards(&whole.clone().collect::<Vec<_>>(), keep);
+    let kept = verified.take(keep).chain(much_larger(whole, most_keys)).chain(emptied);
     let kept = kept.map(|one| &*one.manifest.name);
     let kept: BTreeSet<&str> = kept.chain(retention.taken).collect();
     let older =
@@ -68,13 +69,40 @@ fn with_emptied_shards<'a>(snapshots: &[&'a Snapshot], keep: usize) -> Vec<&'a S
     emptied.collect()
 }
 
-/// Deletes the oldest snapshots first. After each deleted object, a snapshot is whole or gone.
+/// The names of a follower's snapshots from before `cutoff`, except the newest snapshot and the newest verified one.
+fn expired(snapshots: &[Snapshot], cutoff: u64, owner: Option<&str>) -> Vec<String> {
+    let own = snapshots.iter().filter(|one| one.manifest.owner.as_deref() == owner && !one.is_from_future());
+    let newest = own.clone().rfind(|one| one.is_verified()).map_or(0, |one| millis(one.manifest.time));
+    let old =
+        own.filter(|one| one.manifest.is_by_follower() && millis(one.manifest.time) < cutoff.min(newest));
+    old.map(|one| one.manifest.name.clone()).collect()
+}
+
 pub(crate) async fn prune(
     catalog: &mut Catalog,
     retention: Retention<'_>,
     dry_run: bool,
 ) -> Result<Pruned, Error> {
-    let surplus = surplus(&catalog.snapshots, retention);
+    let history = History::read(catalog).await?;
+    prune_with(catalog, history, retention, dry_run).await
+}
+
+/// Deletes the oldest snapshots first, and then the oldest segments. After each deleted object, a snapshot is whole or
+/// gone, and each time in the window can be restored.
+pub(super) async fn prune_with(
+    catalog: &mut Catalog,
+    history: History,
+    retention: Retention<'_>,
+    dry_run: bool,
+) -> Result<Pruned, Error> {
+    let plan = history.plan(&catalog.snapshots);
+    let window_ms =
+        retention.window.map_or(u64::MAX, |window| u64::try_from(window.as_millis()).unwrap_or(u64::MAX));
+    let cutoff = plan.cutoff(window_ms, millis(super::now()));
+    let (mut surplus, segments) =
+        (surplus(&catalog.snapshots, retention), plan.surplus(cutoff, retention.owner));
+    surplus.extend(expired(&catalog.snapshots, cutoff, retention.owner));
+    let surplus = &surplus - &plan.needed_snapshots(cutoff);
     let names = catalog.snapshots.iter().map(|one| one.manifest.name.clone());
     let (deleted, kept): (Vec<_>, _) = names.partition(|name| surplus.contains(name));
     if !dry_run {
@@ -85,24 +113,20 @@ pub(crate) async fn prune(
             }
             catalog.snapshots.remove(index);
         }
-        remove_leftovers(catalog).await?;
+        for timeline in &segments {
+            history.delete(timeline).await?;
+        }
+        for object in catalog.leftovers.iter().filter(|object| object.is_abandoned()) {
+            catalog.store.delete(&object.name).await?;
+        }
+        catalog.store.remove_unfinished(|name| format::classify(name).is_some())?;
     }
-    Ok(Pruned { deleted, kept, dry_run })
-}
-
-async fn remove_leftovers(catalog: &Catalog) -> Result<(), Error> {
-    let now = super::now();
-    let is_abandoned = |object: &Object| {
-        now.duration_since(object.written) > ABANDONED_AFTER && format::classify(&object.name).is_some()
-    };
-    for object in catalog.leftovers.iter().filter(|object| is_abandoned(object)) {
-        catalog.store.delete(&object.name).await?;
-    }
-    for (path, _) in catalog.store.unfinished_files().iter().filter(|(_, object)| is_abandoned(object)) {
-        let failed = |error| Error::Failed(format!("failed to delete {}: {error}", path.display()));
-        std::fs::remove_file(path).map_err(failed)?;
-    }
-    Ok(())
+    Ok(Pruned {
+        deleted,
+        kept,
+        deleted_segments: segments.iter().map(|timeline| timeline.len()).sum(),
+        dry_run,
+    })
 }
 
 #[cfg(test)]
@@ -134,7 +158,8 @@ mod tests {
 
     /// The letters with a dot for each deleted snapshot.
     fn pruned(letters: &str, keep: usize, taken: Option<&str>) -> String {
-        let gone = surplus(&snapshots(letters), Retention { keep, owner: None, taken });
+        let gone =
+            surplus(&snapshots(letters), Retention { keep: Some(keep), window: None, owner: None, taken });
         letters
             .char_indices()
             .map(|(at, letter)| if gone.contains(&at.to_string()) { '.' } else { letter })
@@ -167,7 +192,7 @@ mod tests {
             };
             one.manifest.shards = vec![shard("0-9", 100), shard("10-16383", keys)];
         }
-        let gone = surplus(&all, Retention { keep: 2, owner: None, taken: None });
+        let gone = surplus(&all, Retention { keep: Some(2), window: None, owner: None, taken: None });
         assert_eq!(Vec::from_iter(gone), ["0", "2"]);
     }
 

@@ -15,7 +15,8 @@ use super::rdb::{self, Rdb};
 use super::scratch::{self, Program, Scratch};
 use super::source::{Origin, Source};
 use super::store::Store;
-use super::{Error, Screen, Work, blocking};
+use super::{Error, Screen, Work, blocking, pipe};
+use crate::link;
 use crate::types::explanation::size;
 
 /// What it takes to open a snapshot.
@@ -43,21 +44,32 @@ pub(super) async fn open(
 }
 
 impl Loader {
-    /// Writes the files for a new server. `part` is the number of a shard, and 0 outside a cluster.
+    /// Writes the files for a new server. `part` is the number of a shard, and 0 outside a cluster. The manifest describes
+    /// what was written.
     pub(crate) async fn write_files(
         &self,
         catalog: &Catalog,
         (index, part): (usize, usize),
         folder: Folder,
         screen: &Screen,
-    ) -> Result<(), Error> {
-        let snapshot = &catalog.snapshots[index].parts()[part];
+    ) -> Result<Manifest, Error> {
+        let snapshot = catalog.snapshots[index].parts().swap_remove(part);
         let manifest = &snapshot.manifest;
         self.check_key(manifest)?;
+        if !snapshot.replays.is_empty() {
+            let scratch = self.load(&catalog.store, &snapshot, None, screen).await?;
+            let (Rdb { magic: rdb_magic, bytes: rdb_bytes }, output) =
+                export(&scratch, &folder, screen).await?;
+            let server = scratch.node.server();
+            drop(scratch);
+            self.check_server(&rdb_magic, &server).await?;
+            self.publish(folder, output, None, &server, screen).await?;
+            return Ok(Manifest { rdb_magic, rdb_bytes, server, ..snapshot.manifest });
+        }
         let doubtful = self.check_server(&manifest.rdb_magic, &manifest.server).await?;
         let output =
-            self.unpack(&catalog.store, snapshot, folder.create(Some(manifest.rdb_bytes))?, screen).await?;
-        self.publish(folder, output, doubtful, &manifest.server, screen).await
+            self.unpack(&catalog.store, &snapshot, folder.create(Some(manifest.rdb_bytes))?, screen).await?;
+        self.publish(folder, output, doubtful, &manifest.server, screen).await.map(|()| snapshot.manifest)
     }
 
     /// Writes the files for a new server from a running group. The manifest describes what was received.
@@ -71,14 +83,8 @@ impl Loader {
     ) -> Result<Manifest, Error> {
         let consume = async |Origin { server, time, replication_id, offset }, reader| {
             screen.begin(&format!("Receiving from {}", server.address), Work::Bytes(None));
-            let (mut output, screen) = (folder.create(None)?, screen.clone());
-            let copied = blocking(move || {
-                let copied = codec::copy(reader, &mut output, u64::MAX, &*screen);
-                let copied = copied
-                    .map_err(|error| Error::from_io(error, |error| Error::Failed(error.to_string())))?;
-                copied.map(|rdb| (rdb, output)).map_err(codec::wrong_from_server)
-            });
-            let (Rdb { magic: rdb_magic, bytes: rdb_bytes }, output) = copied.await?;
+            let (Rdb { magic: rdb_magic, bytes: rdb_bytes }, output) =
+                receive(reader, &folder, screen).await?;
             Ok((
                 Manifest {
                     time,
@@ -131,7 +137,7 @@ impl Loader {
         started.map_err(|error| error.map(|text| text + &module_hint(origin)))
     }
 
-    /// Starts a scratch server with the snapshot. `product` is the preferred kind; by default that of the snapshot.
+    /// Starts a scratch server with the snapshot, and the writes after it. `product` is the preferred kind; by default that of the snapshot.
     pub(super) async fn load(
         &self,
         store: &Store,
@@ -144,6 +150,12 @@ impl Loader {
         let (program, _) = self.choose(rdb_magic, server, product.unwrap_or(&server.product)).await?;
         scratch::check_memory(server)?;
         let output = self.unpack(store, snapshot, nameless_file(*rdb_bytes)?, screen).await?;
+        if let Some(replay) = snapshot.replays.first() {
+            let replayed = replay.run(self, (&program, output.file, server.databases_needed()), screen).await;
+            return replayed.map_err(|error| {
+                error.map(|text| format!("the writes after snapshot {name} weren't replayed: {text}"))
+            });
+        }
         let started = self.start(&program, output, server, screen).await;
         started.map_err(|error| error.map(|text| format!("snapshot {name} wasn't loaded: {text}")))
     }
@@ -216,6 +228,42 @@ impl Loader {
         let present = empty.node.server().modules;
         Ok(origin.modules.iter().any(|module| !present.contains(module)).then_some(program))
     }
+}
+
+/// Writes the RDB file that a server sends, and checks it.
+async fn receive(reader: pipe::Reader, folder: &Folder, screen: &Screen) -> Result<(Rdb, Output), Error> {
+    let (mut output, screen) = (folder.create(None)?, screen.clone());
+    let copied = blocking(move || {
+        let copied = codec::copy(reader, &mut output, u64::MAX, &*screen);
+        let copied =
+            copied.map_err(|error| Error::from_io(error, |error| Error::Failed(error.to_string())))?;
+        copied.map(|rdb| (rdb, output)).map_err(codec::wrong_from_server)
+    });
+    copied.await
+}
+
+/// Writes the data of a scratch server. It sends them as to a replica, so they get no other file.
+async fn export(scratch: &Scratch, folder: &Folder, screen: &Screen) -> Result<(Rdb, Output), Error> {
+    screen.begin("Saving", Work::Bytes(None));
+    let (sender, reader) = pipe::pipe();
+    let sending = async {
+        let wire = scratch.client.wire(scratch::STALL).await?;
+        let mut snapshot =
+            link::snapshot::Snapshot::request(wire, scratch.node.text("valkey_version")).await?;
+        loop {
+            let piece = snapshot.next().await?;
+            let is_end = piece.is_none();
+            // A receiver that has ended has an error of its own.
+            if sender.send(Ok(piece)).await.is_err() || is_end {
+                return Ok(());
+            }
+        }
+    };
+    let failed = |error: link::client::Error| {
+        Error::Failed(format!("the scratch server hasn't saved its data ({error}): {}", scratch.last_words()))
+    };
+    tokio::try_join!(async { sending.await.map_err(failed) }, receive(reader, folder, screen))
+        .map(|((), file)| file)
 }
 
 fn module_hint(origin: &Server) -> String {

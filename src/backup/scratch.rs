@@ -22,7 +22,7 @@ use crate::link::client::Client;
 use crate::types::explanation::size;
 
 /// The longest time in which a server neither answers nor loads.
-const STALL: Duration = Duration::from_secs(300);
+pub(super) const STALL: Duration = Duration::from_secs(300);
 /// Timeout for a reply. One large key can take long.
 pub(super) const REPLY_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_PERIOD: Duration = Duration::from_millis(20);
@@ -46,7 +46,7 @@ pub(crate) struct Scratch {
     /// Its INFO after it has loaded the file.
     pub(super) node: Node,
     _child: Child,
-    _folder: TempDir,
+    folder: TempDir,
 }
 
 impl Program {
@@ -146,11 +146,24 @@ impl Program {
                 return Err(Error::Failed(format!("{} ended ({status}): {words}", program.display())));
             }
         };
-        Ok(Scratch { client, node, _child: child, _folder: folder })
+        Ok(Scratch { client, node, _child: child, folder })
     }
 }
 
 impl Scratch {
+    /// Reads its INFO again. One long command may keep it from answering.
+    pub(super) async fn refresh(&mut self) -> Result<(), Error> {
+        let failed = |error| super::fleet::explain(&self.node.address, "INFO", &error);
+        let mut wire = self.client.wire(STALL).await.map_err(failed)?;
+        let reply = wire.ask(&[b"INFO"]).await.map_err(|error| failed(error.into()))?;
+        self.node = Node::new(&self.node.address, &reply);
+        Ok(())
+    }
+
+    pub(super) fn last_words(&self) -> String {
+        last_words(self.folder.path())
+    }
+
     /// The keys whose time had passed when they were loaded.
     pub(super) fn expired(&self) -> u64 {
         self.node.number("rdb_last_load_keys_expired")

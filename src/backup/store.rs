@@ -51,6 +51,13 @@ pub(super) struct Object {
     pub(super) written: Timestamp,
 }
 
+impl Object {
+    /// Whether the command that has written it must have ended. The longest timeout is one day.
+    pub(super) fn is_abandoned(&self) -> bool {
+        super::now().duration_since(self.written) > jiff::SignedDuration::from_hours(48)
+    }
+}
+
 /// Where a store is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Location {
@@ -167,25 +174,49 @@ impl Store {
 
     /// The objects in this folder, but not those in folders below it.
     pub(super) async fn list(&self) -> Result<Vec<Object>, Error> {
-        let (mut listing, mut found) = (self.objects.list(Some(&self.prefix)).enumerate(), Vec::new());
+        let mut found = Vec::new();
+        self.visit(MOST_OBJECTS, |object| found.push(object)).await.map(|()| found)
+    }
+
+    /// As [`Self::list`], for a folder with up to `most` objects.
+    pub(super) async fn visit(&self, most: usize, mut each: impl FnMut(Object)) -> Result<(), Error> {
+        let mut listing = self.objects.list(Some(&self.prefix)).enumerate();
         while let Some((count, object)) = listing.next().await {
             let object = object.map_err(|error| self.failed("list", "", &error))?;
-            if count == MOST_OBJECTS {
-                return Err(Error::Failed(format!("{} has more than {MOST_OBJECTS} objects", self.place)));
+            if count == most {
+                return Err(Error::Failed(format!("{} has more than {most} objects", self.place)));
             }
             let Some(name) = object.location.filename().filter(|name| self.path(name) == object.location)
             else {
                 continue;
             };
             let written = Timestamp::from_second(object.last_modified.timestamp()).unwrap_or(Timestamp::MAX);
-            found.push(Object { name: name.to_owned(), bytes: object.size, written });
+            each(Object { name: name.to_owned(), bytes: object.size, written });
         }
-        Ok(found)
+        Ok(())
+    }
+
+    /// Deletes the [`Self::unfinished_files`] that no running command can still write, if `is_own` knows their names.
+    pub(super) fn remove_unfinished(&self, is_own: impl Fn(&str) -> bool) -> Result<(), Error> {
+        for (path, _) in
+            self.unfinished_files().iter().filter(|(_, one)| one.is_abandoned() && is_own(&one.name))
+        {
+            let failed = |error| Error::Failed(format!("failed to delete {}: {error}", path.display()));
+            fs::remove_file(path).map_err(failed)?;
+        }
+        Ok(())
+    }
+
+    /// An object storage has no empty folders.
+    pub(super) fn remove_if_empty(&self) {
+        if self.root.is_some() {
+            let _ = fs::remove_dir(&self.place);
+        }
     }
 
     /// The files that killed commands have left in a local folder. Listings hide them. An object storage has unfinished
     /// uploads instead, which only its own rules remove.
-    pub(super) fn unfinished_files(&self) -> Vec<(PathBuf, Object)> {
+    fn unfinished_files(&self) -> Vec<(PathBuf, Object)> {
         let entries = self.root.as_ref().and_then(|_| fs::read_dir(&self.place).ok());
         let unfinished = |entry: fs::DirEntry| {
             let (name, metadata) = (entry.file_name().into_string().ok()?, entry.metadata().ok()?);
@@ -199,11 +230,18 @@ impl Store {
 
     /// Reads a small object. `None` if it doesn't exist.
     pub(super) async fn read(&self, name: &str) -> Result<Option<Bytes>, Error> {
+        self.read_up_to(name, LARGEST_DOCUMENT).await
+    }
+
+    /// As [`Self::read`], for an object with up to `most` bytes, which are whole MiB.
+    pub(super) async fn read_up_to(&self, name: &str, most: u64) -> Result<Option<Bytes>, Error> {
         let failed = |error| self.failed("read", name, &error);
         match self.objects.get(&self.path(name)).await {
-            Ok(object) if object.meta.size > LARGEST_DOCUMENT => {
-                Err(Error::Damaged(format!("{} is damaged: it is larger than 1 MiB", self.locate(name))))
-            }
+            Ok(object) if object.meta.size > most => Err(Error::Damaged(format!(
+                "{} is damaged: it is larger than {} MiB",
+                self.locate(name),
+                most >> 20
+            ))),
             Ok(object) => object.bytes().await.map(Some).map_err(failed),
             Err(object_store::Error::NotFound { .. }) => Ok(None),
             Err(error) => Err(failed(error)),

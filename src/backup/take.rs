@@ -12,6 +12,7 @@ use super::format::{self, Manifest};
 use super::keys::Recipients;
 use super::source::{Origin, Source};
 use super::store::Part;
+use super::stream::Position;
 use super::{Error, Screen, Work, blocking, codec, shards};
 
 /// The smallest part that S3 accepts, in bytes.
@@ -26,6 +27,9 @@ pub(crate) struct Labels<'a> {
     pub(crate) group: &'a str,
     pub(crate) owner: Option<&'a str>,
     pub(crate) recipients: &'a Recipients,
+    pub(crate) command: &'static str,
+    /// Is told the number of each shard, and where its snapshot stands, before the data arrive.
+    pub(crate) begun: &'a dyn Fn(usize, Position),
 }
 
 /// Adds a snapshot to the store, and to the end of the catalog.
@@ -68,7 +72,7 @@ async fn take_cluster(
         let store_all = async {
             for (number, owner) in layout.0.iter().enumerate() {
                 let (shard, part) = (source.of_shard(owner).await, format::part_name(&name, number));
-                let received = receive(&shard, catalog, Some(&part), labels, screen).await;
+                let received = receive(&shard, catalog, Some((number, &part)), labels, screen).await;
                 let in_shard = |text| format!("shard {number}: {text}");
                 let received = received.map(|part| parts.push(part)).map_err(|error| error.map(in_shard));
                 if let Err(change) = owner.confirm(&source.login).await {
@@ -100,11 +104,11 @@ async fn take_cluster(
     }
 }
 
-/// Stores one RDB file, without a manifest. `part` is its name if it is a shard's.
+/// Stores one RDB file, without a manifest. `part` is its number and name if it is a shard's.
 async fn receive(
     source: &Source,
     catalog: &Catalog,
-    part: Option<&str>,
+    part: Option<(usize, &str)>,
     labels: &Labels<'_>,
     screen: &Screen,
 ) -> Result<Manifest, Error> {
@@ -113,7 +117,8 @@ async fn receive(
     let estimate = estimate.map(|last| last.rdb_bytes / last.shards.len().max(1) as u64);
     let consume = async |Origin { server, time, replication_id, offset }, reader| {
         screen.begin(&format!("Receiving from {}", server.address), Work::Bytes(estimate));
-        let name = part.map_or_else(|| format::new_name(time), str::to_owned);
+        (labels.begun)(part.map_or(0, |(shard, _)| shard), Position { id: replication_id.clone(), offset });
+        let name = part.map_or_else(|| format::new_name(time), |(_, name)| name.to_owned());
         let recipients = labels.recipients.names().to_vec();
         let (sender, receiver) = mpsc::channel(1);
         let size = usize::try_from(SMALLEST_PART.max(server.memory / MOST_PARTS)).unwrap_or(usize::MAX);
@@ -142,7 +147,7 @@ async fn receive(
             stored,
             recipients,
             server,
-            taken_by: concat!("vedette backup take ", env!("CARGO_PKG_VERSION")).to_owned(),
+            taken_by: format!("{} {}", labels.command, env!("CARGO_PKG_VERSION")),
             owner: labels.owner.map(str::to_owned),
             shards: Vec::new(),
         })

@@ -1,9 +1,8 @@
 //! Reads a snapshot back, and records the result in the store.
 
-use super::catalog::{Catalog, Snapshot};
+use super::catalog::Catalog;
 use super::format::{self, Verification};
 use super::restore::{self, Loader};
-use super::store::Store;
 use super::{Error, Screen, Work, blocking};
 use crate::types::backup::Verdict;
 use crate::types::explanation::grouped;
@@ -16,8 +15,12 @@ pub(crate) async fn verify(
     loader: Option<&Loader>,
     screen: &Screen,
 ) -> Result<Verification, Error> {
+    let examined = match loader {
+        Some(loader) => load(catalog, index, loader, screen).await.map(|detail| (Verdict::Loaded, detail)),
+        None => read_back(catalog, index, screen).await.map(|()| (Verdict::Checksum, String::new())),
+    };
     let snapshot = &mut catalog.snapshots[index];
-    let (result, detail) = match examine(&catalog.store, snapshot, loader, screen).await {
+    let (result, detail) = match examined {
         Ok(passed) => passed,
         Err(Error::Damaged(why)) => (Verdict::Damaged, why),
         Err(error) => return Err(error),
@@ -40,32 +43,30 @@ pub(crate) async fn record(catalog: &Catalog, verification: &Verification) -> Re
     catalog.store.write(&verification.object(is_of_cluster), format::seal(verification)).await
 }
 
-async fn examine(
-    store: &Store,
-    snapshot: &Snapshot,
-    loader: Option<&Loader>,
+/// Lets a server load a snapshot, with the writes that were added to it. Says how many keys it has.
+pub(crate) async fn load(
+    catalog: &Catalog,
+    index: usize,
+    loader: &Loader,
     screen: &Screen,
-) -> Result<(Verdict, String), Error> {
-    if let Some(loader) = loader {
-        let (mut program, mut keys, mut expired) = (String::new(), 0, 0);
-        // One shard at a time, so the memory of one is enough.
-        for part in snapshot.parts() {
-            let scratch = loader.load(store, &part, None, screen).await?;
-            let server = scratch.node.server();
-            (program, keys, expired) = (server.program(), keys + server.keys(), expired + scratch.expired());
-        }
-        let detail =
-            format!("{program} has loaded {} key{}", grouped(keys), if keys == 1 { "" } else { "s" });
-        return Ok(match expired {
-            0 => (Verdict::Loaded, detail),
-            expired => (Verdict::Loaded, format!("{detail}; {} more have expired", grouped(expired))),
-        });
+) -> Result<String, Error> {
+    let (mut program, mut keys, mut expired) = (String::new(), 0, 0);
+    // One shard at a time, so the memory of one is enough.
+    for part in catalog.snapshots[index].parts() {
+        let scratch = loader.load(&catalog.store, &part, None, screen).await?;
+        let server = scratch.node.server();
+        (program, keys, expired) = (server.program(), keys + server.keys(), expired + scratch.expired());
     }
-    for part in snapshot.parts() {
-        let (expected, input) = restore::open(store, &part).await?;
+    let detail = format!("{program} has loaded {} key{}", grouped(keys), if keys == 1 { "" } else { "s" });
+    Ok(if expired == 0 { detail } else { format!("{detail}; {} more have expired", grouped(expired)) })
+}
+
+async fn read_back(catalog: &Catalog, index: usize, screen: &Screen) -> Result<(), Error> {
+    for part in catalog.snapshots[index].parts() {
+        let (expected, input) = restore::open(&catalog.store, &part).await?;
         screen.begin("Reading back", Work::Bytes(Some(expected.stored.bytes)));
         let screen = screen.clone();
         blocking(move || expected.check(input, &*screen)).await?;
     }
-    Ok((Verdict::Checksum, String::new()))
+    Ok(())
 }

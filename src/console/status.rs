@@ -180,7 +180,8 @@ fn backups(backup: &BackupStatus, terminal: &mut Terminal) -> Result<(), Failure
             terminal.paragraph(INDENT, &format!("its last error: {error}"))?;
         }
         let Some(all) = &follower.restorable else { continue };
-        terminal.paragraph(INDENT, &format!("{} can restore {}", follower.store, follower.restorable_text))?;
+        terminal
+            .paragraph(INDENT, &format!("{} can restore {}", follower.store, follower.restorable_text))?;
         for gap in &all.gaps[all.gaps.len().saturating_sub(LISTED_GAPS)..] {
             let remark = if gap.has_writes { "; --before and --position work in it" } else { "" };
             let (from, to) = (rfc3339(gap.from_ms), rfc3339(gap.to_ms));

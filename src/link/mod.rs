@@ -11,6 +11,7 @@ mod io;
 mod pace;
 pub mod replies;
 pub(crate) mod snapshot;
+pub(crate) mod stream;
 mod task;
 pub mod tls;
 mod unanswered;

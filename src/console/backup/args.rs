@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use clap::{ArgGroup, Args, Subcommand, ValueEnum};
 
+use super::stream_args::{FindArgs, FollowArgs, PointArgs, positive};
 use crate::agent::options::{TlsWith, address};
 use crate::backup::fleet::{Address, Fleet, Login, Nodes};
 use crate::backup::keys::Identities;
@@ -35,15 +36,27 @@ pub(super) enum BackupCommand {
     /// The snapshot comes from a replica if one has the primary's data. The user on the data nodes needs the rights
     /// +psync +replconf +info +ping, and in a Redis Cluster +cluster|nodes +cluster|info. The daemons get the result.
     Take(Box<TakeArgs>),
-    /// List the snapshots in a store
+    /// Store each write of a group until stopped, so that any time can be restored
+    ///
+    /// It takes the snapshots that it needs, and prunes by --window. It needs Redis 7.0 or Valkey, and the rights of
+    /// 'take'. It outlasts absent daemons, nodes and stores, and says so on standard error.
+    Follow(Box<FollowArgs>),
+    /// List stored writes by command, key and time, without their values
+    ///
+    /// Exit status: 1 if none matches.
+    Find(Box<FindArgs>),
+    /// List the snapshots in a store, and the time that can be restored
     ///
     /// Exit status: 1 if an object is known to be damaged, or --max-age isn't met.
     List(ListArgs),
     /// Read a snapshot back, and compare it with its checksum; with --load, let a server load it
+    ///
+    /// Without --snapshot it also reads the segments of a continuous backup, and --load replays the newest.
     Verify(Box<VerifyArgs>),
-    /// Delete all but the newest snapshots
+    /// Delete all but the newest snapshots, or the writes before a window
     ///
     /// As many verified snapshots always stay, and so does the largest one while the group has less than half its keys.
+    /// Snapshots that a continuous backup needs stay, too.
     Prune(PruneArgs),
     /// Run a scratch server that ends with its parent
     #[command(hide = true)]
@@ -123,8 +136,12 @@ pub(super) struct PruneArgs {
     /// The group's name in the store.
     pub(super) name: String,
     /// The number of snapshots that stay. Damaged ones don't count.
-    #[arg(long, value_name = "COUNT", value_parser = count)]
-    pub(super) keep: usize,
+    #[arg(long, value_name = "COUNT", value_parser = count, required_unless_present = "window")]
+    pub(super) keep: Option<usize>,
+    /// Delete the segments and the follower's snapshots that only earlier times need. The window ends at the newest
+    /// restorable time.
+    #[arg(long, value_name = "TIME", value_parser = positive)]
+    pub(super) window: Option<Duration>,
     /// Prune the snapshots of this owner, instead of those without one.
     #[arg(long, value_name = "ID", value_parser = owner)]
     pub(super) owner: Option<String>,
@@ -141,9 +158,11 @@ pub(super) struct PruneArgs {
 pub struct RestoreArgs {
     /// The group's name in the store.
     pub(super) name: String,
-    /// Restore this snapshot instead of the newest.
+    /// Restore this snapshot instead of the newest state. With a point, replay from this snapshot.
     #[arg(long, value_name = "NAME")]
     pub(super) snapshot: Option<String>,
+    #[command(flatten)]
+    pub(super) point: PointArgs,
     /// Write the files for a new server into this folder. With --server, first check that this program can load them.
     #[arg(long, value_name = "FOLDER")]
     pub(super) into: Option<PathBuf>,
@@ -172,7 +191,7 @@ pub struct RestoreArgs {
     #[arg(short, long)]
     pub(super) yes: bool,
     /// Use no store: take a new snapshot of the running group NAME, or of --node.
-    #[arg(long, conflicts_with_all = ["into_group", "into_node", "snapshot", "store"])]
+    #[arg(long, conflicts_with_all = ["into_group", "into_node", "snapshot", "store", "time", "before", "position"])]
     pub(super) live: bool,
     #[command(flatten)]
     pub(super) source: SourceArgs,
@@ -228,6 +247,16 @@ pub(super) struct Common {
     #[arg(long, value_name = "FILE")]
     pub(super) report_file: Option<PathBuf>,
     #[command(flatten)]
+    pub(super) logins: LoginArgs,
+    /// Directives of the scratch server, such as --loadmodule FILE.
+    #[arg(last = true, value_name = "DIRECTIVES")]
+    directives: Vec<OsString>,
+}
+
+/// How the daemons and the data nodes are reached.
+#[derive(Args, Clone, Debug)]
+pub(super) struct LoginArgs {
+    #[command(flatten)]
     connect: ConnectArgs,
     /// User on the data nodes.
     #[arg(long, value_name = "NAME")]
@@ -238,9 +267,6 @@ pub(super) struct Common {
     /// Where --cacert turns TLS on. [default: both]
     #[arg(long, value_name = "SERVER", num_args = 0..=1, default_missing_value = "both", requires = "cacert")]
     tls: Option<TlsWith>,
-    /// Directives of the scratch server, such as --loadmodule FILE.
-    #[arg(last = true, value_name = "DIRECTIVES")]
-    directives: Vec<OsString>,
 }
 
 impl StoreArgs {
@@ -264,7 +290,9 @@ impl Common {
         let program = Program { given: self.server.clone(), arguments: self.directives.clone() };
         Ok(Loader { identities: Arc::new(identities), program })
     }
+}
 
+impl LoginArgs {
     /// Whether the user has named a daemon.
     pub(super) fn names_daemon(&self) -> bool {
         self.connect.at.is_some() || std::env::var_os("VEDETTE_AT").is_some_and(|at| !at.is_empty())
@@ -287,6 +315,14 @@ impl Common {
 }
 
 impl SourceArgs {
+    /// The backup of another server must not be shown as that of the daemons' group.
+    pub(super) async fn reports_to(&self, fleet: &Fleet, group: &str, logins: &LoginArgs) -> bool {
+        match &self.node {
+            Some(node) => logins.names_daemon() && fleet.has_node(group, node).await,
+            None => true,
+        }
+    }
+
     pub(super) fn source(&self, group: &str, fleet: Fleet, login: Login) -> Source {
         let nodes = self.node.clone().map_or_else(|| Nodes::OfGroup(fleet, group.to_owned()), Nodes::One);
         Source { nodes, login, only_replicas: self.only_replicas, timeout: self.timeout }
@@ -297,7 +333,7 @@ fn count(text: &str) -> Result<usize, &'static str> {
     text.parse().ok().filter(|count| *count > 0).ok_or("expected a number from 1 on")
 }
 
-fn owner(text: &str) -> Result<String, &'static str> {
+pub(super) fn owner(text: &str) -> Result<String, &'static str> {
     if (1..=253).contains(&text.len()) { Ok(text.to_owned()) } else { Err("expected 1 to 253 bytes") }
 }
 

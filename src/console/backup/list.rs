@@ -9,18 +9,25 @@ use super::counted;
 use crate::backup::catalog::{Catalog, Snapshot};
 use crate::backup::prune::Retention;
 use crate::backup::store::check_name;
+use crate::backup::stream::history::History;
+use crate::backup::stream::stamp;
 use crate::backup::{self, Error};
 use crate::console::table::Terminal;
 use crate::console::{Exit, Failure, Output};
 use crate::types::backup::{Summary, Verdict};
 use crate::types::explanation::{grouped, short_span, size, span};
+use crate::types::restorable::Restorable;
 
 #[derive(Serialize)]
 struct Listed {
     name: String,
     snapshots: Vec<Summary>,
+    restorable: Option<Restorable>,
     problems: Vec<String>,
 }
+
+/// Gaps that are printed as text.
+const MOST_GAPS: usize = 10;
 
 pub(super) async fn list(args: &ListArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     args.name.as_deref().map(check_name).transpose()?;
@@ -36,15 +43,30 @@ pub(super) async fn list(args: &ListArgs, terminal: &mut Terminal) -> Result<Exi
     };
     let (mut groups, now) = (Vec::new(), backup::millis(backup::now()));
     for name in names {
-        let (snapshots, mut problems) = match Catalog::read(&store.folder(&name)?).await {
+        let (snapshots, restorable, mut problems) = match Catalog::read(&store.folder(&name)?).await {
             Ok(catalog) if catalog.is_unused() && args.name.is_none() => continue,
-            Ok(catalog) => (catalog.snapshots.clone(), catalog.problems()),
+            Ok(catalog) => {
+                let history = History::read(&catalog).await?;
+                let plan = history.plan(&catalog.snapshots);
+                (
+                    catalog.snapshots.clone(),
+                    plan.restorable(),
+                    [catalog.problems(), history.problems(&plan)].concat(),
+                )
+            }
             // One group must not hide the others.
-            Err(Error::Failed(why) | Error::Damaged(why)) if args.name.is_none() => (Vec::new(), vec![why]),
+            Err(Error::Failed(why) | Error::Damaged(why)) if args.name.is_none() => {
+                (Vec::new(), None, vec![why])
+            }
             Err(error) => return Err(error.into()),
         };
         problems.extend(args.max_age.and_then(|limit| too_old(&name, &snapshots, limit, now)));
-        groups.push(Listed { name, snapshots: snapshots.iter().map(Snapshot::summary).collect(), problems });
+        groups.push(Listed {
+            name,
+            snapshots: snapshots.iter().map(Snapshot::summary).collect(),
+            restorable,
+            problems,
+        });
     }
     match args.store.output {
         Output::Json => terminal.json(&groups)?,
@@ -101,6 +123,20 @@ fn table(group: &Listed, now: u64, terminal: &mut Terminal) -> std::io::Result<(
         let rows: Vec<_> = [head].into_iter().chain(group.snapshots.iter().map(row)).collect();
         terminal.columns(&rows, &[1, 2])?;
     }
+    if let Some(restorable) = &group.restorable {
+        terminal.paragraph("", &format!("You can restore {}.", restorable.text()))?;
+        let earlier = restorable.gaps.len().saturating_sub(MOST_GAPS);
+        if earlier > 0 {
+            terminal.line(&format!("  --output json lists {}.", counted(earlier as u64, "earlier gap")))?;
+        }
+        for gap in &restorable.gaps[earlier..] {
+            let lacks = if gap.has_writes { "writes without times" } else { "no writes" };
+            terminal.paragraph(
+                "  ",
+                &format!("gap from {} to {}: {lacks}", stamp(gap.from_ms), stamp(gap.to_ms)),
+            )?;
+        }
+    }
     group.problems.iter().try_for_each(|problem| terminal.paragraph("! ", problem))
 }
 
@@ -112,14 +148,18 @@ pub(super) async fn prune(args: &PruneArgs, terminal: &mut Terminal) -> Result<E
         return Err(Failure::Refused(format!("there is no backup in {}", store.place())));
     }
     let owner = args.owner.as_deref();
-    let pruned =
-        backup::prune::prune(&mut catalog, Retention { keep: args.keep, owner, taken: None }, args.dry_run)
-            .await?;
+    let pruned = backup::prune::prune(
+        &mut catalog,
+        Retention { keep: args.keep, window: args.window, owner, taken: None },
+        args.dry_run,
+    )
+    .await?;
     if args.store.output == Output::Json {
         terminal.json(&pruned)?;
         return Ok(Exit::Done);
     }
-    for name in &pruned.deleted {
+    let segments = (pruned.deleted_segments > 0).then(|| counted(pruned.deleted_segments as u64, "segment"));
+    for name in pruned.deleted.iter().chain(&segments) {
         terminal.line(&format!("{} {name}", if args.dry_run { "Would delete" } else { "Deleted" }))?;
     }
     terminal.line(&format!("Kept: {}.", counted(pruned.kept.len() as u64, "snapshot")))?;

@@ -3,9 +3,12 @@
 mod admin;
 mod args;
 mod bar;
+mod find;
+mod follow;
 mod list;
 mod restore;
 mod session;
+mod stream_args;
 mod take;
 
 use self::args::BackupCommand;
@@ -29,6 +32,8 @@ impl From<Error> for Failure {
 pub(super) async fn run(args: &BackupArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     match &args.command {
         BackupCommand::Take(args) => take::take(args, terminal).await,
+        BackupCommand::Follow(args) => follow::follow(args).await,
+        BackupCommand::Find(args) => find::find(args, terminal).await,
         BackupCommand::Verify(args) => take::verify(args, terminal).await,
         BackupCommand::List(args) => list::list(args, terminal).await,
         BackupCommand::Prune(args) => list::prune(args, terminal).await,

@@ -6,14 +6,15 @@ use std::path::Path;
 
 use super::args::RestoreArgs;
 use super::counted;
-use super::session::Session;
+use super::session::{Reached, Session};
 use crate::backup;
 use crate::backup::catalog::{Catalog, Snapshot, much_larger};
 use crate::backup::copy::{Copied, Copier, Plan, Request};
 use crate::backup::fleet::Nodes;
-use crate::backup::format::Manifest;
-use crate::backup::restore::{Folder, Opened};
+use crate::backup::restore::{Folder, Loader, Opened};
 use crate::backup::shards::{self, Choice};
+use crate::backup::stream::point::{Chosen, Point, choose};
+use crate::backup::stream::stamp;
 use crate::console::confirm::confirmed;
 use crate::console::table::Terminal;
 use crate::console::{Exit, Failure, Output};
@@ -39,10 +40,61 @@ pub(in crate::console) async fn restore(
     session.run(terminal, work).await
 }
 
-/// The catalog, and the index of the snapshot to restore.
-async fn chosen(args: &RestoreArgs, session: &mut Session<'_>) -> Result<(Catalog, usize), Failure> {
-    let catalog = session.catalog().await?;
-    let index = catalog.choose(args.snapshot.as_deref())?;
+/// What is restored.
+struct Selected {
+    catalog: Catalog,
+    index: usize,
+    /// `None` for a snapshot alone.
+    point: Option<Chosen>,
+}
+
+impl Selected {
+    fn described(&self) -> String {
+        let manifest = &self.catalog.snapshots[self.index].manifest;
+        let age = |time: u64| {
+            let age = backup::millis(backup::now()).checked_sub(time);
+            age.map(|age| format!(" ({} old)", span(age))).unwrap_or_default()
+        };
+        let Some(point) = &self.point else {
+            return format!("snapshot {}{}", manifest.name, age(backup::millis(manifest.time)));
+        };
+        let when = match (&point.found, point.time_ms) {
+            (Some(found), _) => format!(
+                "before {}{}",
+                found.command,
+                found.by_ms.map(|time| format!(" at {}{}", stamp(time), age(time))).unwrap_or_default()
+            ),
+            (None, Some(time)) => format!("of {}{}", stamp(time), age(time)),
+            (None, None) => "at that position".to_owned(),
+        };
+        format!("the state {when}, from snapshot {} and {} of writes", manifest.name, size(point.bytes))
+    }
+
+    /// Another snapshot would lack the writes of a point.
+    fn explain(&self, error: backup::Error) -> backup::Error {
+        let name = &self.catalog.snapshots[self.index].manifest.name;
+        if self.point.is_some() { error } else { self.catalog.with_alternative(name, error) }
+    }
+}
+
+async fn select(args: &RestoreArgs, loader: &Loader, session: &mut Session<'_>) -> Result<Selected, Failure> {
+    let (mut catalog, base) = (session.catalog().await?, args.snapshot.as_deref());
+    let point = match args.point.point().or_else(|| base.is_none().then_some(Point::Newest)) {
+        Some(point) if !catalog.is_unused() => {
+            choose(&mut catalog, &point, base, &loader.identities, &session.screen).await?
+        }
+        Some(_) | None => None,
+    };
+    if let Some(Chosen { index, time_ms, position, .. }) = &point {
+        session.describe(&catalog, *index);
+        session.point = Some(Reached {
+            time_ms: *time_ms,
+            position: position.as_ref().map(ToString::to_string),
+            keys: 0,
+        });
+        return Ok(Selected { catalog, index: *index, point });
+    }
+    let index = catalog.choose(base)?;
     session.describe(&catalog, index);
     let keys = catalog.snapshots[index].manifest.server.keys();
     if let Some(larger) =
@@ -55,7 +107,20 @@ async fn chosen(args: &RestoreArgs, session: &mut Session<'_>) -> Result<(Catalo
         );
         session.screen.note(&text);
     }
-    Ok((catalog, index))
+    Ok(Selected { catalog, index, point })
+}
+
+/// Completes the report of a point. The newest state may be the one after the mistake.
+fn note_keys(args: &RestoreArgs, (keys, before): (u64, u64), session: &mut Session<'_>) {
+    let Some(point) = &mut session.point else { return };
+    point.keys = keys;
+    if args.point.point().is_none() && args.keys.is_none() && before > keys.saturating_mul(2) {
+        session.screen.note(&format!(
+            "The newest state has only {}, and the snapshot before it {}. --before FLUSHALL or --time selects an earlier one.",
+            counted(keys, "key"),
+            grouped(before)
+        ));
+    }
 }
 
 async fn into_folder(args: &RestoreArgs, path: &Path, session: &mut Session<'_>) -> Result<(), Failure> {
@@ -77,19 +142,22 @@ async fn into_folder(args: &RestoreArgs, path: &Path, session: &mut Session<'_>)
     let loader = args.common.loader()?;
     let restored = if args.live {
         session.report.store.clear();
-        let source = args.source.source(&args.name, args.common.fleet()?, args.common.node_login()?);
+        let source =
+            args.source.source(&args.name, args.common.logins.fleet()?, args.common.logins.node_login()?);
         let cloned = shards::clone_files(&loader, &source, choice, folder, &session.screen).await?;
         session.report.snapshot = cloned.clone().map(|manifest| Snapshot::from(manifest).summary());
         cloned.map(|one| (format!("the data of {} {}", one.server.role, one.server.address), one))
     } else {
-        let (catalog, index) = chosen(args, session).await?;
+        let selected = select(args, &loader, session).await?;
+        let (catalog, index) = (&selected.catalog, selected.index);
         let whole = &catalog.snapshots[index].manifest;
         match choice.part_of(whole, &mut folder)? {
             Some(part) => {
-                let written = loader.write_files(&catalog, (index, part), folder, &session.screen).await;
-                written.map_err(|error| catalog.with_alternative(&whole.name, error))?;
+                let written = loader.write_files(catalog, (index, part), folder, &session.screen).await;
+                let written = written.map_err(|error| selected.explain(error))?;
+                note_keys(args, (written.server.keys(), whole.parts()[part].server.keys()), session);
                 let shard = args.shard.map(|shard| format!("shard {shard} of ")).unwrap_or_default();
-                Some((shard + &described(whole), whole.parts().swap_remove(part)))
+                Some((shard + &selected.described(), written))
             }
             None => None,
         }
@@ -108,20 +176,15 @@ async fn into_folder(args: &RestoreArgs, path: &Path, session: &mut Session<'_>)
     };
     let databases =
         if needed > default { format!(" It needs '{directive} {needed}' or more.") } else { String::new() };
+    let then = if session.point.is_some() { "then" } else { "when it was taken" };
     let old = if server.is_before_7() { " Before Redis 7.0, start it with 'appendonly no'." } else { "" };
     session.sentences.push(format!(
-        "Restored {what} into {place}. It had about {} when it was taken, in {}. Start {} or later with this folder as its 'dir', and with the default file names.{databases}{old}{cluster}",
+        "Restored {what} into {place}. It had about {} {then}, in {}. Start {} or later with this folder as its 'dir', and with the default file names.{databases}{old}{cluster}",
         counted(server.keys(), "key"),
         size(manifest.rdb_bytes),
         server.program(),
     ));
     Ok(())
-}
-
-fn described(manifest: &Manifest) -> String {
-    let age = backup::millis(backup::now()).checked_sub(backup::millis(manifest.time));
-    let age = age.map(|age| format!(" ({} old)", span(age))).unwrap_or_default();
-    format!("snapshot {}{age}", manifest.name)
 }
 
 async fn into_server(
@@ -136,26 +199,32 @@ async fn into_server(
     }
     let nodes = match &args.into_node {
         Some(address) => Nodes::One(address.clone()),
-        None => Nodes::OfGroup(args.common.fleet()?, args.into_group.clone().unwrap_or_default()),
+        None => Nodes::OfGroup(args.common.logins.fleet()?, args.into_group.clone().unwrap_or_default()),
     };
     let pattern = args.keys.clone().map(std::ffi::OsString::into_vec);
-    let request = Request { nodes, login: args.common.node_login()?, pattern, replace: args.replace };
+    let request = Request { nodes, login: args.common.logins.node_login()?, pattern, replace: args.replace };
     let loader = args.common.loader()?;
-    let (catalog, index) = chosen(args, session).await?;
-    let manifest = &catalog.snapshots[index].manifest;
-    let copier = Copier::prepare(&request, &catalog, index, &loader, &session.screen).await;
-    let copier = copier.map_err(|error| catalog.with_alternative(&manifest.name, error))?;
+    let selected = select(args, &loader, session).await?;
+    let manifest = &selected.catalog.snapshots[selected.index].manifest;
+    let copier = Copier::prepare(&request, &selected.catalog, selected.index, &loader, &session.screen).await;
+    let copier = copier.map_err(|error| selected.explain(error))?;
+    note_keys(args, (copier.plan.selected, manifest.server.keys()), session);
     if let Some(pattern) = args.keys.as_ref().filter(|_| copier.plan.selected == 0) {
-        let (pattern, name) = (pattern.display(), &manifest.name);
+        let what = if selected.point.is_some() {
+            "that state".to_owned()
+        } else {
+            format!("snapshot {}", manifest.name)
+        };
         return Err(Failure::Refused(format!(
-            "snapshot {name} has no key that matches '{pattern}' and hasn't expired"
+            "{what} has no key that matches '{}' and hasn't expired",
+            pattern.display()
         )));
     }
     session.clear();
     if args.common.store.output == Output::Text {
         terminal.paragraph(
             "",
-            &format!("Loaded {}. {}", described(manifest), consequences(&copier.plan, args)),
+            &format!("Loaded {}. {}", selected.described(), consequences(&copier.plan, args)),
         )?;
     }
     if !args.yes {

@@ -6,7 +6,7 @@ use rustix::fs::Mode;
 use serde::Serialize;
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::args::Common;
+use super::args::{Common, StoreArgs};
 use super::bar::Bar;
 use crate::backup::catalog::Catalog;
 use crate::backup::copy::Copied;
@@ -23,6 +23,7 @@ pub(super) struct Session<'a> {
     pub(super) screen: Screen,
     pub(super) report: Report,
     pub(super) copied: Option<Copied>,
+    pub(super) point: Option<Reached>,
     /// The daemons that get the report.
     pub(super) fleet: Option<Fleet>,
     /// What is printed at the end, also after a failure.
@@ -36,27 +37,22 @@ struct Printed<'a> {
     report: &'a Report,
     #[serde(skip_serializing_if = "Option::is_none")]
     copied: Option<Copied>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    point: Option<&'a Reached>,
+}
+
+/// The point of a continuous backup that is restored.
+#[derive(Serialize)]
+pub(super) struct Reached {
+    pub(super) time_ms: Option<u64>,
+    pub(super) position: Option<String>,
+    pub(super) keys: u64,
 }
 
 impl<'a> Session<'a> {
     pub(super) fn new(command: Operation, group: &str, stored_as: &str, common: &'a Common) -> Self {
-        // Snapshots and restored files hold all the data.
-        let given = rustix::process::umask(Mode::empty());
-        rustix::process::umask(given | Mode::WGRP | Mode::RWXO);
-        let report = Report {
-            command,
-            group: group.to_owned(),
-            store: common.store.location().map(|location| location.to_string()).unwrap_or_default(),
-            stored_as: stored_as.to_owned(),
-            ended_ms: 0,
-            error: None,
-            snapshot: None,
-            previous_keys: None,
-            oldest: None,
-            sha256: None,
-            shard_count: None,
-            deleted: Vec::new(),
-        };
+        protect_files();
+        let report = new_report(command, group, stored_as, &common.store);
         let bar = Arc::new(Bar::new());
         Self {
             common,
@@ -64,6 +60,7 @@ impl<'a> Session<'a> {
             bar,
             report,
             copied: None,
+            point: None,
             fleet: None,
             sentences: Vec::new(),
             store: None,
@@ -79,19 +76,11 @@ impl<'a> Session<'a> {
 
     /// Makes the report describe this snapshot.
     pub(super) fn describe(&mut self, catalog: &Catalog, index: usize) {
-        let snapshot = &catalog.snapshots[index];
-        let mut earlier =
-            catalog.snapshots[..index].iter().filter(|one| one.manifest.owner == snapshot.manifest.owner);
-        self.report.previous_keys = earlier.next_back().map(|previous| previous.manifest.server.keys());
-        self.report.snapshot = Some(snapshot.summary());
-        let manifest = &snapshot.manifest;
-        self.report.shard_count = Some(manifest.shards.len()).filter(|count| *count > 0);
-        self.report.sha256 = manifest.shards.is_empty().then(|| manifest.stored.sha256.clone());
-        self.note_oldest(catalog);
+        describe(&mut self.report, catalog, index);
     }
 
     pub(super) fn note_oldest(&mut self, catalog: &Catalog) {
-        self.report.oldest = catalog.snapshots.iter().map(|one| &one.manifest.name).min().cloned();
+        self.report.oldest = oldest(catalog);
     }
 
     /// Makes room on the terminal for a question.
@@ -105,17 +94,15 @@ impl<'a> Session<'a> {
         terminal: &mut Terminal,
         work: impl AsyncFnOnce(&mut Self, &mut Terminal) -> Result<(), Failure>,
     ) -> Result<Exit, Failure> {
-        let (mut interrupt, mut terminate) =
-            (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+        let signalled = signalled()?;
         let outcome = tokio::select! {
             outcome = work(&mut self, terminal) => outcome,
-            _ = interrupt.recv() => Err(Failure::Refused("interrupted by SIGINT".to_owned())),
-            _ = terminate.recv() => Err(Failure::Refused("interrupted by SIGTERM".to_owned())),
+            name = signalled => Err(Failure::Refused(format!("interrupted by {name}"))),
         };
         self.bar.clear();
         self.report.error = outcome.as_ref().err().map(ToString::to_string);
         self.report.ended_ms = backup::millis(backup::now());
-        let short = shortened(self.report.clone());
+        let short = shortened(self.report.clone(), self.point.as_ref());
         let saved = self.common.report_file.as_ref().map_or(Ok(()), |path| {
             let failed = |error| {
                 Failure::Refused(format!("failed to write the report to '{}': {error}", path.display()))
@@ -129,28 +116,87 @@ impl<'a> Session<'a> {
             store.settle().await;
         }
         let printed = match self.common.store.output {
-            Output::Json => terminal.json(&Printed { report: &self.report, copied: self.copied }),
+            Output::Json => terminal.json(&Printed {
+                report: &self.report,
+                copied: self.copied,
+                point: self.point.as_ref(),
+            }),
             Output::Text => self.sentences.iter().try_for_each(|sentence| terminal.paragraph("", sentence)),
         };
         outcome.and(saved).and(printed.map_err(Failure::from)).map(|()| Exit::Done)
     }
 }
 
+/// Catches SIGINT and SIGTERM from now on. The future gives the name of the first.
+pub(super) fn signalled() -> std::io::Result<impl Future<Output = &'static str>> {
+    let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    Ok(async move {
+        tokio::select! {
+            _ = interrupt.recv() => "SIGINT",
+            _ = terminate.recv() => "SIGTERM",
+        }
+    })
+}
+
+/// Snapshots, segments and restored files hold all the data.
+pub(super) fn protect_files() {
+    let given = rustix::process::umask(Mode::empty());
+    rustix::process::umask(given | Mode::WGRP | Mode::RWXO);
+}
+
+pub(super) fn new_report(command: Operation, group: &str, stored_as: &str, store: &StoreArgs) -> Report {
+    Report {
+        command,
+        group: group.to_owned(),
+        store: store.location().map(|location| location.to_string()).unwrap_or_default(),
+        stored_as: stored_as.to_owned(),
+        ended_ms: 0,
+        error: None,
+        snapshot: None,
+        previous_keys: None,
+        oldest: None,
+        sha256: None,
+        shard_count: None,
+        deleted: Vec::new(),
+    }
+}
+
+/// Makes a report describe this snapshot.
+pub(super) fn describe(report: &mut Report, catalog: &Catalog, index: usize) {
+    let snapshot = &catalog.snapshots[index];
+    let mut earlier =
+        catalog.snapshots[..index].iter().filter(|one| one.manifest.owner == snapshot.manifest.owner);
+    report.previous_keys = earlier.next_back().map(|previous| previous.manifest.server.keys());
+    report.snapshot = Some(snapshot.summary());
+    let manifest = &snapshot.manifest;
+    report.shard_count = Some(manifest.shards.len()).filter(|count| *count > 0);
+    report.sha256 = manifest.shards.is_empty().then(|| manifest.stored.sha256.clone());
+    report.oldest = oldest(catalog);
+}
+
+fn oldest(catalog: &Catalog) -> Option<String> {
+    catalog.snapshots.iter().map(|one| &one.manifest.name).min().cloned()
+}
+
 /// The report as JSON, with as much of its error as the limit allows.
-fn shortened(mut report: Report) -> String {
+pub(super) fn shortened(mut report: Report, point: Option<&Reached>) -> String {
     loop {
-        let json = serde_json::to_string(&report).unwrap_or_default();
+        let json =
+            serde_json::to_string(&Printed { report: &report, copied: None, point }).unwrap_or_default();
         let longest = [
             report.error.as_mut(),
             Some(&mut report.store),
             Some(&mut report.group),
             Some(&mut report.stored_as),
         ];
-        match longest.into_iter().flatten().max_by_key(|text| text.len()) {
-            Some(text) if json.len() > LARGEST_REPORT && !text.is_empty() => {
-                text.truncate(text.floor_char_boundary(text.len() * 3 / 4));
-            }
-            Some(_) | None => return json,
+        if json.len() <= LARGEST_REPORT || !shorten_longest(longest.into_iter().flatten()) {
+            return json;
         }
     }
+}
+
+/// False if all are empty.
+pub(super) fn shorten_longest<'a>(texts: impl Iterator<Item = &'a mut String>) -> bool {
+    let longest = texts.filter(|text| !text.is_empty()).max_by_key(|text| text.len());
+    longest.map(|text| text.truncate(text.floor_char_boundary(text.len() * 3 / 4))).is_some()
 }

@@ -4,10 +4,12 @@ use super::args::{Depth, TakeArgs, VerifyArgs};
 use super::counted;
 use super::session::Session;
 use crate::backup::catalog::Catalog;
-use crate::backup::format::Verification;
+use crate::backup::format::{TAKE, Verification};
 use crate::backup::keys::Recipients;
 use crate::backup::prune::{Retention, prune};
 use crate::backup::restore::Loader;
+use crate::backup::stream::history::History;
+use crate::backup::stream::point::{Point, choose};
 use crate::backup::take::Labels;
 use crate::backup::{self, verify};
 use crate::console::table::Terminal;
@@ -22,26 +24,28 @@ pub(super) async fn take(args: &TakeArgs, terminal: &mut Terminal) -> Result<Exi
 }
 
 async fn take_and_prune(args: &TakeArgs, session: &mut Session<'_>) -> Result<(), Failure> {
-    let fleet = args.common.fleet()?;
-    // The snapshot of another server must not be shown as the group's backup.
-    let is_of_group = match &args.source.node {
-        Some(node) => args.common.names_daemon() && fleet.has_node(&args.group, node).await,
-        None => true,
-    };
-    session.fleet = is_of_group.then(|| fleet.clone());
+    let fleet = args.common.logins.fleet()?;
+    session.fleet =
+        args.source.reports_to(&fleet, &args.group, &args.common.logins).await.then(|| fleet.clone());
     if args.keep.is_some() && args.verify == Depth::None {
         return Err(Failure::Usage(
             "--keep deletes snapshots, so the new one must be verified: remove --verify none".to_owned(),
         ));
     }
-    let source = args.source.source(&args.group, fleet, args.common.node_login()?);
+    let source = args.source.source(&args.group, fleet, args.common.logins.node_login()?);
     let recipients = Recipients::parse(&args.encrypt_to)?;
     let loader = (args.verify == Depth::Load).then(|| args.common.loader()).transpose()?;
     if let Some(loader) = &loader {
         loader.identities.check("the snapshot that --verify load opens", recipients.names())?;
     }
     let mut catalog = session.catalog().await?;
-    let labels = Labels { group: &args.group, owner: args.owner.as_deref(), recipients: &recipients };
+    let labels = Labels {
+        group: &args.group,
+        owner: args.owner.as_deref(),
+        recipients: &recipients,
+        command: TAKE,
+        begun: &|_, _| (),
+    };
     backup::take::take(&source, &mut catalog, &labels, &session.screen).await?;
     let index = catalog.snapshots.len() - 1;
     session.describe(&catalog, index);
@@ -71,9 +75,10 @@ async fn take_and_prune(args: &TakeArgs, session: &mut Session<'_>) -> Result<()
     let recorded = verify::record(&catalog, &verification).await;
     session.sentences.push(passed(&verification)?);
     recorded?;
-    if let Some(keep) = args.keep {
+    if args.keep.is_some() {
         catalog.snapshots.sort_by_key(|one| one.manifest.time);
-        let retention = Retention { keep, owner: labels.owner, taken: Some(&manifest.name) };
+        let retention =
+            Retention { keep: args.keep, window: None, owner: labels.owner, taken: Some(&manifest.name) };
         let pruned = prune(&mut catalog, retention, false).await;
         session.note_oldest(&catalog);
         let names = pruned?.deleted;
@@ -92,7 +97,7 @@ pub(super) async fn verify(args: &VerifyArgs, terminal: &mut Terminal) -> Result
 }
 
 async fn verify_each(args: &VerifyArgs, session: &mut Session<'_>) -> Result<(), Failure> {
-    session.fleet = args.common.names_daemon().then(|| args.common.fleet()).transpose()?;
+    session.fleet = args.common.logins.names_daemon().then(|| args.common.logins.fleet()).transpose()?;
     let loader = args.load.then(|| args.common.loader()).transpose()?;
     let mut catalog = session.catalog().await?;
     let (chosen, mut failures) = if args.all && !catalog.snapshots.is_empty() {
@@ -125,8 +130,43 @@ async fn verify_each(args: &VerifyArgs, session: &mut Session<'_>) -> Result<(),
             Err(failure) => failures.push(failure),
         }
     }
+    if args.snapshot.is_none() {
+        failures.extend(verify_stream(&mut catalog, loader.as_ref(), session).await.err());
+    }
     let texts: Vec<String> = failures.iter().map(ToString::to_string).collect();
     if texts.is_empty() { Ok(()) } else { Err(Failure::Refused(texts.join("; "))) }
+}
+
+/// Reads all segments back. With a loader, also replays up to the newest state.
+async fn verify_stream(
+    catalog: &mut Catalog,
+    loader: Option<&Loader>,
+    session: &mut Session<'_>,
+) -> Result<(), Failure> {
+    let history = History::read(catalog).await?;
+    if history.is_empty() {
+        return Ok(());
+    }
+    let (count, mut problems) = history.verify(&session.screen).await?;
+    if problems.is_empty() {
+        // A segment may have been repaired.
+        let history = History::read(catalog).await?;
+        problems = history.problems(&history.plan(&catalog.snapshots));
+    }
+    if !problems.is_empty() {
+        return Err(Failure::Refused(format!("not all segments are whole: {}", problems.join("; "))));
+    }
+    session
+        .sentences
+        .push(format!("The checksums of {} are verified, and none is missing.", counted(count, "segment")));
+    let Some(loader) = loader else { return Ok(()) };
+    if let Some(chosen) = choose(catalog, &Point::Newest, None, &loader.identities, &session.screen).await? {
+        let detail = verify::load(catalog, chosen.index, loader, &session.screen).await?;
+        session
+            .sentences
+            .push(format!("With {} of writes after its snapshot, {detail}.", size(chosen.bytes)));
+    }
+    Ok(())
 }
 
 async fn check(

@@ -1,0 +1,192 @@
+//! Cuts the bytes and the marks of one shard into segments. It does no IO.
+
+use std::collections::VecDeque;
+use std::io::{self, Write as _};
+use std::mem;
+
+use tokio::time::Instant;
+
+use super::clock::Reading;
+use crate::backup::stream::Position;
+use crate::backup::stream::lineage::{Document, Lineage};
+use crate::backup::stream::segment::{self, Header, Join, LARGEST_STREAM, Mark};
+
+/// Marks that wait for their bytes: those of half an hour.
+const MOST_PENDING: usize = 18_000;
+/// For so long, in milliseconds, the fork stands for a primary whose last writes have reached nobody.
+const LONGEST_LOSS: u64 = 1000;
+
+/// A segment that is complete.
+pub(super) struct Cut {
+    pub(super) header: Header,
+    pub(super) join: Join,
+    pub(super) compressed: Vec<u8>,
+    /// The forks that lead to it, still without an owner.
+    pub(super) documents: Vec<Document>,
+}
+
+pub(super) struct Tape {
+    /// The open segment.
+    header: Header,
+    encoder: Option<zstd::Encoder<'static, Vec<u8>>>,
+    is_first: bool,
+    /// Its first mark is the last one of the segment before.
+    repeats: bool,
+    documents: Vec<Document>,
+    /// No mark is below the snapshot at which the tape began.
+    floor: u64,
+    pub(super) cuts: Vec<Cut>,
+}
+
+/// Marks whose bytes haven't arrived, or that a cluster hasn't confirmed. The oldest first.
+#[derive(Default)]
+pub(super) struct Pending {
+    marks: VecDeque<Reading>,
+    /// The newest ones were dropped.
+    has_gap: bool,
+}
+
+impl Pending {
+    pub(super) fn add(&mut self, reading: Reading) {
+        if self.marks.len() == MOST_PENDING {
+            self.skip(1);
+        }
+        let is_joined = !mem::take(&mut self.has_gap) && reading.is_joined;
+        self.marks.push_back(Reading { is_joined, ..reading });
+    }
+
+    /// Drops the oldest marks, which leaves a gap.
+    fn skip(&mut self, count: usize) {
+        self.marks.drain(..count);
+        if let Some(next) = self.marks.front_mut().filter(|_| count > 0) {
+            next.is_joined = false;
+        }
+    }
+
+    /// Since when a byte after this position is known to exist.
+    pub(super) fn behind_since(&self, position: &Position) -> Option<Instant> {
+        self.marks.iter().find(|one| one.id != position.id || one.offset > position.offset).map(|one| one.at)
+    }
+
+    /// Gives the marks of its ancestors to a timeline.
+    fn inherit(&mut self, id: &str, lineage: &Lineage) {
+        let (shared, ancestors) = (lineage.shared(id), lineage.ancestors(id));
+        let (mut lost_since, mut has_gap) = (None, false);
+        self.marks.retain_mut(|one| {
+            if let Some(&fork) = shared.get(&*one.id).filter(|_| ancestors.contains(&*one.id)) {
+                if one.offset > fork && one.time_ms > *lost_since.get_or_insert(one.time_ms) + LONGEST_LOSS {
+                    has_gap = true;
+                    return false;
+                }
+                (one.id, one.offset) = (id.to_owned(), one.offset.min(fork));
+            }
+            one.is_joined &= !mem::take(&mut has_gap);
+            true
+        });
+        self.has_gap |= has_gap;
+    }
+}
+
+impl Tape {
+    /// `is_first`: it begins at a snapshot, and not at the end of stored segments.
+    pub(super) fn new(Position { id, offset }: Position, is_first: bool, slots: Option<String>) -> Self {
+        Self {
+            header: Header { id, start: offset, end: offset, slots, marks: Vec::new() },
+            encoder: None,
+            is_first,
+            repeats: false,
+            documents: Vec::new(),
+            floor: offset,
+            cuts: Vec::new(),
+        }
+    }
+
+    pub(super) fn end(&self) -> Position {
+        Position { id: self.header.id.clone(), offset: self.header.end }
+    }
+
+    /// Adds at most a megabyte. The segment is cut when it has `largest` compressed bytes.
+    pub(super) fn write(&mut self, bytes: &[u8], largest: usize) -> io::Result<()> {
+        let encoder = match &mut self.encoder {
+            Some(encoder) => encoder,
+            none @ None => none.insert(segment::encoder()?),
+        };
+        encoder.write_all(bytes)?;
+        self.header.end += bytes.len() as u64;
+        if encoder.get_ref().len() >= largest || self.header.end - self.header.start >= LARGEST_STREAM / 2 {
+            self.cut()?;
+        }
+        Ok(())
+    }
+
+    /// Takes the marks whose bytes it has, and that were made before `confirmed`.
+    pub(super) fn mark(&mut self, pending: &mut Pending, confirmed: Instant) -> io::Result<()> {
+        // Marks of another timeline wait for the switch to it, unless this one has gone on since.
+        let is_own = |one: &Reading| one.id == self.header.id && one.offset >= self.floor;
+        let Some(others) = pending.marks.iter().position(is_own) else { return Ok(()) };
+        pending.skip(others);
+        while let Some(next) = pending.marks.pop_front_if(|one| {
+            one.id == self.header.id && one.offset <= self.header.end && one.at <= confirmed
+        }) {
+            self.add((next.time_ms, next.offset), next.is_joined)?;
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, mark: Mark, is_joined: bool) -> io::Result<()> {
+        if self.header.marks.last().is_some_and(|last| !is_joined || mark.1 < last.1) {
+            self.cut()?;
+            (self.header.marks, self.repeats) = (Vec::new(), false);
+        }
+        match &mut self.header.marks[..] {
+            // Of a time without writes, only the beginning and the end are kept.
+            [.., before, last] if before.1 == mark.1 => *last = mark,
+            _ => self.header.marks.push(mark),
+        }
+        Ok(())
+    }
+
+    /// Goes on at a position of a related timeline, which has the same bytes up to there.
+    pub(super) fn switch(
+        &mut self,
+        to: Position,
+        lineage: &Lineage,
+        pending: &mut Pending,
+    ) -> io::Result<()> {
+        if to.id == self.header.id {
+            return Ok(());
+        }
+        self.cut()?;
+        for id in lineage.between(&self.header.id, &to.id) {
+            let document = Document { id: id.to_owned(), owner: None, parent: lineage.parent(id).cloned() };
+            if !self.documents.contains(&document) {
+                self.documents.push(document);
+            }
+        }
+        pending.inherit(&to.id, lineage);
+        self.header.marks.iter_mut().for_each(|last| last.1 = last.1.min(to.offset));
+        self.floor = self.floor.min(to.offset);
+        (self.header.id, self.header.start, self.header.end) = (to.id, to.offset, to.offset);
+        Ok(())
+    }
+
+    /// Completes the open segment, unless it has nothing new.
+    pub(super) fn cut(&mut self) -> io::Result<()> {
+        let Header { id, start, end, slots, marks } = &self.header;
+        if start == end && marks.len() <= usize::from(self.repeats) {
+            return Ok(());
+        }
+        let join = match (mem::take(&mut self.is_first), self.repeats || marks.is_empty()) {
+            (true, _) => Join::First,
+            (false, true) => Join::Continued,
+            (false, false) => Join::Resumed,
+        };
+        let marks = Vec::from_iter(marks.last().copied());
+        self.repeats = !marks.is_empty();
+        let next = Header { id: id.clone(), start: *end, end: *end, slots: slots.clone(), marks };
+        let compressed = self.encoder.take().map_or_else(segment::encoder, Ok)?.finish()?;
+        let (header, documents) = (mem::replace(&mut self.header, next), mem::take(&mut self.documents));
+        self.cuts.push(Cut { header, join, compressed, documents });
+        Ok(())
+    }
+}

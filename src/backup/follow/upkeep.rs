@@ -1,0 +1,117 @@
+//! The follower's slow work: it lists the store, prunes it, and takes the snapshots that the stream needs.
+
+use std::time::Duration;
+
+use jiff::SignedDuration;
+use tokio::time::{Instant, sleep};
+
+use super::{Follower, Trouble};
+use crate::backup::catalog::{Catalog, Snapshot};
+use crate::backup::prune::{Retention, prune_with};
+use crate::backup::source::Source;
+use crate::backup::stream::history::History;
+use crate::backup::take::{Labels, take};
+use crate::backup::{Error, format, verify};
+use crate::types::backup::Verdict;
+
+const POLL_PERIOD: Duration = Duration::from_millis(100);
+/// The shortest and the longest time between two listings. Between these it is a tenth of the window.
+const LISTING_PERIOD: [Duration; 2] = [Duration::from_secs(2), Duration::from_mins(10)];
+/// The pause after a listing that has failed.
+const RETRY_PAUSE: Duration = Duration::from_secs(2);
+
+impl Follower<'_> {
+    /// Never returns. `taken` gets the result of each snapshot, which is the last one of the catalog.
+    pub(super) async fn keep_up(&self, taken: impl AsyncFn(Result<&Catalog, &Error>)) {
+        let period = (self.settings.window / 10).clamp(LISTING_PERIOD[0], LISTING_PERIOD[1]);
+        let (mut list_at, mut take_at) = (Instant::now(), Instant::now());
+        loop {
+            if list_at <= Instant::now() {
+                let failure = self.list_and_prune().await.err();
+                list_at = Instant::now() + if failure.is_some() { RETRY_PAUSE } else { period };
+                self.troubles.set(Trouble::Listing, failure.map(|error| error.to_string()));
+            } else if !self.is_snapshot_due() {
+                self.troubles.forget(Trouble::Snapshot);
+            } else if take_at <= Instant::now() && !self.has_own_snapshot_within(self.settings.snapshot_pause)
+            {
+                let result = self.take_snapshot().await;
+                // A failure may have cost no fork.
+                take_at = Instant::now() + self.settings.snapshot_pause / if result.is_ok() { 1 } else { 10 };
+                self.troubles.set(Trouble::Snapshot, result.as_ref().err().map(Error::to_string));
+                taken(result.as_ref()).await;
+                list_at = Instant::now();
+                continue;
+            }
+            sleep(POLL_PERIOD).await;
+        }
+    }
+
+    async fn list_and_prune(&self) -> Result<(), Error> {
+        let (mut catalog, history) = self.list().await?;
+        let (owner, window) = (self.settings.owner.as_deref(), Some(self.settings.window));
+        let retention = Retention { keep: None, window, owner, taken: None };
+        // The backup works without the right to delete.
+        match prune_with(&mut catalog, history, retention, false).await {
+            Ok(pruned) if pruned.deleted.is_empty() && pruned.deleted_segments == 0 => return Ok(()),
+            Ok(_) => {}
+            Err(error) => self.screen.note(&format!("The store isn't pruned: {error}")),
+        }
+        self.list().await.map(drop)
+    }
+
+    async fn list(&self) -> Result<(Catalog, History), Error> {
+        self.ledger.borrow_mut().begin_listing();
+        let listing = async {
+            let catalog = Catalog::read(&self.settings.store).await?;
+            History::read(&catalog).await.map(|history| (catalog, history))
+        };
+        let listed = listing.await;
+        let known =
+            listed.as_ref().ok().map(|(catalog, history)| (catalog.snapshots.clone(), history.index.clone()));
+        self.ledger.borrow_mut().end_listing(known);
+        listed
+    }
+
+    /// Whether one of the owner's snapshots that `counts` is younger than this.
+    fn has_snapshot_within(&self, age: Duration, counts: impl Fn(&Snapshot) -> bool) -> bool {
+        let (age, now) = (SignedDuration::try_from(age).unwrap_or(SignedDuration::MAX), crate::backup::now());
+        self.ledger.borrow().snapshots.iter().any(|one| {
+            let is_young = now.duration_since(one.manifest.time) < age && !one.is_from_future();
+            is_young && one.manifest.owner == self.settings.owner && counts(one)
+        })
+    }
+
+    /// So a follower that is restarted again and again keeps the pause, too.
+    fn has_own_snapshot_within(&self, age: Duration) -> bool {
+        self.has_snapshot_within(age, |one| one.manifest.is_by_follower())
+    }
+
+    fn is_snapshot_due(&self) -> bool {
+        let is_old = || !self.has_snapshot_within(self.settings.snapshot_every, |one| one.damage().is_none());
+        let is_following = !self.rosters.borrow().is_empty() && self.ledger.borrow().is_read;
+        is_following && (self.lost.get() > 0 || self.stored().needs_snapshot || is_old())
+    }
+
+    async fn take_snapshot(&self) -> Result<Catalog, Error> {
+        let settings = self.settings;
+        let source = Source { nodes: self.nodes(), login: settings.source.login.clone(), ..settings.source };
+        let mut catalog = Catalog::read(&settings.store).await?;
+        let begun = |shard, start| drop(self.begun.borrow_mut().insert(shard, start));
+        let labels = Labels {
+            group: &settings.group,
+            owner: settings.owner.as_deref(),
+            recipients: &settings.recipients,
+            command: format::FOLLOW,
+            begun: &begun,
+        };
+        take(&source, &mut catalog, &labels, self.screen).await?;
+        let index = catalog.snapshots.len() - 1;
+        let verification = verify::verify(&mut catalog, index, None, self.screen).await?;
+        verify::record(&catalog, &verification).await?;
+        if verification.result == Verdict::Damaged {
+            return Err(Error::Damaged(verification.detail));
+        }
+        self.screen.note(&format!("Stored snapshot {}.", verification.snapshot));
+        Ok(catalog)
+    }
+}

@@ -1,0 +1,171 @@
+//! What a store has of a group's stream. Only the documents of the timelines are read; segments are known by their names.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+
+use super::is_id;
+use super::lineage::{Document, Lineage};
+use super::segment::{LARGEST_STORED, Segment};
+use super::spans::Spans;
+use crate::backup::catalog::{self, Catalog};
+use crate::backup::store::{Object, Store};
+use crate::backup::{Error, millis};
+
+/// The folder of the timelines.
+const STREAM: &str = "stream";
+/// Ends the name of an empty object that says that a segment is damaged.
+pub(super) const DAMAGED: &str = ".damaged";
+/// A week has 60,480 segments of ten seconds.
+const MOST_SEGMENTS: usize = 4_000_000;
+const PARALLEL_LISTINGS: usize = 8;
+
+pub(crate) struct History {
+    /// The folder of the timelines.
+    pub(in crate::backup) store: Store,
+    pub(in crate::backup) index: Index,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(in crate::backup) struct Index {
+    pub(super) timelines: BTreeMap<String, Timeline>,
+    pub(super) lineage: Lineage,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Timeline {
+    pub(super) documents: Vec<Document>,
+    /// Why a document can't be read. Nothing of such a timeline is deleted.
+    pub(super) unreadable: Option<String>,
+    /// By their offsets. The damaged ones aren't among them.
+    pub(super) segments: Vec<Segment>,
+    pub(super) damaged: Vec<Segment>,
+    /// When the last object was written, by the store's clock.
+    pub(super) written_ms: u64,
+    /// What `segments` cover.
+    pub(super) bytes: Spans,
+    pub(super) times: Spans,
+}
+
+impl Timeline {
+    fn add(&mut self, segment: Segment) {
+        if let Err(place) = self.segments.binary_search(&segment) {
+            self.segments.insert(place, segment);
+            self.bytes.add((segment.start, segment.end));
+            segment.times().into_iter().for_each(|times| self.times.add(times));
+        }
+    }
+
+    pub(super) fn marked(&self) -> impl DoubleEndedIterator<Item = &Segment> {
+        self.segments.iter().filter(|segment| segment.times().is_some())
+    }
+
+    pub(super) fn belongs_to(&self, owner: Option<&str>) -> bool {
+        self.unreadable.is_none() && self.documents.iter().all(|document| document.owner.as_deref() == owner)
+    }
+}
+
+impl Index {
+    pub(in crate::backup) fn add_document(&mut self, document: &Document) {
+        if let Some(parent) = &document.parent {
+            self.lineage.add(&document.id, parent);
+        }
+        if !self.has_document(document) {
+            self.timelines.entry(document.id.clone()).or_default().documents.push(document.clone());
+        }
+    }
+
+    /// Whether the store says this already, or more.
+    pub(in crate::backup) fn has_document(&self, document: &Document) -> bool {
+        let mut known = self.timelines.get(&document.id).into_iter().flat_map(|timeline| &timeline.documents);
+        known.any(|known| document.parent.is_none() || known.parent == document.parent)
+    }
+
+    pub(in crate::backup) fn add_all(&mut self, other: Self) {
+        for (id, timeline) in other.timelines {
+            timeline.documents.iter().for_each(|document| self.add_document(document));
+            timeline.segments.into_iter().for_each(|segment| self.add_segment(&id, segment));
+        }
+    }
+
+    pub(in crate::backup) fn add_segment(&mut self, id: &str, segment: Segment) {
+        self.timelines.entry(id.to_owned()).or_default().add(segment);
+    }
+}
+
+impl History {
+    /// Reads nothing yet.
+    pub(in crate::backup) fn empty(group: &Store) -> Result<Self, Error> {
+        Ok(Self { store: group.folder(STREAM)?, index: Index::default() })
+    }
+
+    pub(crate) async fn read(catalog: &Catalog) -> Result<Self, Error> {
+        let Self { store, mut index } = Self::empty(&catalog.group)?;
+        let ids = store.folders().await?.into_iter().filter(|id| is_id(id));
+        let read = stream::iter(ids)
+            .map(async |id| read_timeline(&store.folder(&id)?, &id).await.map(|one| (id, one)));
+        let timelines: Vec<(String, Timeline)> = read.buffered(PARALLEL_LISTINGS).try_collect().await?;
+        // A local store keeps the folder after its last object.
+        for (id, timeline) in timelines.into_iter().filter(|(_, timeline)| timeline.written_ms > 0) {
+            let parents = timeline.documents.iter().filter_map(|document| document.parent.as_ref());
+            parents.for_each(|parent| index.lineage.add(&id, parent));
+            index.timelines.insert(id, timeline);
+        }
+        Ok(Self { store, index })
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.index.timelines.is_empty()
+    }
+}
+
+/// The path or URL of a segment. `store` is the folder of the timelines.
+pub(super) fn locate(store: &Store, id: &str, segment: &Segment) -> String {
+    store.locate(&format!("{id}/{}", segment.name()))
+}
+
+/// The stored bytes of a segment.
+pub(super) async fn fetch(store: &Store, id: &str, segment: &Segment) -> Result<Bytes, Error> {
+    let stored = store.folder(id)?.read_up_to(&segment.name(), LARGEST_STORED).await?;
+    stored.ok_or_else(|| Error::Damaged(format!("{} is missing", locate(store, id, segment))))
+}
+
+async fn read_timeline(folder: &Store, id: &str) -> Result<Timeline, Error> {
+    let (mut timeline, mut segments, mut damaged, mut documents) =
+        (Timeline::default(), Vec::new(), BTreeSet::new(), Vec::new());
+    let sort = |object: Object| {
+        let written_ms = millis(object.written).max(1);
+        if let Some(segment) = Segment::parse(&object.name) {
+            segments.push(segment);
+        } else if let Some(segment) = object.name.strip_suffix(DAMAGED).and_then(Segment::parse) {
+            damaged.insert(segment);
+        } else if object.name.starts_with(Document::START) && object.name.ends_with(".json") {
+            documents.push(object);
+        } else {
+            return;
+        }
+        timeline.written_ms = timeline.written_ms.max(written_ms);
+    };
+    folder.visit(MOST_SEGMENTS, sort).await?;
+    segments.sort_unstable();
+    segments
+        .into_iter()
+        .filter(|segment| !damaged.contains(segment))
+        .for_each(|segment| timeline.add(segment));
+    timeline.damaged = Vec::from_iter(damaged);
+    for listed in &documents {
+        let name = |read: &Document| {
+            if read.id == id { read.object() } else { format!("{}/{}", read.id, read.object()) }
+        };
+        match catalog::document(folder, listed, name).await {
+            Ok(document) => timeline.documents.extend(document),
+            Err(Error::Damaged(why)) => timeline.unreadable = Some(why),
+            Err(error) => return Err(error),
+        }
+    }
+    if documents.is_empty() && !timeline.segments.is_empty() {
+        timeline.unreadable = Some(format!("{} is missing", folder.locate("timeline*.json")));
+    }
+    Ok(timeline)
+}

@@ -1,0 +1,109 @@
+//! What a window of restorable time needs, and what it doesn't.
+
+use std::collections::BTreeSet;
+
+use super::history::{DAMAGED, History};
+use super::plan::{Base, Plan};
+use super::segment::Segment;
+use crate::backup::{Error, millis};
+
+/// Daily snapshots are never exactly a day apart.
+const ALMOST_A_DAY_MS: u64 = 22 * 3_600_000;
+
+/// What can be deleted of one timeline.
+pub(in crate::backup) struct Surplus {
+    pub(super) id: String,
+    /// The oldest first.
+    pub(super) segments: Vec<Segment>,
+    /// Then also its documents go.
+    pub(super) is_all: bool,
+}
+
+impl Surplus {
+    pub(in crate::backup) const fn len(&self) -> usize {
+        self.segments.len()
+    }
+}
+
+impl Plan<'_> {
+    /// Where a window begins. It ends at the newest stored time, so neither a wrong clock nor a follower that has stopped
+    /// empties the store.
+    pub(in crate::backup) fn cutoff(&self, window_ms: u64, now_ms: u64) -> u64 {
+        self.times().end().unwrap_or(now_ms).min(now_ms).saturating_sub(window_ms)
+    }
+
+    /// The fewest snapshots that lead to all restorable times from `cutoff` on.
+    fn needed(&self, cutoff: u64) -> Vec<&Base<'_>> {
+        let (mut needed, mut next) = (Vec::new(), Some(cutoff));
+        while let Some(time) = next {
+            let spans = self.bases.iter().filter_map(|base| Some((base, base.times.from(time)?)));
+            // Of the earliest, the newest.
+            let Some((base, (_, end))) = spans.rev().min_by_key(|(_, span)| span.0.max(time)) else { break };
+            needed.push(base);
+            next = end.checked_add(1);
+        }
+        needed
+    }
+
+    /// Those, and about one later snapshot for each day. Without these the window could never let go of the oldest.
+    pub(in crate::backup) fn needed_snapshots(&self, cutoff: u64) -> BTreeSet<String> {
+        let mut needed = self.needed(cutoff);
+        let mut last = needed.first().map_or(u64::MAX, |first| millis(first.manifest.time));
+        for base in self.bases.iter().filter(|base| base.times.end().is_some()) {
+            if millis(base.manifest.time).saturating_sub(last) >= ALMOST_A_DAY_MS {
+                last = millis(base.manifest.time);
+                needed.push(base);
+            }
+        }
+        needed.iter().map(|base| base.manifest.name.clone()).collect()
+    }
+
+    /// The oldest timeline first.
+    pub(in crate::backup) fn surplus(&self, cutoff: u64, owner: Option<&str>) -> Vec<Surplus> {
+        let (needed, mut all) = (self.needed(cutoff), Vec::new());
+        let mut timelines: Vec<_> =
+            self.index.timelines.iter().filter(|(_, one)| one.belongs_to(owner)).collect();
+        timelines.sort_by_key(|(_, timeline)| timeline.times.end().unwrap_or(timeline.written_ms));
+        for (id, timeline) in timelines {
+            let passing =
+                needed.iter().flat_map(|base| &base.parts).filter(|part| part.reach.contains_key(&**id));
+            let first_needed = passing.map(|part| part.start.offset).min();
+            let mut segments: Vec<Segment> =
+                timeline.segments.iter().chain(&timeline.damaged).copied().collect();
+            segments.sort_unstable();
+            let (count, mut time) = (segments.len(), timeline.written_ms);
+            // A segment without marks is no newer than the next one with marks.
+            segments.reverse();
+            segments.retain(|segment| {
+                time = segment.times().map_or(time, |times| times.1);
+                time < cutoff && first_needed.is_none_or(|offset| segment.end <= offset)
+            });
+            segments.reverse();
+            let is_all = segments.len() == count && first_needed.is_none() && timeline.written_ms < cutoff;
+            if is_all || !segments.is_empty() {
+                all.push(Surplus { id: id.clone(), segments, is_all });
+            }
+        }
+        all
+    }
+}
+
+impl History {
+    pub(in crate::backup) async fn delete(&self, surplus: &Surplus) -> Result<(), Error> {
+        let (folder, timeline) = (self.store.folder(&surplus.id)?, &self.index.timelines[&surplus.id]);
+        for segment in &surplus.segments {
+            folder.delete(&segment.name()).await?;
+            if timeline.damaged.contains(segment) {
+                folder.delete(&(segment.name() + DAMAGED)).await?;
+            }
+        }
+        folder.remove_unfinished(|name| Segment::parse(name).is_some())?;
+        if surplus.is_all {
+            for document in &timeline.documents {
+                folder.delete(&document.object()).await?;
+            }
+            folder.remove_if_empty();
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,184 @@
+//! `vedette backup follow`: its log, and its reports to the daemons.
+
+use std::collections::BTreeMap;
+use std::future::pending;
+use std::io::Write as _;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+use super::stream_args::FollowArgs;
+use super::{admin, session};
+use crate::backup::catalog::Catalog;
+use crate::backup::fleet::{Fleet, Nodes};
+use crate::backup::follow::{Follower, Settings};
+use crate::backup::keys::Recipients;
+use crate::backup::store::check_name;
+use crate::backup::stream::stamp;
+use crate::backup::{self, Error, Progress, Screen, Work};
+use crate::console::table::printable;
+use crate::console::{Exit, Failure};
+use crate::types::backup::{LARGEST_REPORT, Operation};
+use crate::types::restorable::Following;
+
+const STATE_PERIOD: Duration = Duration::from_secs(1);
+const LONGEST_REPORT_PERIOD: Duration = Duration::from_secs(30);
+/// How long the end waits for the daemons.
+const LAST_REPORT: Duration = Duration::from_secs(2);
+/// A line isn't logged again for so long.
+const QUIET: Duration = Duration::from_mins(1);
+const MOST_LINES: usize = 1000;
+
+/// Standard error, with the time of each line.
+#[derive(Default)]
+struct Log(Mutex<BTreeMap<String, Instant>>);
+
+impl Progress for Log {
+    fn begin(&self, _: &str, _: Work) {}
+
+    fn advance(&self, _: u64) {}
+
+    fn note(&self, text: &str) {
+        let mut recent = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        recent.retain(|_, at| at.elapsed() < QUIET);
+        if recent.len() < MOST_LINES && !recent.contains_key(text) {
+            recent.insert(text.to_owned(), Instant::now());
+            // If standard error is closed, nothing can be reported.
+            let _ = writeln!(std::io::stderr(), "{} {}", stamp(now_ms()), printable(text));
+        }
+    }
+}
+
+fn now_ms() -> u64 {
+    backup::millis(backup::now())
+}
+
+/// Sends reports to the daemons.
+struct Reporter<'a> {
+    args: &'a FollowArgs,
+    fleet: Fleet,
+    follower: &'a Follower<'a>,
+    screen: &'a Screen,
+}
+
+impl Reporter<'_> {
+    async fn send(&self, report: &str) {
+        let fleet =
+            if let Nodes::OfGroup(fleet, _) = self.follower.nodes() { fleet } else { self.fleet.clone() };
+        if self.args.source.reports_to(&fleet, &self.args.group, &self.args.logins).await {
+            fleet.report(&self.args.group, report, &**self.screen).await;
+        }
+    }
+
+    /// Sends the state in each period, and when it has a new error or a first restorable time. Never returns.
+    async fn repeat(&self, state: &watch::Sender<Following>) {
+        let (period, mut last) = (self.args.interval.min(LONGEST_REPORT_PERIOD), None);
+        loop {
+            sleep(STATE_PERIOD / 4).await;
+            let state = state.borrow().clone();
+            let news = (state.error.clone(), state.restorable.is_some());
+            if last.as_ref().is_none_or(|(at, old): &(Instant, _)| at.elapsed() >= period || *old != news) {
+                last = Some((Instant::now(), news));
+                self.send(&shortened(state)).await;
+            }
+        }
+    }
+}
+
+pub(super) async fn follow(args: &FollowArgs) -> Result<Exit, Failure> {
+    let (name, fleet) = (args.name.as_ref().unwrap_or(&args.group), args.logins.fleet()?);
+    check_name(name)?;
+    let recipients = Recipients::parse(&args.encrypt_to)?;
+    let source = args.source.source(&args.group, fleet.clone(), args.logins.node_login()?);
+    let (signalled, listener) = (session::signalled()?, args.admin.map(admin::listen).transpose()?);
+    session::protect_files();
+    let (store, empty) =
+        (args.store.open(true)?, session::new_report(Operation::Take, &args.group, name, &args.store));
+    let state = watch::Sender::new(Following {
+        group: args.group.clone(),
+        store: empty.store.clone(),
+        stored_as: name.clone(),
+        started_ms: now_ms(),
+        sent_ms: now_ms(),
+        interval_ms: args.interval.as_secs() * 1000,
+        encrypted: !recipients.names().is_empty(),
+        ..Following::default()
+    });
+    let FollowArgs { group, owner, interval, window, snapshot_every, snapshot_pause, .. } = args.clone();
+    let settings = Settings {
+        source,
+        store: store.folder(name)?,
+        group,
+        owner,
+        recipients,
+        interval,
+        window,
+        snapshot_every,
+        snapshot_pause,
+    };
+    let (screen, stop): (Screen, _) = (Arc::new(Log::default()), CancellationToken::new());
+    let follower = Follower::new(&settings, &screen);
+    let reporter = Reporter { args, fleet, follower: &follower, screen: &screen };
+    screen.note(&format!("Storing the writes of '{}' in {}.", args.group, settings.store.place()));
+
+    let taken = async |result: Result<&Catalog, &Error>| {
+        let mut report = empty.clone();
+        match result {
+            Ok(catalog) => session::describe(&mut report, catalog, catalog.snapshots.len() - 1),
+            Err(error) => report.error = Some(error.to_string()),
+        }
+        report.ended_ms = now_ms();
+        reporter.send(&session::shortened(report, None)).await;
+    };
+    let renew = || {
+        let mut renewed = Following { sent_ms: now_ms(), ..state.borrow().clone() };
+        follower.describe(&mut renewed);
+        state.send_replace(renewed);
+    };
+    let beside = async {
+        let renewing = async {
+            loop {
+                renew();
+                sleep(STATE_PERIOD).await;
+            }
+        };
+        let serving = async {
+            if let Some(listener) = listener {
+                admin::serve(listener, state.subscribe()).await;
+            }
+        };
+        let stopping = async {
+            screen.note(&format!("Ending after {}.", signalled.await));
+            stop.cancel();
+        };
+        let ((), (), (), ()) = tokio::join!(renewing, serving, stopping, reporter.repeat(&state));
+        pending().await
+    };
+    let result = tokio::select! {
+        result = follower.run(&stop, taken) => result,
+        result = beside => result,
+    };
+    renew();
+    let last = state.borrow().clone();
+    if let Some(restorable) = &last.restorable {
+        screen.note(&format!("You can restore {}.", restorable.text()));
+    }
+    let last = Following { error: Some("the follower has ended".to_owned()), ..last };
+    let _ = timeout(LAST_REPORT, reporter.send(&shortened(last))).await;
+    store.settle().await;
+    Ok(result.map(|()| Exit::Done)?)
+}
+
+/// The report as JSON, with as much of its error as the limit allows.
+fn shortened(mut report: Following) -> String {
+    loop {
+        let json = serde_json::to_string(&report).unwrap_or_default();
+        let texts = [report.error.as_mut(), Some(&mut report.store)];
+        if json.len() <= LARGEST_REPORT || !session::shorten_longest(texts.into_iter().flatten()) {
+            return json;
+        }
+    }
+}

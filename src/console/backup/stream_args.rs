@@ -1,0 +1,129 @@
+//! The arguments of a continuous backup: `follow`, `find`, and the point of a restore.
+
+use std::ffi::OsString;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+
+use super::args::{LoginArgs, SourceArgs, StoreArgs, owner};
+use crate::backup;
+use crate::backup::stream::Position;
+use crate::backup::stream::point::Point;
+use crate::console::change_args::duration;
+
+const LONGEST_INTERVAL: Duration = Duration::from_hours(1);
+const MOST_LISTED: usize = 100_000;
+
+#[derive(Args, Clone, Debug)]
+pub(super) struct FollowArgs {
+    /// The group.
+    pub(super) group: String,
+    /// The group's name in the store. [default: GROUP]
+    #[arg(long = "as", value_name = "NAME")]
+    pub(super) name: Option<String>,
+    /// Encrypt snapshots and segments to this public key of age. May be given several times.
+    #[arg(long, value_name = "KEY", value_delimiter = ',')]
+    pub(super) encrypt_to: Vec<String>,
+    /// Mark snapshots and segments with this text. Only those of the same owner are pruned.
+    #[arg(long, value_name = "ID", value_parser = owner)]
+    pub(super) owner: Option<String>,
+    /// How often the new writes are stored. So much is lost with the whole group. At most 1h.
+    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = interval)]
+    pub(super) interval: Duration,
+    /// How far back each time stays restorable.
+    #[arg(long, value_name = "TIME", default_value = "7d", value_parser = positive)]
+    pub(super) window: Duration,
+    /// Take a snapshot when the newest in the store is this old. A restore replays the writes since one.
+    #[arg(long, value_name = "TIME", default_value = "25h", value_parser = positive)]
+    pub(super) snapshot_every: Duration,
+    /// The shortest time between two snapshots of the follower. Each gap needs one.
+    #[arg(long, value_name = "TIME", default_value = "5m", value_parser = positive)]
+    pub(super) snapshot_pause: Duration,
+    /// Serve /metrics, /live and /status at this address.
+    #[arg(long, value_name = "IP:PORT")]
+    pub(super) admin: Option<SocketAddr>,
+    #[command(flatten)]
+    pub(super) source: SourceArgs,
+    #[command(flatten)]
+    pub(super) store: StoreArgs,
+    #[command(flatten)]
+    pub(super) logins: LoginArgs,
+}
+
+#[derive(Args, Clone, Debug)]
+pub(super) struct FindArgs {
+    /// The group's name in the store.
+    pub(super) name: String,
+    /// Only this command, as the primary has passed it on: a script appears as its writes.
+    #[arg(long, value_name = "COMMAND", value_parser = command)]
+    pub(super) command: Option<String>,
+    /// Only writes to a key that matches this pattern, such as 'user:42*'. FLUSHALL, FLUSHDB and SWAPDB always match.
+    #[arg(long, value_name = "PATTERN")]
+    pub(super) key: Option<OsString>,
+    /// Only writes from this time on: 2027-01-04T14:00:00Z, or an age such as 2h.
+    #[arg(long, value_name = "TIME", value_parser = time_or_age)]
+    pub(super) since: Option<u64>,
+    /// Only writes up to this time.
+    #[arg(long, value_name = "TIME", value_parser = time_or_age)]
+    pub(super) until: Option<u64>,
+    /// List the newest so many.
+    #[arg(long, value_name = "COUNT", default_value = "100", value_parser = limit)]
+    pub(super) limit: usize,
+    /// File with the private key of age, as age-keygen writes it.
+    #[arg(long, value_name = "FILE")]
+    pub(super) identity: Option<PathBuf>,
+    #[command(flatten)]
+    pub(super) store: StoreArgs,
+}
+
+#[derive(Args, Clone, Debug)]
+#[group(multiple = false)]
+pub(super) struct PointArgs {
+    /// Restore the state at this time of a continuous backup, such as 2027-01-04T14:02:00Z. It has no later write.
+    #[arg(long, value_name = "TIME", value_parser = time)]
+    time: Option<u64>,
+    /// Restore the state before the last use of this command, such as FLUSHALL.
+    #[arg(long, value_name = "COMMAND", value_parser = command)]
+    before: Option<String>,
+    /// Restore the state at this position, as 'vedette backup find' prints it.
+    #[arg(long, value_name = "ID:OFFSET")]
+    position: Option<Position>,
+}
+
+impl PointArgs {
+    pub(super) fn point(&self) -> Option<Point> {
+        let before = || self.before.clone().map(Point::Before);
+        self.time.map(Point::Time).or_else(before).or_else(|| self.position.clone().map(Point::Position))
+    }
+}
+
+pub(super) fn positive(text: &str) -> Result<Duration, &'static str> {
+    Some(duration(text)?).filter(|time| !time.is_zero()).ok_or("expected at least 1s")
+}
+
+fn interval(text: &str) -> Result<Duration, &'static str> {
+    Some(positive(text)?).filter(|time| *time <= LONGEST_INTERVAL).ok_or("expected 1s to 1h")
+}
+
+fn limit(text: &str) -> Result<usize, &'static str> {
+    text.parse().ok().filter(|count| (1..=MOST_LISTED).contains(count)).ok_or("expected 1 to 100000")
+}
+
+fn command(text: &str) -> Result<String, &'static str> {
+    let is_name = (1..=64).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_graphic());
+    is_name.then(|| text.to_ascii_uppercase()).ok_or("expected the name of one command, such as FLUSHALL")
+}
+
+fn time(text: &str) -> Result<u64, &'static str> {
+    let time = text.trim().parse().map(backup::millis);
+    time.map_err(|_| "expected a time with a zone, such as 2027-01-04T14:02:00Z or 2027-01-04T15:02:00+01:00")
+}
+
+fn time_or_age(text: &str) -> Result<u64, String> {
+    match positive(text) {
+        Ok(age) => Ok(backup::millis(backup::now()).saturating_sub(age.as_secs().saturating_mul(1000))),
+        Err(_) => time(text).map_err(|why| format!("{why}, or an age such as 2h")),
+    }
+}
