@@ -2,6 +2,8 @@
 //!
 //! Only the object is known here. Where the outcome depends on the servers, the sentence says so.
 
+mod continuous;
+
 use std::cmp::Ordering;
 
 use serde::Serialize;
@@ -86,11 +88,13 @@ pub(crate) fn of_creation(spec: &GroupSpec) -> Vec<Effect> {
         ));
     }
     all.extend(weakness(spec));
+    all.extend(continuous::of_edit(&GroupSpec::default(), spec));
     all.extend(of_strict_mode(0, spec.failover.strict_replicas));
     if let Some(source) = &spec.source {
         all.extend(source.backup.as_ref().map(|name| {
             plain(format!("It starts with the data of the backup '{name}'. No other group changes."))
         }));
+        all.extend(source.object.as_ref().map(continuous::of_source));
         all.extend(source.group.as_ref().map(|name| {
             plain(format!("It starts with a copy of the data of '{name}', and doesn't get later writes."))
         }));
@@ -132,6 +136,7 @@ pub(crate) fn of_edit(group: &RedisGroup, new: &GroupSpec) -> Vec<Effect> {
     all.extend(of_access(old, new));
     all.extend(of_strict_mode(old.failover.strict_replicas, new.failover.strict_replicas));
     all.extend(of_backups(old, new));
+    all.extend(continuous::of_edit(old, new));
     all.extend(weakness(new).filter(|weakness_now| weakness(old).as_ref() != Some(weakness_now)));
     all.extend((is_quiet && new.replicas > 0 && old.replicas > 0).then(|| plain("No instance restarts.")));
     all
@@ -198,8 +203,8 @@ fn of_size(group: &RedisGroup, new: &GroupSpec) -> Vec<Effect> {
 }
 
 fn of_restarts(old: &GroupSpec, new: &GroupSpec) -> Vec<Effect> {
-    let (before, after) = (render::settings(old), render::settings(new));
-    let needs_start = before.keys().any(|name| !after.contains_key(name))
+    let (before, after) = (render::reset_by_restart(old), render::settings(new));
+    let needs_start = before.iter().any(|name| !after.contains_key(name))
         || directives::AT_START.iter().any(|name| old.config.get(*name) != new.config.get(*name));
     let mut all = Vec::new();
     if old.replicas == 0 || new.replicas == 0 {

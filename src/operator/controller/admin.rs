@@ -24,7 +24,7 @@ use tokio::time::{Instant, sleep};
 use super::exported::{ClusterSample, Exported};
 use super::usage::Usage;
 use super::watches::GroupKey;
-use crate::operator::plan::{BACKED_UP, PROTECTED};
+use crate::operator::plan::{BACKED_UP, FOLLOWING, PROTECTED};
 use crate::operator::types::RedisGroup;
 
 /// How often the event loop shows that it runs, and for how long that counts.
@@ -153,7 +153,11 @@ impl Admin {
         let groups = self.0.groups.get().map(Store::state).unwrap_or_default();
         for group in &groups {
             let is_strict = group.spec.failover.strict_replicas > 0;
-            let optional = [group.spec.backup.as_ref().map(|_| BACKED_UP), is_strict.then_some(PROTECTED)];
+            let optional = [
+                group.spec.backup.as_ref().map(|_| BACKED_UP),
+                is_strict.then_some(PROTECTED),
+                group.spec.continuous().map(|_| FOLLOWING),
+            ];
             for kind in CONDITIONS.into_iter().chain(optional.into_iter().flatten()) {
                 let holds = group.status.condition(kind).is_some_and(|condition| condition.status == "True");
                 conditions

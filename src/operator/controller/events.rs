@@ -5,7 +5,7 @@ use kube::runtime::events::{Event, EventType, Recorder, Reporter};
 use tokio::time::timeout;
 
 use super::{LIMIT, Operator};
-use crate::operator::plan::{BACKED_UP, PROTECTED, PUBLISHED};
+use crate::operator::plan::{BACKED_UP, FOLLOWING, PROTECTED, PUBLISHED};
 use crate::operator::types::{GroupStatus, RedisGroup, Request, RequestState};
 use crate::types::action::Level;
 use crate::types::text::cut;
@@ -13,8 +13,8 @@ use crate::types::text::cut;
 /// Longest note that the API server accepts, in bytes.
 const LONGEST_NOTE: usize = 1024;
 /// The conditions whose changes are reported.
-const REPORTED: [&str; 8] =
-    ["Ready", "Spread", "PasswordClean", BACKED_UP, "Restored", "DataKept", PUBLISHED, PROTECTED];
+const REPORTED: [&str; 9] =
+    ["Ready", "Spread", "PasswordClean", BACKED_UP, "Restored", "DataKept", PUBLISHED, PROTECTED, FOLLOWING];
 /// Reasons that need a person's attention, although they may end by themselves.
 const WARNINGS: [&str; 9] = [
     "SettingsDiffer",
@@ -41,7 +41,7 @@ impl Operator {
                 group.status.condition(&condition.kind).is_some_and(|known| known.reason == condition.reason);
             if REPORTED.contains(&condition.kind.as_str()) && !is_known {
                 let is_stalled = condition.kind == "Ready" && new.condition("Stalled").is_some()
-                    || [BACKED_UP, PUBLISHED].contains(&condition.kind.as_str())
+                    || [BACKED_UP, PUBLISHED, FOLLOWING].contains(&condition.kind.as_str())
                         && condition.status == "False";
                 let is_warning = is_stalled || WARNINGS.contains(&condition.reason.as_str());
                 self.publish(group, &condition.reason, &condition.message, is_warning).await;

@@ -9,6 +9,7 @@ mod cluster;
 mod copies;
 mod events;
 mod exported;
+mod follower;
 mod leader;
 mod publisher;
 mod read;

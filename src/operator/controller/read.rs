@@ -89,6 +89,7 @@ impl Operator {
             seen.failed_creations.extend(self.failed_creations(&group, uid).await);
         }
         self.read_backups(&group, source, &mut seen).await;
+        self.read_follower(&group, source, &mut seen).await;
         postpone(&mut group, &seen);
         if let Some(inquiries) = inquiries(&group, &seen) {
             seen.servers.answers = servers.ask(&inquiries).await;

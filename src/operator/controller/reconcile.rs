@@ -124,7 +124,10 @@ impl Operator {
         self.write(&id, self.documents.patch_status_of_version(&id, version, &status, LIMIT)).await?;
         let reason = new.condition("Ready").map_or("", |ready| &ready.reason);
         self.notify(group, new).await;
-        self.log_for_group(group, Level::Notice, &format!("wrote the status: {reason}, {} ready", new.ready));
+        // The restorable time advances twice a minute.
+        let is_news = *new != GroupStatus { restorable: new.restorable.clone(), ..group.status.clone() };
+        let level = if is_news { Level::Notice } else { Level::Verbose };
+        self.log_for_group(group, level, &format!("wrote the status: {reason}, {} ready", new.ready));
         Ok(())
     }
 

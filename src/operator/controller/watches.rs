@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures_util::stream::{self, BoxStream, Stream, StreamExt as _};
-use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::apps::v1::{Deployment, StatefulSet};
 use k8s_openapi::api::batch::v1::{CronJob, Job};
 use k8s_openapi::api::core::v1::{ConfigMap, Node, NodeSpec, NodeStatus, Pod, Secret, Service};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
@@ -24,7 +24,7 @@ use serde_json::Value;
 
 use super::copies::Copies;
 use crate::kubernetes::ObjectId;
-use crate::operator::plan::{changes_fleet, is_managed, is_ready_node, keeper};
+use crate::operator::plan::{changes_fleet, follower_ids, is_managed, is_ready_node, keeper};
 use crate::operator::render::backups::{BACKUP_OF, cron_job_name};
 use crate::operator::render::{GROUP_LABEL, MANAGED_BY, fleet};
 use crate::operator::types::{BACKUP_KIND, KIND, RedisBackup, RedisGroup};
@@ -78,6 +78,7 @@ pub(super) struct Watched {
     pub(super) copies: Copies,
     nodes: Store<Node>,
     cron_jobs: Store<PartialObjectMeta<CronJob>>,
+    followers: Store<PartialObjectMeta<Deployment>>,
     records: Store<RedisBackup>,
     /// Whether the RedisBackups were listed. Their definition may not be installed.
     has_records: Arc<AtomicBool>,
@@ -104,6 +105,11 @@ impl Watched {
 
     pub(super) fn has_cron_job(&self, group: &RedisGroup) -> bool {
         self.cron_jobs.get(&ObjectRef::new(&cron_job_name(group)).within(group.namespace())).is_some()
+    }
+
+    pub(super) fn has_follower(&self, group: &RedisGroup) -> bool {
+        let [_, deployment] = follower_ids(group);
+        self.followers.get(&ObjectRef::new(&deployment.name).within(group.namespace())).is_some()
     }
 
     /// The RedisBackups that the plan of a group depends on.
@@ -164,12 +170,13 @@ pub(super) fn begin(
     log: &Telemetry,
 ) -> (Watched, impl Stream<Item = ObjectRef<RedisGroup>> + Send + use<>) {
     let (groups, nodes) = (Writer::default(), Writer::default());
-    let (cron_jobs, records) = (Writer::default(), Writer::default());
+    let (cron_jobs, followers, records) = (Writer::default(), Writer::default(), Writer::default());
     let watched = Watched {
         groups: groups.as_reader(),
         copies: Copies::new(is_selected),
         nodes: nodes.as_reader(),
         cron_jobs: cron_jobs.as_reader(),
+        followers: followers.as_reader(),
         records: records.as_reader(),
         has_records: Arc::default(),
     };
@@ -186,7 +193,8 @@ pub(super) fn begin(
         watches.objects::<PodDisruptionBudget>(managed(), false),
         watches.objects::<NetworkPolicy>(managed(), false),
         watches.objects::<Job>(managed(), false),
-        watches.cron_jobs(managed(), cron_jobs),
+        watches.listed(managed(), cron_jobs),
+        watches.listed(managed(), followers),
         watches.records(records),
         // The user's Secrets have no label of the operator.
         watches.objects::<Secret>(Config::default().fields(&secrets), true),
@@ -300,9 +308,13 @@ impl Watches<'_> {
         due.boxed()
     }
 
-    fn cron_jobs(&self, config: Config, mut store: Writer<PartialObjectMeta<CronJob>>) -> Due {
+    /// As [`Self::objects`], for a kind whose objects must be found after the spec has stopped naming them.
+    fn listed<K>(&self, config: Config, mut store: Writer<PartialObjectMeta<K>>) -> Due
+    where
+        K: Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + Debug + Send + Sync + 'static,
+    {
         let watched = self.watched.clone();
-        let due = self.events(self.api::<PartialObjectMeta<CronJob>>(), config).map(move |event| {
+        let due = self.events(self.api::<PartialObjectMeta<K>>(), config).map(move |event| {
             let event = event.modify(|object| trim(&mut object.metadata));
             store.apply_watcher_event(&event);
             match event {

@@ -9,6 +9,7 @@ use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::Value;
 
+use super::follower::Follower;
 use super::jobs::{self, Outcome};
 use super::model::{Observed, Step, id};
 use super::{data, objects, passwords, records, rivals, source};
@@ -32,15 +33,23 @@ pub(in crate::operator) struct Backups {
     pub(in crate::operator) records: Result<Vec<Arc<RedisBackup>>, String>,
     pub(in crate::operator) cron_job: Option<Value>,
     pub(in crate::operator) jobs: Vec<Job>,
-    /// The Pods of the Jobs.
+    /// The Pods of the Jobs and of the follower.
     pub(in crate::operator) pods: Vec<Pod>,
     /// Why the CronJob, the Jobs or their Pods are unknown.
     pub(in crate::operator) error: Option<String>,
+    pub(in crate::operator) follower: Follower,
 }
 
 impl Default for Backups {
     fn default() -> Self {
-        Self { records: Ok(Vec::new()), cron_job: None, jobs: Vec::new(), pods: Vec::new(), error: None }
+        Self {
+            records: Ok(Vec::new()),
+            cron_job: None,
+            jobs: Vec::new(),
+            pods: Vec::new(),
+            error: None,
+            follower: Follower::default(),
+        }
     }
 }
 
@@ -69,9 +78,13 @@ fn template(group: &RedisGroup, seen: &Observed, settings: &Settings) -> Result<
 }
 
 /// The Pod template of the instances, once the user of the backups has its password.
-fn instance(group: &RedisGroup, seen: &Observed) -> Option<Value> {
+pub(super) fn instance(group: &RedisGroup, seen: &Observed) -> Option<Value> {
     render::text(passwords::users_secret(group, seen)?, BACKUP)?;
     serde_json::from_str(seen.recorded(group, TEMPLATE)?).ok()
+}
+
+pub(super) fn lacks_data(group: &RedisGroup, seen: &Observed) -> bool {
+    source::progress(group, seen).is_some_and(|progress| progress.stage != source::Stage::Done)
 }
 
 /// A backup of a Redis Cluster fails while slots move. A move that can't begin must not stop the backups.
@@ -87,8 +100,7 @@ pub(super) fn steps(group: &RedisGroup, seen: &Observed, settings: &Settings) ->
     }
     let template = template(group, seen, settings);
     // Its empty snapshot would be the newest in the store that it is restored from.
-    let lacks_data =
-        source::progress(group, seen).is_some_and(|progress| progress.stage != source::Stage::Done);
+    let lacks_data = lacks_data(group, seen);
     let startable = template.as_ref().map_err(Clone::clone).and_then(|template| {
         if let Some(job) = seen.backups.running().next() {
             Err(format!("The Job '{}' must end first", jobs::name(job)))

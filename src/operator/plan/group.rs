@@ -58,7 +58,9 @@ pub(super) fn plan(
     };
     let passwords = passwords::passwords(group, seen, fleet_password);
     let again = due_in(seen, &passwords, certificates.as_ref());
-    let mut inputs = Inputs { passwords, origin, ..inputs(group, seen, settings, certificates.as_ref()) };
+    let claim_user = origin.as_ref().and_then(|origin| source::claim_user(origin, group, seen));
+    let mut inputs =
+        Inputs { passwords, origin, claim_user, ..inputs(group, seen, settings, certificates.as_ref()) };
     inputs.held.extend(sets.iter().flat_map(|(set, _)| data::held(&set.group, &set.seen)));
     inputs.forbids_evictions = sets.iter().any(|(set, _)| strict::forbids_evictions(set));
     let takeover = adoption::takeover(group, seen);

@@ -3,6 +3,7 @@
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
 use super::model::Observed;
 use super::{passwords, pods};
@@ -12,7 +13,7 @@ use crate::types::backup::{Report, Verdict};
 use crate::types::text::cut;
 
 /// Longest text of a container in a status, in bytes.
-const LONGEST: usize = 600;
+pub(super) const LONGEST: usize = 600;
 /// How long a Pod may need to start before that counts as a failure.
 const START_LIMIT: SignedDuration = SignedDuration::from_mins(5);
 /// The reasons of a container that waits in the ordinary way.
@@ -68,8 +69,12 @@ fn end(container: &ContainerStatus) -> Option<&ContainerStateTerminated> {
         .find_map(|state| state.as_ref()?.terminated.as_ref())
 }
 
+pub(super) fn message(container: &ContainerStatus) -> Option<&str> {
+    end(container)?.message.as_deref()
+}
+
 pub(super) fn report(container: &ContainerStatus) -> Option<Report> {
-    serde_json::from_str(end(container)?.message.as_deref()?).ok()
+    serde_json::from_str(message(container)?).ok()
 }
 
 /// Why the last run of a container has failed.
@@ -141,11 +146,7 @@ fn stored(job: &Job, pod: &Pod) -> Option<Stored> {
 
 /// Why the Pod of a running Job doesn't start.
 fn obstacle(job: &Job, pod: Option<&Pod>, seen: &Observed) -> Option<String> {
-    let is_late = job
-        .metadata
-        .creation_timestamp
-        .as_ref()
-        .is_some_and(|at| seen.now.duration_since(at.0) > START_LIMIT);
+    let is_late = is_late(&job.metadata, seen);
     let Some(pod) = pod else {
         let mut events = seen.failed_creations.iter();
         let event =
@@ -153,6 +154,16 @@ fn obstacle(job: &Job, pod: Option<&Pod>, seen: &Observed) -> Option<String> {
         let late = || is_late.then(|| format!("it has no Pod; see 'kubectl describe job {}'", name(job)));
         return event.and_then(|event| event.note.clone()).or_else(late);
     };
+    start_obstacle(pod, is_late)
+}
+
+/// Whether an object is so old that its Pod should have started.
+pub(super) fn is_late(object: &ObjectMeta, seen: &Observed) -> bool {
+    object.creation_timestamp.as_ref().is_some_and(|at| seen.now.duration_since(at.0) > START_LIMIT)
+}
+
+/// Why a Pod stays pending.
+pub(super) fn start_obstacle(pod: &Pod, is_late: bool) -> Option<String> {
     if pod.status.as_ref()?.phase.as_deref() != Some("Pending") {
         return None;
     }

@@ -11,6 +11,7 @@ mod cluster_status;
 mod contact;
 mod data;
 mod fleet;
+mod follower;
 mod formats;
 mod group;
 mod instances;
@@ -23,6 +24,7 @@ mod outside;
 mod ownership;
 mod passwords;
 mod pods;
+mod point;
 mod primaries;
 mod publishing;
 mod records;
@@ -49,6 +51,7 @@ pub(super) use self::backups::{BACKED_UP, cron_job_id};
 pub(super) use self::certificates::Certificates;
 pub(super) use self::contact::{Contact, Server, contact};
 pub(super) use self::fleet::{changes_fleet, keeper};
+pub(super) use self::follower::{FOLLOWING, address as follower_address, ids as follower_ids};
 use self::group::Outcome;
 use self::instances::{Instances, Next, Waiting};
 pub(super) use self::jobs::{ended, pods_of};
@@ -161,14 +164,23 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
     let of_backups = seen.backups.need_polling().then_some(JOB_INTERVAL);
     let requests = requests::entries(group, seen, &all);
     let of_requests = (requests != group.status.requests).then_some(requests::FOLLOW_UP);
-    let others = [again, of_cluster, of_backups, of_requests, strict::due_in(group, seen)];
+    let others = [
+        again,
+        of_cluster,
+        of_backups,
+        of_requests,
+        strict::due_in(group, seen),
+        follower::due_in(group, seen),
+    ];
     let again = of_sets.chain(others.into_iter().flatten()).min();
     let of_instances =
         sets.iter().zip(&instances).zip(&next).map(|((set, instances), next)| (set, instances, *next));
     let problem = status::first_problem(group, seen, problem, &of_instances.collect::<Vec<_>>());
     let problem = requests::explain(group, &requests, problem);
     let status = status::status(group, seen, &all, problem, requests);
-    Plan { steps, backup_steps: backups::steps(group, seen, settings), cluster_commands, status, again }
+    let backup_steps =
+        [backups::steps(group, seen, settings), follower::steps(group, seen, settings)].concat();
+    Plan { steps, backup_steps, cluster_commands, status, again }
 }
 
 /// The writes for the fleet, and then those for the group's own objects.
@@ -242,8 +254,10 @@ pub(super) fn out_of_memory(
 fn with_problem(group: &RedisGroup, seen: &Observed, status: GroupStatus, problem: Problem) -> GroupStatus {
     let mut conditions = status::conditions(group, seen, &Set::all(group, seen), Some(problem));
     // A refusal for a backup stays.
-    conditions.retain(|condition| condition.kind != BACKED_UP);
-    conditions.extend(status.condition(BACKED_UP).cloned());
+    for kind in [BACKED_UP, FOLLOWING] {
+        conditions.retain(|condition| condition.kind != kind);
+        conditions.extend(status.condition(kind).cloned());
+    }
     GroupStatus { conditions, ..status }
 }
 
@@ -255,9 +269,13 @@ pub(super) fn backup_refused(
     step: &Step,
     why: &str,
 ) {
-    let (reason, message) = backups::refusal(step, why);
-    let words = [BACKED_UP, "False", reason, &message];
-    status.conditions.retain(|condition| condition.kind != BACKED_UP);
+    let (kind, (reason, message)) = if follower::has_step(group, step) {
+        (FOLLOWING, ("WriteRefused", format!("The API server refuses a write for the follower: {why}")))
+    } else {
+        (BACKED_UP, backups::refusal(step, why))
+    };
+    let words = [kind, "False", reason, &message];
+    status.conditions.retain(|condition| condition.kind != kind);
     status.conditions.push(status::condition(&group.metadata, &group.status.conditions, seen.now, words));
 }
 

@@ -4,17 +4,16 @@
 //! empty one while the first still loads. Then the Pod template loses the container that restores, the other instances
 //! start, and an ordinary update replaces the first Pod. [`super::moving`] has the rules for a running server.
 
-use std::collections::BTreeSet;
-
 use k8s_openapi::api::core::v1::{Pod, PodSpec};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::instances::{Instances, Next, Waiting};
 use super::model::{Observed, Problem};
-use super::{data, jobs, moving, objects, passwords, pods, set, volumes};
+use super::point::{self, Point};
+use super::{data, follower, jobs, moving, objects, passwords, pods, set, volumes};
 use crate::operator::render::{self, AUTHORITY, Origin, PRIVATE_KEY, RESTORE, SOURCE};
-use crate::operator::types::{Phase, RedisGroup, Source, SourceObject};
+use crate::operator::types::{Backup, Phase, RedisGroup, Source, SourceObject};
 use crate::protocol::cluster::SLOTS;
 
 /// The condition that says where the data came from.
@@ -42,6 +41,9 @@ pub(super) struct Progress {
     pub(super) stage: Stage,
     /// A sentence about the origin of the data.
     pub(super) note: String,
+    /// What the first shard has restored, while the others need to know that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    point: Option<Point>,
 }
 
 fn recorded(group: &RedisGroup, seen: &Observed) -> Option<Progress> {
@@ -62,9 +64,8 @@ pub(super) fn progress(group: &RedisGroup, seen: &Observed) -> Option<Progress> 
     let source = group.data_source()?;
     let digest = render::digest(&json!(source));
     let has_volumes = seen.claims.iter().any(volumes::is_kept);
-    let known = recorded(group, seen).filter(|known| {
-        known.source == digest && known.stage != Stage::Loading && (known.group == group.uid() || has_volumes)
-    });
+    let is_own = |known: &Progress| known.source == digest && (known.group == group.uid() || has_volumes);
+    let known = recorded(group, seen).filter(|known| is_own(known) && known.stage != Stage::Loading);
     // The status replaces a ConfigMap that was deleted.
     let reported = || Some((Stage::Done, group.status.condition(RESTORED)?.message.clone()));
     let (stage, note) = match known.map(|known| (known.stage, known.note)).or_else(reported) {
@@ -79,7 +80,16 @@ pub(super) fn progress(group: &RedisGroup, seen: &Observed) -> Option<Progress> 
             (if is_at_risk { Stage::Copying } else { Stage::Done }, note(source, seen))
         }
     };
-    Some(Progress { group: group.uid().to_owned(), source: digest, stage, note })
+    let point = (stage == Stage::Loading && point::is_open(group)).then(|| {
+        let known = recorded(group, seen).filter(is_own).and_then(|known| known.point);
+        known.or_else(|| point::of_first_shard(seen))
+    });
+    Some(Progress { group: group.uid().to_owned(), source: digest, stage, note, point: point.flatten() })
+}
+
+/// The point for all shards. It counts once it is recorded, because the first Pod and its report may go.
+fn chosen_point(group: &RedisGroup, seen: &Observed) -> Option<Point> {
+    recorded(group, seen).filter(|known| known.group == group.uid())?.point
 }
 
 pub(super) fn is_loading(group: &RedisGroup, seen: &Observed) -> bool {
@@ -139,33 +149,32 @@ fn note(source: &Source, seen: &Observed) -> String {
     let report = seen.pods.iter().find_map(|pod| jobs::report(jobs::container(pod, RESTORE)?));
     match (&source.group, report.and_then(|report| report.snapshot)) {
         (Some(other), _) => format!("The data of the RedisGroup '{other}' were copied at {now}"),
-        (None, Some(snapshot)) => {
-            format!(
+        (None, Some(snapshot)) => match seen.pods.iter().find_map(point::replayed) {
+            Some(replayed) => {
+                let end =
+                    replayed.time_ms.map_or_else(|| "the requested point".to_owned(), follower::written);
+                format!("The snapshot '{}' and the writes up to {end} were restored at {now}", snapshot.name)
+            }
+            None => format!(
                 "The snapshot '{}' with about {} keys was restored at {now}",
                 snapshot.name, snapshot.keys
-            )
-        }
+            ),
+        },
         (None, None) => format!("The data were restored by {now}"),
     }
 }
 
-/// The names of the snapshots that the first Pods have restored.
-fn restored_names(seen: &Observed) -> BTreeSet<String> {
-    let reports = seen.pods.iter().filter_map(|pod| jobs::report(jobs::container(pod, RESTORE)?));
-    reports.filter_map(|report| Some(report.snapshot?.name)).collect()
-}
-
-/// Whether each shard runs with its part of the same snapshot. Only then may the shards meet, and serve clients.
+/// Whether each shard runs with its part of the same point. Only then may the shards meet, and serve clients.
 pub(super) fn has_all_parts(group: &RedisGroup, seen: &Observed) -> bool {
-    seen.servers.reports().count() >= group.wanted_shards() && restored_names(seen).len() <= 1
+    seen.servers.reports().count() >= group.wanted_shards() && point::all_restored(seen).len() <= 1
 }
 
-/// Reports shards that have restored different snapshots, because a backup was completed between their starts.
+/// Reports shards that have restored different points, because the store has changed between their starts.
 pub(super) fn mixed_parts(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
-    let names = Vec::from_iter(restored_names(seen));
+    let names = Vec::from_iter(point::all_restored(seen));
     let message = format!(
-        "The shards have restored different snapshots: {}. Delete the RedisGroup and its volumes, and create it again with \
-         source.object.name",
+        "The shards have restored different points: {}. Delete the RedisGroup and its volumes, and create it again with \
+         source.object.name or source.object.time",
         names.join(", ")
     );
     (names.len() > 1 && is_loading(group, seen)).then(|| Problem::stalled("RestoreFailed", message))
@@ -230,8 +239,22 @@ pub(super) fn origin<'s>(group: &RedisGroup, seen: &'s Observed) -> Result<Optio
     ];
     match keys.into_iter().find_map(|(name, key)| lacking(group, seen, name.as_ref()?, key)) {
         Some(message) => Err(missing(message)),
-        None => Ok(Some(Origin::Store(Box::new(object.clone())))),
+        None => {
+            let point = chosen_point(group, seen).unwrap_or(Point::Unknown);
+            Ok(Some(Origin::Store(Box::new(point.of(object.clone())))))
+        }
     }
+}
+
+/// The name of another group whose follower has mounted the claim of this origin.
+pub(super) fn claim_user<'s>(origin: &Origin<'_>, group: &RedisGroup, seen: &'s Observed) -> Option<&'s str> {
+    let Origin::Store(object) = origin else { return None };
+    let claim = object.destination.claim_name.as_ref()?;
+    let mounts = |backup: &Backup| {
+        backup.continuous.is_some() && backup.destination.claim_name.as_ref() == Some(claim)
+    };
+    let mut others = seen.groups.iter().filter(|other| other.name() != group.name());
+    others.find(|other| other.spec.backup.as_ref().is_some_and(mounts)).map(|other| other.name())
 }
 
 pub(super) const fn missing(message: String) -> Problem {
@@ -277,6 +300,7 @@ fn of_backup(group: &RedisGroup, seen: &Observed, name: &str) -> Result<SourceOb
         group: backup.spec.group.clone(),
         name: Some(snapshot.name.clone()),
         identity_secret_name: identity.cloned(),
+        ..SourceObject::default()
     })
 }
 
@@ -284,6 +308,10 @@ fn of_backup(group: &RedisGroup, seen: &Observed, name: &str) -> Result<SourceOb
 pub(super) fn next(group: &RedisGroup, seen: &Observed, instances: &Instances) -> Option<Next> {
     let source = group.data_source().filter(|_| is_loading(group, seen))?;
     let count = if source.address.is_some() { instances.wanted } else { instances.wanted.min(1) };
+    let is_later_shard = group.shard.as_ref().is_some_and(|(number, _)| *number > 0);
+    let awaits_point = is_later_shard && point::is_open(group) && chosen_point(group, seen).is_none();
+    let has_begun = instances.replicas > 0 && set::own(group, seen).is_some();
+    let count = if awaits_point && !has_begun { 0 } else { count };
     if instances.replicas != count || set::own(group, seen).is_none() {
         return Some(Next::Scale(count));
     }

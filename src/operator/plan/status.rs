@@ -9,8 +9,8 @@ use super::model::{Observed, Problem, id};
 use super::set::Set;
 use super::source::{self, RESTORED, Stage};
 use super::{
-    backups, causes, cluster_status, data, outside, passwords, pods, primaries, publishing, requests, shards,
-    spread, strict, volumes,
+    backups, causes, cluster_status, data, follower, outside, passwords, pods, primaries, publishing,
+    requests, shards, spread, strict, volumes,
 };
 use crate::operator::render::GROUP_LABEL;
 use crate::operator::types::{Binding, Condition, GroupStatus, Instance, RedisGroup, Request};
@@ -107,6 +107,7 @@ pub(super) fn status(
             .and_then(|cluster| cluster.to_move.try_into().ok())
             .filter(|count| *count > 0),
         last_backup: backups::last(group, seen),
+        restorable: follower::restorable(group, seen),
         requests,
         conditions: conditions(group, seen, sets, problem),
     }
@@ -369,9 +370,11 @@ pub(super) fn conditions(
         published
             .map(|[status, reason, message]| condition(publishing::PUBLISHED, &status, &reason, &message)),
     );
-    let backed_up = backups::condition(group, seen);
-    all.extend(
-        backed_up.map(|(status, reason, message)| condition(backups::BACKED_UP, status, reason, &message)),
-    );
+    for (kind, found) in [
+        (backups::BACKED_UP, backups::condition(group, seen)),
+        (follower::FOLLOWING, follower::condition(group, seen)),
+    ] {
+        all.extend(found.map(|(status, reason, message)| condition(kind, status, reason, &message)));
+    }
     all
 }

@@ -73,33 +73,61 @@ pub(in crate::operator) fn job_template(
     json!({"metadata": {"labels": labels, "annotations": annotations}, "spec": spec})
 }
 
-fn pod(group: &RedisGroup, backup: &Backup, settings: &Settings, instance: &Value) -> Value {
-    let mut task = Task::new(&["backup", "take", group.name()]);
+/// Adds the store, the owner, the encryption and the login. `own` adds the options of one command.
+pub(super) fn use_group(task: &mut Task, group: &RedisGroup, backup: &Backup, own: impl FnOnce(&mut Task)) {
     task.use_store(&backup.destination, group.namespace(), false);
     task.option("as", group.name());
     // A group that is created again has another uid, so it never deletes what it was restored from.
     task.option("owner", group.uid());
-    task.option("keep", backup.keep);
-    task.option("timeout", &backup.timeout);
+    own(task);
     for key in &backup.encrypt_to {
         task.option("encrypt-to", key);
     }
     task.mount_secret("auth", &format!("{}-users", group.name()), &[BACKUP]);
     task.use_instances(group, BACKUP_USER, &format!("/auth/{BACKUP}"));
-    task.use_identity(backup.needed_identity());
+}
+
+/// The affinity for the node of a group's follower and Jobs. The follower never releases its claim, and most volumes can be
+/// mounted on only one node. A required affinity would keep a new follower from leaving a lost node.
+pub(super) fn same_node(group: &str) -> Value {
+    let term = json!({"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": {(BACKUP_OF): group}}});
+    json!({"podAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 100, "podAffinityTerm": term}]}})
+}
+
+/// The spec of a Pod without its containers and volumes. `instance` is that of the instances.
+pub(super) fn bare_pod(group: &RedisGroup, backup: &Backup, instance: &Value) -> Value {
     let mut pod =
         json!({"restartPolicy": "Never", "automountServiceAccountToken": false, "enableServiceLinks": false});
     for field in ["securityContext", "tolerations", "nodeSelector", "imagePullSecrets"] {
         merge(&mut pod, &json!({field: instance[field]}));
     }
+    if backup.continuous.is_some() && backup.destination.claim_name.is_some() {
+        pod["affinity"] = same_node(group.name());
+    }
+    pod
+}
+
+/// The resources of a container that starts no server.
+pub(super) fn small_resources(group: &RedisGroup, mebibytes: usize) -> Value {
+    let mut small =
+        json!({"requests": {"cpu": "10m", "memory": "64Mi"}, "limits": {"memory": format!("{mebibytes}Mi")}});
+    // A ResourceQuota for CPU limits needs one in each container.
+    merge(&mut small, &json!({"limits": {"cpu": group.spec.resources.limits.get("cpu")}}));
+    small
+}
+
+fn pod(group: &RedisGroup, backup: &Backup, settings: &Settings, instance: &Value) -> Value {
+    let mut task = Task::new(&["backup", "take", group.name()]);
+    use_group(&mut task, group, backup, |task| {
+        task.option("keep", backup.keep);
+        task.option("timeout", &backup.timeout);
+    });
+    task.use_identity(backup.needed_identity());
+    let mut pod = bare_pod(group, backup, instance);
     let (image, resources) = match backup.verify {
         Verify::Checksum => {
             task.option("verify", "checksum");
-            let mut small =
-                json!({"requests": {"cpu": "10m", "memory": "64Mi"}, "limits": {"memory": "256Mi"}});
-            // A ResourceQuota for CPU limits needs one in each container.
-            merge(&mut small, &json!({"limits": {"cpu": group.spec.resources.limits.get("cpu")}}));
-            (json!(settings.vedette_image), small)
+            (json!(settings.vedette_image), small_resources(group, 256))
         }
         Verify::Load => {
             task.option("verify", "load");

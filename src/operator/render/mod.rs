@@ -7,6 +7,7 @@ pub(super) mod backups;
 pub(super) mod cluster;
 pub(super) mod directives;
 pub(super) mod fleet;
+pub(super) mod follower;
 mod lease;
 mod merge;
 mod network;
@@ -35,7 +36,8 @@ pub(super) use self::secrets::{
     password_hash, publisher_password, record_keys, text, user_secret,
 };
 pub(super) use self::server::{
-    APPENDONLY, AUTH_CLIENTS, MAX_LAG, MAXMEMORY, MIN_REPLICAS, maxmemory, mistake, recorded, settings,
+    APPENDONLY, AUTH_CLIENTS, MAX_LAG, MAXMEMORY, MIN_REPLICAS, backlog, maxmemory, mistake, recorded,
+    reset_by_restart, settings,
 };
 pub(super) use self::store::{AUTHORITY, PRIVATE_KEY};
 use super::settings::Settings;
@@ -83,6 +85,8 @@ pub(super) struct Inputs<'a> {
     pub(super) progress: Option<String>,
     /// Where the first Pod gets its data, until it is the primary.
     pub(super) origin: Option<Origin<'a>>,
+    /// The group whose follower has mounted the claim of that origin.
+    pub(super) claim_user: Option<&'a str>,
     /// Whether the operator links the instances to `spec.source.address`.
     pub(super) is_moving: bool,
     /// Whether the fleet must leave those instances unchanged.
@@ -171,7 +175,7 @@ pub(super) fn objects(group: &RedisGroup, inputs: &Inputs<'_>) -> Vec<Wanted> {
 pub(super) fn set_objects(group: &RedisGroup, inputs: &Inputs<'_>) -> [Wanted; 2] {
     let (mut template, _) = pods::template(group, inputs);
     if let Some(origin) = &inputs.origin {
-        template = restore::template(group, &inputs.settings, origin, &template);
+        template = restore::template(group, inputs, origin, &template);
     }
     if let Some((number, _)) = &group.shard {
         cluster::name_shard(&mut template, *number);

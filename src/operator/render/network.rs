@@ -130,11 +130,7 @@ pub(super) fn policy(group: &RedisGroup, operator_namespace: &str) -> Wanted {
     if [group.spec.service.kind, replicas] == [ServiceType::ClusterIp; 2]
         && group.spec.service.per_instance.is_none()
     {
-        let operator = json!({
-            "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": operator_namespace}},
-            "podSelector": {"matchLabels": {"app.kubernetes.io/name": "vedette-operator"}},
-        });
-        rule["from"] = json!([{"podSelector": {}}, operator]);
+        rule["from"] = json!([{"podSelector": {}}, operator_pods(operator_namespace)]);
     }
     // The bus has no password.
     let own = json!({"podSelector": {"matchLabels": {(GROUP_LABEL): group.name()}}});
@@ -149,6 +145,14 @@ pub(super) fn policy(group: &RedisGroup, operator_namespace: &str) -> Wanted {
     Wanted::applied(object(group, "networking.k8s.io/v1", "NetworkPolicy", "", json!({"spec": spec})))
 }
 
+/// The operator as a peer of a NetworkPolicy.
+pub(super) fn operator_pods(namespace: &str) -> Value {
+    json!({
+        "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": namespace}},
+        "podSelector": {"matchLabels": {"app.kubernetes.io/name": "vedette-operator"}},
+    })
+}
+
 /// The milliseconds of a duration such as `5s`. The definition allows no other form.
 pub(in crate::operator) fn milliseconds(text: &str) -> u64 {
     let number = text.trim_end_matches(|letter: char| letter.is_ascii_alphabetic());
@@ -156,6 +160,7 @@ pub(in crate::operator) fn milliseconds(text: &str) -> u64 {
         Some("ms") => 1,
         Some("m") => 60_000,
         Some("h") => 3_600_000,
+        Some("d") => 86_400_000,
         _ => 1000,
     };
     number.parse::<u64>().unwrap_or_default().saturating_mul(factor)

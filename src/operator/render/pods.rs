@@ -98,11 +98,11 @@ pub(super) fn template(group: &RedisGroup, inputs: &Inputs<'_>) -> (Value, Value
     let annotation = |name| {
         inputs.record.and_then(|record| record["metadata"]["annotations"].get(name)).and_then(Value::as_str)
     };
-    let settings: Vec<String> = super::settings(&group.spec).into_keys().collect();
+    let settings = super::settings(&group.spec);
     let known = annotation(RESTART_FOR).unwrap_or_default();
     // Only a restart gives a directive its default again.
     let removed = annotation(SETTINGS).unwrap_or_default().split_whitespace();
-    let removed: Vec<&str> = removed.filter(|name| !settings.iter().any(|kept| kept == name)).collect();
+    let removed: Vec<&str> = removed.filter(|name| !settings.contains_key(*name)).collect();
     // CONFIG GET doesn't know these directives, so they are compared with the file.
     let mut needs_restart = inputs.needs_restart.clone();
     let mut has_changed = false;
@@ -142,7 +142,7 @@ pub(super) fn template(group: &RedisGroup, inputs: &Inputs<'_>) -> (Value, Value
         (TEMPLATE_FOR): wanted,
         (WRITER): format!("{}/{}", inputs.settings.namespace, inputs.settings.lease),
         (SERVER_IMAGE): server_image,
-        (SETTINGS): settings.join(" "),
+        (SETTINGS): server::reset_by_restart(&group.spec).join(" "),
         (RESTART_FOR): restart_for,
     });
     let running = (inputs.replicas > 0).then(|| inputs.replicas.to_string());

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::merge::merge;
 use super::store::{Task, named};
-use crate::operator::settings::Settings;
+use super::{Inputs, backups};
 use crate::operator::types::{RedisGroup, SourceObject};
 
 /// The name of the container.
@@ -18,7 +18,7 @@ pub(in crate::operator) enum Origin<'a> {
 }
 
 /// The Pod template with the container. Only the first Pod is created from it, so no later one needs the origin.
-pub(super) fn template(group: &RedisGroup, settings: &Settings, origin: &Origin<'_>, usual: &Value) -> Value {
+pub(super) fn template(group: &RedisGroup, inputs: &Inputs<'_>, origin: &Origin<'_>, usual: &Value) -> Value {
     let mut task = match origin {
         Origin::Store(object) => {
             let (namespace, name) =
@@ -26,8 +26,11 @@ pub(super) fn template(group: &RedisGroup, settings: &Settings, origin: &Origin<
             let mut task = Task::new(&["restore", name]);
             task.use_store(&object.destination, namespace, true);
             task.use_identity(object.identity_secret_name.as_ref());
-            if let Some(snapshot) = &object.name {
-                task.option("snapshot", snapshot);
+            let SourceObject { name, time, before, position, .. } = &**object;
+            for (option, value) in
+                [("snapshot", name), ("time", time), ("before", before), ("position", position)]
+            {
+                value.iter().for_each(|value| task.option(option, value));
             }
             task
         }
@@ -54,7 +57,10 @@ pub(super) fn template(group: &RedisGroup, settings: &Settings, origin: &Origin<
     let (mut container, mut pod) = task.finish(RESTORE, &server["image"], &server["resources"]);
     container["securityContext"] = server["securityContext"].clone();
     // An earlier group of this name may have left a template with a program that can't restore.
-    pod["initContainers"] = json!([{"name": "boot", "image": settings.vedette_image}, container]);
+    pod["initContainers"] = json!([{"name": "boot", "image": inputs.settings.vedette_image}, container]);
+    if let Some(other) = inputs.claim_user {
+        pod["affinity"] = backups::same_node(other);
+    }
     let mut template = usual.clone();
     merge(&mut template, &json!({"spec": pod}));
     template

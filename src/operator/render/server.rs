@@ -6,6 +6,7 @@ use std::fmt::Write as _;
 use serde_json::Value;
 
 use super::{cluster, directives, milliseconds};
+use crate::config::value::memory;
 use crate::operator::types::{ClientCertificates, GroupSpec, PLAIN_PORT};
 
 /// The file's name, a key of the ConfigMap.
@@ -34,9 +35,33 @@ const DEFAULT_LAG: u64 = 10;
 /// [`MAX_LAG`] says. One more is the margin before the promotion.
 const LAG_MARGIN: u64 = 3;
 
+/// The directive with the bytes of writes that a follower can fetch after an absence.
+const BACKLOG: &str = "repl-backlog-size";
+/// Its part of `maxmemory` with a continuous backup, and the default of Redis.
+const BACKLOG_PERCENT: u64 = 5;
+const LEAST_BACKLOG: u64 = 1 << 20;
+
 /// `maxmemory` for a container with this memory limit. Both are in bytes.
 pub(in crate::operator) const fn maxmemory(limit: u64) -> u64 {
     limit / 100 * MAXMEMORY_PERCENT
+}
+
+fn default_maxmemory(spec: &GroupSpec) -> Option<u64> {
+    spec.resources.limits.get("memory")?.units().map(maxmemory)
+}
+
+/// The size of the backlog in bytes, if the operator chooses it.
+pub(in crate::operator) fn backlog(spec: &GroupSpec) -> Option<u64> {
+    spec.continuous().filter(|_| !spec.config.contains_key(BACKLOG))?;
+    let own =
+        spec.config.get(MAXMEMORY).map(|value| u64::try_from(memory(&directives::argument(value))?).ok());
+    let limit = own.unwrap_or_else(|| default_maxmemory(spec)).filter(|bytes| *bytes > 0)?;
+    Some((limit / 100 * BACKLOG_PERCENT).max(LEAST_BACKLOG))
+}
+
+/// The names of the [`settings`] whose removal restarts the instances. A large backlog may stay until the next restart.
+pub(in crate::operator) fn reset_by_restart(spec: &GroupSpec) -> Vec<String> {
+    settings(spec).into_keys().filter(|name| name != BACKLOG || backlog(spec).is_none()).collect()
 }
 
 /// The directives that depend on the spec. Running instances get them by CONFIG SET.
@@ -48,8 +73,8 @@ pub(in crate::operator) fn settings(spec: &GroupSpec) -> BTreeMap<String, String
     let lag =
         if spec.failover.min_replicas > 0 { before_promotion.clamp(1, DEFAULT_LAG) } else { DEFAULT_LAG };
     settings.insert(MAX_LAG.to_owned(), lag.to_string());
-    if let Some(limit) = spec.resources.limits.get("memory").and_then(|limit| limit.units()) {
-        settings.insert(MAXMEMORY.to_owned(), maxmemory(limit).to_string());
+    for (name, bytes) in [(MAXMEMORY, default_maxmemory(spec)), (BACKLOG, backlog(spec))] {
+        settings.extend(bytes.map(|bytes| (name.to_owned(), bytes.to_string())));
     }
     if let Some(tls) = &spec.tls {
         let clients = match tls.clients {

@@ -24,10 +24,13 @@ pub(super) struct Task {
 
 impl Task {
     pub(super) fn new(words: &[&str]) -> Self {
-        let mut task =
-            Self { words: words.iter().map(|word| (*word).to_owned()).collect(), ..Self::default() };
+        let mut task = Self::without_report(words);
         task.option("report-file", "/dev/termination-log");
         task
+    }
+
+    pub(super) fn without_report(words: &[&str]) -> Self {
+        Self { words: words.iter().map(|word| (*word).to_owned()).collect(), ..Self::default() }
     }
 
     pub(super) fn option(&mut self, name: &str, value: impl std::fmt::Display) {

@@ -8,7 +8,7 @@ use kube::core::NamespaceResourceScope;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{API_GROUP, Condition, Resources, VERSION};
+use super::{API_GROUP, Condition, Continuous, GroupSpec, Resources, VERSION};
 
 /// The kind of a backup.
 pub(crate) const BACKUP_KIND: &str = "RedisBackup";
@@ -34,6 +34,9 @@ pub struct Backup {
     /// While this is true, no scheduled backup starts. Default: false.
     #[serde(default)]
     pub suspend: bool,
+    /// Also stores every write, so that any time of a window can be restored. {} gives the defaults. It needs no schedule,
+    /// and goes on during suspend. Unless spec.config has repl-backlog-size, that is then 5 % of maxmemory.
+    pub continuous: Option<Continuous>,
     /// The store. The snapshots are in its folder NAMESPACE/NAME.
     pub destination: Destination,
     /// Number of snapshots to keep. Older ones are deleted after a new one is verified, but never those of an earlier
@@ -62,8 +65,8 @@ pub struct Backup {
     pub timeout: String,
     /// CPU and memory of a backup. Default: 256Mi of memory at most; with verify: Load, the resources of an instance.
     pub resources: Option<Resources>,
-    /// Any part of a Pod template. It is merged into that of the Jobs, whose container is named backup. They have the
-    /// tolerations, the nodeSelector, the imagePullSecrets and the securityContext of the instances.
+    /// Any part of a Pod template. It is merged into those of the Jobs and the follower, whose container is named
+    /// backup. They have the tolerations, the nodeSelector, the imagePullSecrets and the securityContext of the instances.
     #[cfg_attr(test, schemars(schema_with = "super::definition::any_object"))]
     #[serde(default)]
     pub template: Option<Value>,
@@ -82,6 +85,12 @@ impl Backup {
     pub(in crate::operator) fn needed_identity(&self) -> Option<&String> {
         let decrypts = self.verify == Verify::Load && !self.encrypt_to.is_empty();
         self.identity_secret_name.as_ref().filter(|_| decrypts)
+    }
+}
+
+impl GroupSpec {
+    pub(crate) fn continuous(&self) -> Option<&Continuous> {
+        self.backup.as_ref()?.continuous.as_ref()
     }
 }
 
@@ -153,6 +162,15 @@ impl Destination {
     /// The names of its Secrets.
     pub(in crate::operator) fn secrets(&self) -> impl Iterator<Item = &String> {
         self.secret_name.iter().chain(&self.ca_secret_name)
+    }
+
+    /// The store in words, without its credentials.
+    pub(crate) fn name(&self) -> String {
+        match (&self.url, &self.endpoint) {
+            (Some(url), Some(endpoint)) => format!("{url} at {endpoint}"),
+            (Some(url), None) => url.clone(),
+            (None, _) => format!("claim {}", self.claim_name.as_deref().unwrap_or_default()),
+        }
     }
 
     /// Whether both name the same store, with whatever credentials.

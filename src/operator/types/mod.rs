@@ -4,6 +4,7 @@
 mod adopted;
 mod backup;
 pub(super) mod config;
+mod continuous;
 #[cfg(test)]
 mod definition;
 mod publish;
@@ -28,6 +29,7 @@ use crate::kubernetes::Trim;
 pub use self::adopted::Adopted;
 pub(crate) use self::backup::{BACKUP_KIND, BackupStatus, Phase, RedisBackup, Stored};
 pub use self::backup::{Backup, Destination, LastBackup, Verify};
+pub use self::continuous::{Continuous, GapStatus, RestorableStatus};
 pub use self::publish::{LabelRequirement, PodSelector, PublishPods};
 pub use self::quantity::Quantity;
 pub(crate) use self::requests::{NEW_PASSWORD, REPLACE, SWITCHOVER};

@@ -23,7 +23,7 @@ pub struct Source {
     #[cfg_attr(test, schemars(length(min = 1, max = 253)))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backup: Option<String>,
-    /// A snapshot in a store. It is restored. No RedisBackup is needed, so it may come from another namespace or another
+    /// A snapshot or a point in time in a store. It is restored. No RedisBackup is needed, so it may come from another namespace or another
     /// Kubernetes cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub object: Option<SourceObject>,
@@ -41,9 +41,13 @@ const fn is_missing(set: &SourceSet) -> bool {
     set.name.is_empty()
 }
 
-/// A snapshot in a store.
+/// A snapshot or a point in time in a store.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(test, schemars(extend("x-kubernetes-validations" = [
+    {"rule": "[has(self.name), has(self.time), has(self.before), has(self.position)].filter(given, given).size() <= 1",
+     "message": "source.object can have only one of name, time, before and position"},
+])))]
 #[serde(rename_all = "camelCase")]
 pub struct SourceObject {
     /// The store, as in backup.destination of the group that was backed up.
@@ -55,9 +59,23 @@ pub struct SourceObject {
         schemars(length(max = 320), regex(pattern = "^([a-z0-9-]*/)?[A-Za-z0-9_][A-Za-z0-9_.:-]*$"))
     )]
     pub group: String,
-    /// Name of the snapshot, such as 20270104T030000Z-7f3a. Default: the newest.
+    /// Name of the snapshot, such as 20270104T030000Z-7f3a. Without name, time, before and position, the newest state is
+    /// restored.
     #[cfg_attr(test, schemars(length(max = 64), regex(pattern = "^[0-9]{8}T[0-9A-Za-z.-]+$")))]
     pub name: Option<String>,
+    /// A time of a continuous backup, with its zone, such as 2027-01-04T14:02:10Z. No later write is restored.
+    // The ConfigMap has a digest of the source, which a field that is missing must not change.
+    #[cfg_attr(test, schemars(length(max = 40), extend("format" = "date-time")))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub time: Option<String>,
+    /// A command, such as FLUSHALL. The state just before its last use in a continuous backup is restored.
+    #[cfg_attr(test, schemars(length(max = 64), regex(pattern = "^[A-Za-z][A-Za-z0-9_.-]*$")))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub before: Option<String>,
+    /// A position in a continuous backup, as 'vedette backup find' prints it.
+    #[cfg_attr(test, schemars(length(max = 64), regex(pattern = "^[0-9a-f]{40}:[0-9]{1,20}$")))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub position: Option<String>,
     /// Secret whose key identity has the private age key. An encrypted snapshot needs it.
     #[cfg_attr(test, schemars(length(min = 1, max = 253)))]
     pub identity_secret_name: Option<String>,

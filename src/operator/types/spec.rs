@@ -35,6 +35,8 @@ use super::{Backup, PublishPods, Quantity, Service, Source};
      "message": "with shards, tls cannot be added or removed and tls.plain cannot be changed; create a new RedisGroup, and restore a backup into it"},
     {"rule": "!has(self.shards) || !has(self.source) || has(self.source.backup) || has(self.source.object)",
      "message": "with shards, source must be backup or object; for other data, create the group empty and run 'vedette restore --into-group'"},
+    {"rule": "!has(self.shards) || !has(self.source) || !has(self.source.object) || !has(self.source.object.position)",
+     "message": "source.object.position belongs to one shard: with shards, use time or before"},
     {"rule": "!has(self.shards) || !has(self.service) || !has(self.service.perInstance) || !has(self.tls) || !has(self.tls.issuer)",
      "message": "with shards and service.perInstance, the certificate needs the outside addresses: use tls.secretName instead of tls.issuer"},
     {"rule": "!has(self.shards) || !has(self.service) || !has(self.service.replicas)",

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{LastBackup, Request};
+use super::{LastBackup, Request, RestorableStatus};
 
 /// Observed state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,6 +33,9 @@ pub struct GroupStatus {
     pub slots_to_move: Option<i32>,
     /// The newest verified snapshot that this group has stored.
     pub last_backup: Option<LastBackup>,
+    /// The time that the continuous backup can restore. Missing without spec.backup.continuous, and until its first
+    /// snapshot is stored. The condition Following says why it doesn't advance.
+    pub restorable: Option<RestorableStatus>,
     /// The last 32 requests that were made by annotations, the oldest first. A request in this list is never repeated.
     #[cfg_attr(test, schemars(length(max = 32), extend("x-kubernetes-list-type" = "atomic")))]
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -44,7 +47,8 @@ pub struct GroupStatus {
     /// once the data of spec.source have arrived. DataKept: present for an hour after a shard has restarted without its data.
     /// RequestAccepted: present only while an annotation has a request that was refused. PodsPublished: the hashes are up to
     /// date; present only with spec.publishPods. Protected: strict mode is in force, and the instances have what it needs;
-    /// present only with spec.failover.strictReplicas.
+    /// present only with spec.failover.strictReplicas. Following: new writes become restorable; present only with
+    /// spec.backup.continuous.
     #[cfg_attr(test, schemars(length(max = 16), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"])))]
     pub conditions: Vec<Condition>,
 }

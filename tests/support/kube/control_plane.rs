@@ -121,10 +121,15 @@ impl ControlPlane {
 
     /// Starts kube-controller-manager with [`CONTROLLERS`]. Its garbage collector looks for new kinds only every 30
     /// seconds, so install definitions first.
-    pub(crate) fn with_controllers(mut self) -> Self {
+    pub(crate) fn with_controllers(self) -> Self {
+        self.with_more_controllers(&[])
+    }
+
+    /// As [`Self::with_controllers`], and these.
+    pub(super) fn with_more_controllers(mut self, more: &[&str]) -> Self {
         let mut command = Command::new(program("kube-controller-manager"));
         command.env("GOGC", "400").arg("--kubeconfig").arg(self.kubeconfig());
-        command.arg(format!("--controllers={}", CONTROLLERS.join(",")));
+        command.arg(format!("--controllers={}", [&CONTROLLERS, more].concat().join(",")));
         // The default rate limit would slow down tests that delete all Pods at once.
         command.args([
             "--leader-elect=false",

@@ -93,7 +93,8 @@ impl Site {
                 .run(|client| async move { client.list_api_group_resources("vedette.dev/v1alpha1").await });
             kinds.map(drop)
         });
-        let plane = Arc::new(plane.with_controllers());
+        let plane =
+            Arc::new(plane.with_more_controllers(&["deployment-controller", "replicaset-controller"]));
         let kubelet = Kubelet::start(&plane, &network, PODS, NAMESPACE, &["one", "two", "three"]);
         let dir = TempDir::with_prefix("vedette-operator").unwrap();
         let command = operator_command(&plane, &dir.path().join("kubeconfig"));

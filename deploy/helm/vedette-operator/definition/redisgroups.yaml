@@ -92,6 +92,52 @@ spec:
                   When and where the data are backed up. Adding, changing or removing it restarts
                   no instance.
                 properties:
+                  continuous:
+                    description: >-
+                      Also stores every write, so that any time of a window can be restored. {} gives
+                      the defaults. It needs no schedule, and goes on during suspend. Unless
+                      spec.config has repl-backlog-size, that is then 5 % of maxmemory.
+                    properties:
+                      interval:
+                        default: 10s
+                        description: "How often new writes are stored. The writes of this time are lost with the whole group. Default: 10s."
+                        maxLength: 16
+                        pattern: ^[1-9][0-9]{0,3}(s|m)$
+                        type: string
+                      resources:
+                        description: "CPU and memory of the follower. Default: at most 192Mi of memory, and 64Mi more for each primary."
+                        properties:
+                          limits:
+                            additionalProperties:
+                              anyOf:
+                              - type: integer
+                              - type: string
+                              maxLength: 32
+                              x-kubernetes-int-or-string: true
+                            description: Amounts that an instance cannot exceed.
+                            maxProperties: 16
+                            type: object
+                          requests:
+                            additionalProperties:
+                              anyOf:
+                              - type: integer
+                              - type: string
+                              maxLength: 32
+                              x-kubernetes-int-or-string: true
+                            description: Amounts that the scheduler reserves on the node.
+                            maxProperties: 16
+                            type: object
+                        type: object
+                      window:
+                        default: 7d
+                        description: "How far back a time can be restored, in minutes, hours or days. Older writes are deleted. Default: 7d."
+                        maxLength: 16
+                        pattern: ^[1-9][0-9]{0,4}(m|h|d)$
+                        type: string
+                    type: object
+                    x-kubernetes-validations:
+                    - message: backup.continuous.interval can be at most 60m
+                      rule: duration(self.interval) <= duration('1h')
                   destination:
                     description: The store. The snapshots are in its folder NAMESPACE/NAME.
                     properties:
@@ -212,9 +258,9 @@ spec:
                     type: boolean
                   template:
                     description: >-
-                      Any part of a Pod template. It is merged into that of the Jobs, whose container
-                      is named backup. They have the tolerations, the nodeSelector, the
-                      imagePullSecrets and the securityContext of the instances.
+                      Any part of a Pod template. It is merged into those of the Jobs and the
+                      follower, whose container is named backup. They have the tolerations, the nodeSelector,
+                      the imagePullSecrets and the securityContext of the instances.
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   timeZone:
@@ -645,9 +691,16 @@ spec:
                     type: string
                   object:
                     description: >-
-                      A snapshot in a store. It is restored. No RedisBackup is needed, so it may come
-                      from another namespace or another Kubernetes cluster.
+                      A snapshot or a point in time in a store. It is restored. No RedisBackup is
+                      needed, so it may come from another namespace or another Kubernetes cluster.
                     properties:
+                      before:
+                        description: >-
+                          A command, such as FLUSHALL. The state just before its last use in a continuous
+                          backup is restored.
+                        maxLength: 64
+                        pattern: ^[A-Za-z][A-Za-z0-9_.-]*$
+                        type: string
                       destination:
                         description: The store, as in backup.destination of the group that was backed up.
                         properties:
@@ -724,14 +777,31 @@ spec:
                         minLength: 1
                         type: string
                       name:
-                        description: "Name of the snapshot, such as 20270104T030000Z-7f3a. Default: the newest."
+                        description: >-
+                          Name of the snapshot, such as 20270104T030000Z-7f3a. Without name, time, before
+                          and position, the newest state is restored.
                         maxLength: 64
                         pattern: ^[0-9]{8}T[0-9A-Za-z.-]+$
+                        type: string
+                      position:
+                        description: A position in a continuous backup, as 'vedette backup find' prints it.
+                        maxLength: 64
+                        pattern: ^[0-9a-f]{40}:[0-9]{1,20}$
+                        type: string
+                      time:
+                        description: >-
+                          A time of a continuous backup, with its zone, such as 2027-01-04T14:02:10Z. No
+                          later write is restored.
+                        format: date-time
+                        maxLength: 40
                         type: string
                     required:
                     - destination
                     - group
                     type: object
+                    x-kubernetes-validations:
+                    - message: source.object can have only one of name, time, before and position
+                      rule: "[has(self.name), has(self.time), has(self.before), has(self.position)].filter(given, given).size() <= 1"
                   statefulSet:
                     description: >-
                       An existing StatefulSet in this namespace. Its Pods and volumes are adopted and
@@ -955,6 +1025,8 @@ spec:
                 with shards, source must be backup or object; for other data, create the group
                 empty and run 'vedette restore --into-group'
               rule: "!has(self.shards) || !has(self.source) || has(self.source.backup) || has(self.source.object)"
+            - message: "source.object.position belongs to one shard: with shards, use time or before"
+              rule: "!has(self.shards) || !has(self.source) || !has(self.source.object) || !has(self.source.object.position)"
             - message: "with shards and service.perInstance, the certificate needs the outside addresses: use tls.secretName instead of tls.issuer"
               rule: "!has(self.shards) || !has(self.service) || !has(self.service.perInstance) || !has(self.tls) || !has(self.tls.issuer)"
             - message: "with shards there is no Service for replicas: remove service.replicas, and let clients send READONLY"
@@ -978,7 +1050,7 @@ spec:
                 - name
                 type: object
               conditions:
-                description: "Available: the Service leads to a primary that accepts writes; with spec.shards, each slot has one. Ready: the observed state matches the spec. Reconciling and Stalled: present only while Ready is not true. Spread: present only while the loss of one node would take all instances, a majority of the vedettes, or half of the primaries. PasswordClean: present only while a password ends with a line feed. BackedUp: the last backup is stored and verified; present only with spec.backup. Restored: present once the data of spec.source have arrived. DataKept: present for an hour after a shard has restarted without its data. RequestAccepted: present only while an annotation has a request that was refused. PodsPublished: the hashes are up to date; present only with spec.publishPods. Protected: strict mode is in force, and the instances have what it needs; present only with spec.failover.strictReplicas."
+                description: "Available: the Service leads to a primary that accepts writes; with spec.shards, each slot has one. Ready: the observed state matches the spec. Reconciling and Stalled: present only while Ready is not true. Spread: present only while the loss of one node would take all instances, a majority of the vedettes, or half of the primaries. PasswordClean: present only while a password ends with a line feed. BackedUp: the last backup is stored and verified; present only with spec.backup. Restored: present once the data of spec.source have arrived. DataKept: present for an hour after a shard has restarted without its data. RequestAccepted: present only while an annotation has a request that was refused. PodsPublished: the hashes are up to date; present only with spec.publishPods. Protected: strict mode is in force, and the instances have what it needs; present only with spec.failover.strictReplicas. Following: new writes become restorable; present only with spec.backup.continuous."
                 items:
                   description: One condition, in the form of metav1.Condition.
                   properties:
@@ -1132,6 +1204,65 @@ spec:
                 maxItems: 32
                 type: array
                 x-kubernetes-list-type: atomic
+              restorable:
+                description: >-
+                  The time that the continuous backup can restore. Missing without
+                  spec.backup.continuous, and until its first snapshot is stored. The condition Following says
+                  why it doesn't advance.
+                properties:
+                  failoverCount:
+                    description: Number of all failovers.
+                    format: int64
+                    type: integer
+                  failovers:
+                    description: The times of the newest failovers, the oldest first.
+                    items:
+                      type: string
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  from:
+                    description: The oldest time.
+                    format: date-time
+                    type: string
+                  gapCount:
+                    description: Number of all gaps. 'vedette backup list' shows each.
+                    format: int64
+                    type: integer
+                  gaps:
+                    description: The newest gaps, the oldest first.
+                    items:
+                      description: No time between two others can be restored.
+                      properties:
+                        from:
+                          description: The last restorable time before the gap.
+                          format: date-time
+                          type: string
+                        hasWrites:
+                          description: >-
+                            The store has its writes, but not their times. source.object.before and
+                            position can restore them.
+                          type: boolean
+                        to:
+                          description: The first restorable time after it.
+                          format: date-time
+                          type: string
+                      type: object
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  reportedAt:
+                    description: When the follower reported this. The values stay while it doesn't answer.
+                    format: date-time
+                    type: string
+                  store:
+                    description: The store that has these times.
+                    type: string
+                  to:
+                    description: The newest time. It is renewed about every 30 seconds.
+                    format: date-time
+                    type: string
+                type: object
               selector:
                 description: Label selector of the Pods, for autoscalers.
                 type: string

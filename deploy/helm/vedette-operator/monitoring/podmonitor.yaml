@@ -38,3 +38,22 @@ spec:
       path: /metrics
       # Keeps the labels "instance", "namespace" and "pod", which name the data node.
       honorLabels: true
+---
+# The followers of continuous backups.
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: vedette-operator-followers
+  labels:
+    app.kubernetes.io/name: vedette-operator
+spec:
+  jobLabel: app.kubernetes.io/name
+  namespaceSelector:
+    any: true
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: vedette-follow
+      app.kubernetes.io/managed-by: vedette-operator
+  podMetricsEndpoints:
+    - port: admin
+      path: /metrics

@@ -6,6 +6,7 @@
 mod backups;
 mod cluster;
 mod data;
+mod follower;
 mod hazards;
 mod namespace;
 mod node;

@@ -71,6 +71,7 @@ fn bad_input_is_refused_with_a_sentence_that_says_what_to_do() {
         (json!({"destination": claim, "verify": "Load", "encryptTo": ["age1a"]}), "set identitySecretName"),
         (json!({"destination": claim, "schedule": "TZ=UTC 0 3 * * *"}), "set backup.timeZone"),
         (json!({"destination": claim, "keep": 0}), "greater than or equal to 1"),
+        (json!({"destination": claim, "continuous": {"interval": "61m"}}), "at most 60m"),
     ] {
         refused("bad", json!({"backup": backup}), expected);
     }
@@ -79,6 +80,14 @@ fn bad_input_is_refused_with_a_sentence_that_says_what_to_do() {
         (json!({"backup": "a", "group": "b"}), "source needs exactly one of"),
         (json!({"group": "bad"}), "a clone of itself"),
         (json!({"object": {"destination": claim, "group": "../a"}}), "source.object.group"),
+        (
+            json!({"object": {"destination": claim, "group": "a", "time": "2027-01-04T14:02:10"}}),
+            "object.time",
+        ),
+        (
+            json!({"object": {"destination": claim, "group": "a", "name": "20270104T0", "before": "DEL"}}),
+            "only one of",
+        ),
         (json!({"address": {"host": "old:6379"}}), "source.address.host"),
         (json!({"address": {"host": "old", "tls": true}}), "set both, or neither"),
         (json!({"address": {"host": "old", "tls": true, "caSecretName": "a"}}), "requires spec.tls"),
