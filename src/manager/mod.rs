@@ -17,6 +17,7 @@ mod connect;
 mod draft;
 mod fleet;
 mod identity;
+mod point;
 mod records;
 mod ui;
 mod usage;

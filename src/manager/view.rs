@@ -11,9 +11,10 @@ use utoipa::ToSchema;
 pub(super) use self::backup::Backup;
 use self::state::{Answer, GroupState};
 use super::connect::Connect;
-use super::yaml;
+use super::{point, yaml};
 use crate::operator::types::{Condition, GroupSpec, GroupStatus, RedisGroup};
 use crate::types::explanation::Tone;
+use crate::types::restorable::Restorable;
 
 /// A RedisGroup, as it is stored and as far as this version understands it.
 pub(super) struct Group {
@@ -70,6 +71,8 @@ pub(super) struct Details {
     instances: Vec<Instance>,
     shards: Vec<Shard>,
     slots_to_move: Option<i32>,
+    /// What its continuous backup could restore when the operator last asked.
+    restorable: Option<Restorable>,
     connect: Connect,
 }
 
@@ -243,6 +246,7 @@ impl Group {
                 })
                 .collect(),
             slots_to_move: status.slots_to_move,
+            restorable: status.restorable.as_ref().and_then(point::restorable),
             connect: Connect::to(&self.typed),
         }
     }

@@ -18,7 +18,7 @@ use super::extract::{self, Body, InNamespace, Named, Trial, Wanted};
 use crate::manager::change::{CHANGE, Change};
 use crate::manager::draft::Draft;
 use crate::manager::view::Backup;
-use crate::manager::{cluster, now};
+use crate::manager::{cluster, now, point};
 use crate::web::{Parameters, Problem, json};
 
 pub(super) fn router() -> OpenApiRouter<State> {
@@ -99,9 +99,9 @@ async fn back_up(
     Ok(json(&Backup::new(&created)))
 }
 
-/// The spec of a new group that restores a backup or clones a group
+/// The spec of a new group that restores a backup or a point in time, or clones a group
 ///
-/// It needs exactly one of the parameters, and changes nothing.
+/// It needs exactly one of `backup` and `group`, and changes nothing.
 #[utoipa::path(
     get,
     path = "/api/v1/namespaces/{namespace}/drafts",
@@ -109,6 +109,8 @@ async fn back_up(
         InNamespace,
         ("backup" = Option<String>, Query, description = "The name of a RedisBackup", pattern = "^([a-z0-9][a-z0-9.-]{0,252})?$"),
         ("group" = Option<String>, Query, description = "The name of a RedisGroup", pattern = "^([a-z0-9][a-z0-9.-]{0,252})?$"),
+        ("time" = Option<String>, Query, description = "With `group`: a time of its continuous backup, in RFC 3339"),
+        ("before" = Option<String>, Query, description = "With `group`, in place of `time`: a command. The moment before its last use is restored"),
     ),
     responses((status = 200, description = "The spec", body = Draft), Problem)
 )]
@@ -118,8 +120,10 @@ async fn draft(
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
     let parameters = Parameters::of(query);
-    match (extract::name(&parameters, "backup")?, extract::name(&parameters, "group")?) {
-        (Some(name), None) => {
+    let given = |field| Some((field, parameters.get(field).filter(|value| !value.is_empty())?));
+    let points: Vec<(&str, &str)> = ["time", "before"].into_iter().filter_map(given).collect();
+    match (extract::name(&parameters, "backup")?, extract::name(&parameters, "group")?, &points[..]) {
+        (Some(name), None, []) => {
             let backup = cluster::get(&caller.client, &cluster::backups(), &namespace, &name).await?;
             let snapshot = &backup["status"]["snapshot"];
             if backup["status"]["phase"] != "Complete" {
@@ -136,16 +140,24 @@ async fn draft(
             let draft = Draft::new(value!({"backup": name}), original.as_ref(), snapshot["server"].as_str());
             Ok(json(&draft.with_shards(snapshot["shards"].as_i64())))
         }
-        (None, Some(name)) => {
+        (None, Some(name), [] | [_]) => {
             let original = caller.group(&namespace, &name).await?;
-            if original.typed.spec.shards.is_some() {
-                return Err(cluster::refused(
-                    "A Redis Cluster can't be cloned directly. Back it up, and restore that backup.",
-                ));
-            }
+            let source = match points.first() {
+                Some((field, value)) => {
+                    point::source(&original, field, value).map_err(|why| cluster::refused(&why))?
+                }
+                None if original.typed.spec.shards.is_some() => {
+                    return Err(cluster::refused(
+                        "A Redis Cluster can't be cloned directly. Back it up, and restore that backup.",
+                    ));
+                }
+                None => value!({"group": name}),
+            };
             let server = original.typed.status.instances.iter().find_map(|one| one.version.as_deref());
-            Ok(json(&Draft::new(value!({"group": name}), Some(&original), server)))
+            Ok(json(&Draft::new(source, Some(&original), server)))
         }
-        _ => Err(Problem::not_found("A draft needs exactly one of the parameters 'backup' and 'group'.")),
+        _ => Err(Problem::not_found(
+            "A draft needs exactly one of the parameters 'backup' and 'group'. Only 'group' can have one of 'time' and 'before'.",
+        )),
     }
 }

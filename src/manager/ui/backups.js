@@ -7,6 +7,7 @@ import bar from "./bar.js";
 import chooser from "./chooser.js";
 import { morph } from "./morph.js";
 import { button, count, denied, known, note, reasons, section, table, when } from "./parts.js";
+import point from "./point.js";
 import { trouble } from "./signin.js";
 import { keyOf, listPath, poll, successive, watch } from "./store.js";
 
@@ -47,12 +48,12 @@ function list(backups, showsGroup, whyNot) {
 }
 
 export default function (main, signal, query) {
-  const [page, next] = [h("div"), successive(signal)];
+  const [head, picker, page, next] = [h("div"), point(), h("div"), successive(signal)];
   let backups, group, failovers, rights, chosen, most, own;
   main.append(h("div", { class: "title-line" }, h("h1", {}, "Backups"), chooser(signal, query, () => {
     history.replaceState(null, "", link(["backups"], query));
     load();
-  })), page);
+  })), head, picker.element, page);
 
   /** The rights are requested once for each namespace that has a row on the screen. */
   function rightsIn(namespace) {
@@ -63,7 +64,7 @@ export default function (main, signal, query) {
 
   function restorable(all) {
     const selected = all.find((backup) => isStored(backup) && backup.name === chosen) ?? all.find(isStored);
-    if (!selected) return null;
+    if (!selected || !picker.element.hidden) return null;
     const { time, keys, server } = selected.snapshot;
     const failed = all.filter((backup) => backup.phase === "Failed").map((backup) => backup.created);
     const choose = (backup) => {
@@ -81,15 +82,18 @@ export default function (main, signal, query) {
     if (group.problem?.kind === "not-found") return h("p", { class: "notice calm" }, `‘${query.group}’ doesn’t exist. The snapshots below can still be restored.`);
     if (!group.value) return !backups.problem && trouble(group);
     return h("div", { "data-key": "group" }, h("p", { class: "lead" }, "Of the group ", h("a", { class: "inline", href: groupLink(group.value.row) }, query.group), ` in ${query.namespace}.`),
-      backupButtons(group.value, rightsIn(query.namespace), backups.reload));
+      backupButtons(group.value, rightsIn(query.namespace), backups.reload),
+      !group.value.restorable && group.value.conditions.filter((one) => one.type === "Following").map((one) => note(`Continuous backup: ${one.message}.`)));
   }
 
   function draw() {
     const all = backups.value?.backups;
     const shown = all?.slice(0, most);
-    const hint = group ? "This group has no backup yet." : "No backup yet. Choose a group to set up its backups.";
-    morph(page, trouble(backups), backups.value?.problem && h("p", { class: "notice", "data-key": "problem" }, backups.value.problem),
-      group && [header(), all && restorable(all)],
+    const hint = group?.value?.restorable ? "This group has no scheduled or requested snapshot." : group ? "This group has no backup yet." : "No backup yet. Choose a group to set up its backups.";
+    morph(head, trouble(backups), backups.value?.problem && h("p", { class: "notice", "data-key": "problem" }, backups.value.problem), group && header());
+    const details = group?.problem?.kind === "not-found" ? null : group?.value;
+    picker.show(details, details && whyNot(details.row));
+    morph(page, group && all && restorable(all),
       !all ? !backups.problem && h("p", { class: "empty" }, "Loading …")
         : !all.length ? !backups.value.problem && h("p", { class: "empty" }, hint)
           : h("section", { "data-key": "list" }, group && h("h2", { class: "section" }, "Snapshots", h("span", {}, "newest first")), list(shown, !group, whyNot),

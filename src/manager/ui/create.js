@@ -106,15 +106,16 @@ function form(place, signal, namespace, draft, hasSource) {
 }
 
 export default function (main, signal, query) {
-  const { backup, group } = query;
+  const { backup, group, time, before } = query;
   const usual = state.session.namespace;
   const namespace = query.namespace || (state.namespaces?.length && !state.namespaces.includes(usual) ? state.namespaces[0] : usual);
-  const title = backup ? `Restore ${backup} into a new group` : group ? `Clone ${group}` : "New group";
+  const restored = backup || (group && (time || before) && `${group} ${time ? `at ${time}` : `before ${before}`}`);
+  const title = restored ? `Restore ${restored} into a new group` : group ? `Clone ${group}` : "New group";
   const place = h("div");
   main.append(h("p", { class: "crumbs" }, h("a", { href: "#/" }, "Groups")), h("h1", {}, title), place);
   if (!backup && !group) return form(place, signal, namespace, { spec: DEFAULTS, notes: [] }, false);
   const next = successive(signal);
-  const draft = poll(next(), address(["namespaces", namespace, "drafts"], { backup, group }), 5000, () => {
+  const draft = poll(next(), address(["namespaces", namespace, "drafts"], { backup, group, time, before }), 5000, () => {
     if (!draft.value) return morph(place, trouble(draft));
     next();
     form(place, signal, namespace, { ...draft.value, spec: { replicas: DEFAULTS.replicas, ...draft.value.spec } }, true);

@@ -1,6 +1,6 @@
 // One group: the three answers, its instances, how to connect, and the actions.
 
-import { QUESTIONS, answers, h, setClock } from "./dom.js";
+import { QUESTIONS, answers, clock, h, setClock } from "./dom.js";
 import findings from "./findings.js";
 import topology from "./topology.js";
 import * as actions from "./actions.js";
@@ -62,6 +62,7 @@ function backups(group, rights) {
     backup ? facts([
       ["Newest", row.last_backup === null ? "none yet" : `${ago(row.last_backup)}, verified`], ["Store", actions.storeOf(backup)],
       ["Schedule", !backup.schedule ? "only on request" : `${backup.schedule}${backup.suspend ? ", suspended" : ""}`],
+      backup.continuous && ["Any time", group.restorable ? `${clock(group.restorable.from_ms)} to ${clock(group.restorable.to_ms)}${group.restorable.gap_count ? `, except ${count(group.restorable.gap_count, "gap")}` : ""}` : "none yet"],
     ]) : null,
     backupButtons(group, rights, () => { location.hash = list; }));
 }

@@ -26,6 +26,7 @@ const FILES: &[File] = &[
     ("main.js", SCRIPT, include_bytes!("main.js")),
     ("morph.js", SCRIPT, include_bytes!("morph.js")),
     ("parts.js", SCRIPT, include_bytes!("parts.js")),
+    ("point.js", SCRIPT, include_bytes!("point.js")),
     ("preview.js", SCRIPT, include_bytes!("preview.js")),
     ("signin.js", SCRIPT, include_bytes!("signin.js")),
     ("spec.js", SCRIPT, include_bytes!("spec.js")),

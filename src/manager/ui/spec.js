@@ -5,6 +5,7 @@ import { put } from "./fields.js";
 // Kubernetes takes a number without a unit as bytes, and "m" as thousandths of a byte.
 const BYTES = [/^\d+(\.\d+)?([KMGTP]i|[kMGTP])$/, "a size such as 512Mi or 2Gi"];
 const CORES = [/^(\d+(\.\d+)?|\d+m)$/, "a number of cores such as 2, 0.5 or 500m"];
+const WINDOW = [/^[1-9]\d{0,4}[mhd]$/, "a time such as 12h or 7d"];
 
 const at = (path, label, more) => ({ name: path.replaceAll(".", "-"), path, label, ...more });
 
@@ -44,4 +45,10 @@ export const backup = [
   at("backup.destination.region", "Region", { when: isBucket, isHalf: true }),
   at("backup.schedule", "Schedule", { when: hasStore, isHalf: true, placeholder: "only on request", suggestions: ["0 3 * * *", "0 * * * *"], hint: "0 3 * * * is daily at 03:00." }),
   at("backup.keep", "Snapshots to keep", { when: hasStore, isHalf: true, isNumber: true, placeholder: "7" }),
+  {
+    name: "continuous", label: "Continuous backup", when: hasStore, isHalf: true, options: [["", "Off"], ["on", "On"]], hint: "It stores every write.",
+    read: (spec) => (spec.backup?.continuous ? "on" : ""),
+    write: (patch, on) => put(patch, "backup.continuous", on && { window: "7d" }),
+  },
+  at("backup.continuous.window", "Restorable for", { when: (values) => hasStore(values) && values.continuous !== "", isHalf: true, format: WINDOW, placeholder: "7d" }),
 ];

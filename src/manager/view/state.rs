@@ -9,8 +9,16 @@ use crate::operator::types::{Condition, RedisGroup};
 use crate::types::explanation::Tone;
 
 /// The conditions that are only present, or only false, if a person should look.
-const WARNINGS: [&str; 7] =
-    ["DataKept", "Protected", "RequestAccepted", "BackedUp", "Spread", "PasswordClean", "PodsPublished"];
+const WARNINGS: [&str; 8] = [
+    "DataKept",
+    "Protected",
+    "RequestAccepted",
+    "Following",
+    "BackedUp",
+    "Spread",
+    "PasswordClean",
+    "PodsPublished",
+];
 const QUESTIONS: [&str; 3] = ["Can clients write?", "What is vedette doing?", "What should you do?"];
 const NO_OPERATOR: &str = "No active operator answers, so the status may be old, and changes may wait.";
 const NO_STATUS: &str = "The operator has not reported on this yet. If that lasts, check that it runs.";

@@ -38,6 +38,47 @@ async function refusedChange(page) {
   await button(dialog, "Cancel").click();
 }
 
+async function pointInTime(page) {
+  const at = (minute, second = "00") => `2026-01-04T14:${minute}:${second}.000Z`;
+  await ask("apply", "shop", "orders", { backup: { destination: { claimName: "store" } } });
+  await page.goto(`${url}#/backups?namespace=shop&group=orders`);
+  const dialog = await begin(page, "Backup settings");
+  await field(dialog, "Continuous backup").selectOption("on");
+  await field(dialog, "Restorable for").fill("2d");
+  await see(dialog, "Any time of the last 2d");
+  await accept(dialog, "Save");
+  const gaps = [{ from: at(20), to: at(30) }, { from: at(44), to: at(45), hasWrites: true }];
+  await ask("status", "orders", { restorable: { from: at(10), to: at(50), gaps, gapCount: 2, failovers: [at(36)], failoverCount: 1, store: "claim store" } });
+  await page.reload();
+  const [slider, time, restore] = [field(page, "Time on the bar"), field(page, "Time"), button(page, "Restore into a new group …")];
+  await slider.click({ position: { x: (await slider.boundingBox()).width * 0.4, y: 16 } });
+  await see(errorOf(page, "Time"), "in a gap");
+  assert.ok(await restore.isDisabled());
+  await inspect(page, "gap");
+  await button(page, at(30)).click();
+  for (const key of ["Shift+ArrowRight", "ArrowLeft"]) await page.keyboard.press(key);
+  assert.equal(await time.inputValue(), at(30, 59));
+  for (const [text, why] of [["2026-01-04 14:40:00", "with a zone"], [at(51), "after the newest"]]) {
+    await time.fill(text);
+    await see(errorOf(page, "Time"), why);
+  }
+  await time.fill("2026-01-04 15:40:00+01:00");
+  await inspect(page, "point");
+  await restore.click();
+  await field(page, "Name").fill("undone");
+  await see(page.locator("form"), `had at ${at(40)}`);
+  await page.goBack();
+  await page.locator("#field-point-kind").selectOption("before");
+  await restore.click();
+  await field(page, "Name").fill("undone");
+  await button(page, "Create").click();
+  await page.getByRole("heading", { name: "undone", exact: true }).waitFor();
+  assert.equal((await ask("spec", "undone")).source.object.before, "FLUSHALL");
+  await page.goto(`${url}#/new?namespace=shop&group=orders&time=${at(25)}`);
+  await see(page, `The nearest times are ${at(20)} and ${at(30)}`);
+  for (const name of ["orders", "undone"]) await ask("delete", name);
+}
+
 async function latePreview(page) {
   const dialog = await begin(page, "Scale");
   const held = new Promise((resolve) => page.route(/dry_run/, resolve, { times: 1 }));
@@ -197,7 +238,7 @@ await run(async () => {
   await ask("apply", "lab", "trial", { replicas: 3 });
   const page = await visitAs(url, "ada");
   await page.getByRole("link", { name: "trial" }).waitFor();
-  for (const step of [wrongInput, refusedChange, latePreview, overtakenEdit, liveUpdate, expiredToken, vanishingGroup]) await step(page);
+  for (const step of [wrongInput, refusedChange, latePreview, overtakenEdit, liveUpdate, expiredToken, vanishingGroup, pointInTime]) await step(page);
   await page.context().close();
   for (const step of [reader, gateway, laptop]) await step();
 });

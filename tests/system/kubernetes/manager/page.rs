@@ -89,6 +89,12 @@ impl<'a> Stage<'a> {
                 let found = with_group(admin, name, |api, name| async move { api.get_opt(&name).await });
                 return found.map_or(Value::Null, |mut group| group.data["spec"].take());
             }
+            (["status", name], _) => {
+                let patch = Patch::Merge(json!({"status": object}));
+                with_group(admin, name, |api, name| async move {
+                    api.patch_status(&name, &PatchParams::default(), &patch).await
+                });
+            }
             (["patch", name], _) => {
                 let patch = Patch::Merge(json!({"spec": object}));
                 with_group(admin, name, |api, name| async move {
