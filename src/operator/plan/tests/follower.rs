@@ -313,7 +313,9 @@ fn without_a_point_the_other_shards_get_that_of_the_first() {
         for step in outcome(&namespace.group, &seen).steps {
             let Step::Apply(object) = step else { panic!("{step:?}") };
             assert_ne!(object["kind"], "StatefulSet", "the point isn't recorded yet");
-            namespace.objects.insert(ObjectId::of(&object), stored(&object));
+            if object["kind"] == "ConfigMap" {
+                namespace.objects.insert(ObjectId::of(&object), stored(&object));
+            }
         }
         namespace.run(1);
         assert_eq!([1, 2].map(|shard| point_of(&namespace, shard).unwrap()), [option; 2]);

@@ -120,8 +120,8 @@ fn shards_whose_pods_never_start_can_be_taken_back() {
 #[test]
 fn only_one_instance_of_each_shard_restores() {
     let mut namespace = Namespace::new(3, true);
-    namespace
-        .edit("source", json!({"object": {"destination": {"claimName": "store"}, "group": "old/cache"}}));
+    let object = json!({"destination": {"claimName": "store"}, "group": "old/cache", "name": "base"});
+    namespace.edit("source", json!({"object": object}));
     namespace.reconcile(usize::MAX, STAGES);
     let sets = namespace.objects.values().filter(|object| object["kind"] == "StatefulSet");
     assert_eq!(sets.map(|set| set["spec"]["replicas"].clone()).collect::<Vec<_>>(), [1, 1, 1]);

@@ -144,7 +144,28 @@ fn a_group_is_backed_up_restored_and_cloned() {
         digest => Err(digest),
     });
 
+    a_flushall_is_undone(&site, &public);
+    assert_eq!(site.pods("cache"), pods, "a continuous backup restarts no instance");
     a_group_that_is_created_again_keeps_what_it_was_restored_from(&site, name, &data);
+}
+
+fn a_flushall_is_undone(site: &Site, public_key: &str) {
+    change(site, "cache", &json!({"encryptTo": [public_key], "continuous": {"interval": "1s"}}));
+    wait_for(site, "cache", "Following", "WritesStored");
+    assert!(site.status("cache")["restorable"]["to"].is_string());
+    set(site, "cache", &["SET", "after", "the snapshot"]);
+    let data = digest(site, "cache");
+    set(site, "cache", &["FLUSHALL"]);
+    let object = json!({"destination": {"claimName": "store"}, "group": "cache", "before": "FLUSHALL", "identitySecretName": "key"});
+    site.apply("undone", with_debug(json!({"replicas": 1, "source": {"object": object}}))).unwrap();
+    site.wait_until_ready("undone");
+    assert_eq!(digest(site, "undone"), data);
+    site.delete("undone");
+    change(site, "cache", &json!({"continuous": null}));
+    eventually("the follower is gone", || {
+        site.list("v1", "Pod", "app.kubernetes.io/name=vedette-follow").is_empty()
+            && site.status("cache")["restorable"].is_null()
+    });
 }
 
 fn a_schedule_works_without_the_definition_of_records(site: &Site) {

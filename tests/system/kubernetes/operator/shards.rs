@@ -238,6 +238,19 @@ fn a_cluster_with_volumes_and_tls_comes_back_at_new_addresses_and_is_restored() 
         wait_for(&site, "copy", "Restored", "Restored")
             .contains(backup["snapshot"]["name"].as_str().unwrap())
     );
+    site.delete("copy");
+    all_shards_restore_the_end_of_the_stream(&site);
+}
+
+fn all_shards_restore_the_end_of_the_stream(site: &Site) {
+    change(site, &json!({"backup": {"continuous": {"interval": "1s"}}}));
+    wait_for(site, "cache", "Following", "WritesStored");
+    let object = json!({"destination": {"claimName": "store"}, "group": "cache"});
+    site.apply("end", json!({"shards": 3, "replicas": 1, "image": "valkey", "source": {"object": object}}))
+        .unwrap();
+    assert!(wait_for(site, "end", "Restored", "Restored").contains("the writes up to 2"));
+    site.wait_until_sound("end");
+    assert_eq!(site.keys("end"), site.keys("cache"));
 }
 
 fn a_replica_with_a_lost_volume_joins_again(site: &Site) {
