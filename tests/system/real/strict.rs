@@ -8,7 +8,9 @@ use super::console::{ask, open_admin_port, request};
 use super::init::Machine;
 use crate::support::group::NAME;
 use crate::support::node::NodeSpec;
-use crate::support::{Group, Network, Node, Program, Sentinel, Spec, eventually, external, poll};
+use crate::support::{
+    Group, Network, Node, Port, Process, Program, Sentinel, Spec, eventually, external, poll,
+};
 
 const SETTINGS: [&str; 3] = ["min-replicas-to-write 1", "min-replicas-max-lag 2", "repl-backlog-ttl 0"];
 const PROTECTED: &str = "Strict mode protected: no failover loses a write that WAIT 1 confirmed";
@@ -140,6 +142,46 @@ fn a_refusal_lasts_until_the_loss_is_accepted_and_a_restarted_primary_erases_not
             if is_newest { Ok(()) } else { Err(history) }
         });
     }
+}
+
+#[test]
+fn a_follower_is_no_replica_and_leaves_the_group_protected() {
+    let mut group = Spec { head: vec![format!("vedette strict {NAME} 1")], ..spec() }.start();
+    let (folder, admin) = (tempfile::tempdir().unwrap(), Port::reserve());
+    let mut follow = Command::new(env!("CARGO_BIN_EXE_vedette"));
+    follow.args(["backup", "follow", NAME, "--interval", "1s", "--store"]).arg(folder.path().join("store"));
+    follow.args(["--at", &format!("127.0.0.1:{}", group.sentinels[0].port())]);
+    follow.args(["--admin", &format!("127.0.0.1:{}", admin.number())]);
+    let _follower = Process::spawn("follower", follow, folder.path());
+    let check = |group: &Group| {
+        // The daemon has read an INFO that lists the follower.
+        eventually("a daemon sees the follower at a replica", || {
+            let cached = group.sentinels[0].connect().unwrap().raw(&["SENTINEL", "INFO-CACHE", NAME]);
+            let cached = String::from_utf8_lossy(&cached);
+            let lists = |info: &str| info.starts_with("slave") && info.contains(",port=65536,state=online");
+            cached.split("\nrole:").any(lists)
+        });
+        wait_until_protected(group);
+        assert_eq!(group.sentinels[0].call(&["SENTINEL", "REPLICAS", NAME]).items().len(), 2);
+    };
+    group
+        .running()
+        .for_each(|daemon| wait_for_output(daemon, "status", "runs; the newest restorable time is"));
+    check(&group);
+    for (path, part) in [
+        ("live", "\r\n\r\nyes"),
+        ("status", "\"to_ms\""),
+        ("metrics", "\nvedette_backup_restorable_timestamp_seconds{"),
+    ] {
+        eventually(path, || request(&admin, &format!("GET /{path}"), "", "").contains(part));
+    }
+
+    let old = group.primary_port();
+    group.node(old).kill();
+    let new = group.wait_for_switch_from(old);
+    restart_parked(&mut group, old);
+    group.wait_for_replicas(new);
+    check(&group);
 }
 
 #[test]
