@@ -2,7 +2,7 @@
 //!
 //! It starts a primary, two replicas, three daemons and a writer on free ports of 127.0.0.1. It kills the
 //! primary, prints the phases of the failover and the number of lost writes, and then moves the primary with
-//! SENTINEL FAILOVER. At last it takes a backup, deletes all keys and restores them. All processes are ended and
+//! SENTINEL FAILOVER. At last it runs FLUSHALL, and undoes it from a backup. All processes are ended and
 //! the temporary folder is removed, also after an error, a panic or Ctrl-C.
 
 mod args;

@@ -73,10 +73,14 @@ impl Process {
         }
     }
 
+    /// Its output, after that of earlier processes in the same folder.
+    pub(super) fn output(&self) -> String {
+        String::from_utf8_lossy(&std::fs::read(&self.log).unwrap_or_default()).into_owned()
+    }
+
     /// The last lines of its output, indented.
     pub(super) fn log_end(&self) -> String {
-        let text = std::fs::read(&self.log).unwrap_or_default();
-        let text = String::from_utf8_lossy(&text);
+        let text = self.output();
         let lines: Vec<&str> = text.lines().filter(|line| !line.trim().is_empty()).collect();
         let from = lines.len().saturating_sub(LOG_LINES);
         lines[from..].iter().map(|line| format!("  | {line}")).collect::<Vec<_>>().join("\n")

@@ -75,6 +75,8 @@ pub(super) struct Processes {
     daemons: Vec<Member>,
     /// The last command of vedette that the demo has started.
     pub(super) command: Option<Process>,
+    /// `vedette backup follow`.
+    pub(super) follower: Option<Process>,
     // Dropped last, because the processes write into it.
     folder: Folder,
     _ports: Vec<Port>,
@@ -97,7 +99,7 @@ impl Processes {
         let daemons: Result<Vec<Member>, Error> =
             map.daemons.iter().map(|daemon| member(*daemon, daemon_config(*daemon, primary))).collect();
         let (nodes, daemons) = (nodes?, daemons?);
-        Ok(Self { programs, map, nodes, daemons, command: None, folder, _ports: ports })
+        Ok(Self { programs, map, nodes, daemons, command: None, follower: None, folder, _ports: ports })
     }
 
     /// Names and ports of all processes.
@@ -147,7 +149,7 @@ impl Processes {
                 process.check(stage)?;
             }
         }
-        Ok(())
+        self.follower.as_mut().map_or(Ok(()), |follower| follower.check(stage))
     }
 
     /// The processes that have ended.
@@ -169,7 +171,7 @@ impl Processes {
     /// Sends SIGTERM to all processes, and SIGKILL to those that don't end in time.
     pub(super) async fn stop(&mut self) {
         // A restore needs time to end its own server.
-        let mut command: Vec<Process> = self.command.take().into_iter().collect();
+        let mut command: Vec<Process> = self.command.take().into_iter().chain(self.follower.take()).collect();
         // The daemons end first, so that they don't start a failover when the data nodes end.
         for members in [&mut self.daemons, &mut self.nodes] {
             let mut running: Vec<Process> =

@@ -31,10 +31,12 @@ pub(super) async fn run_steps(session: &mut Session<'_>) -> Result<(), Error> {
     kill_primary(session, first).await?;
     restart_old_primary(session, first).await?;
     switch_over(session).await?;
-    session.begin(7, STEPS, "a backup is taken, FLUSHALL deletes all keys, and they are restored");
+    session.begin(7, STEPS, "FLUSHALL deletes all keys, and a continuous backup undoes it");
+    let Some(store) = super::backup::start(session).await? else { return Ok(()) };
+    // These writes are later than the snapshot, so only the stream has them.
     record_writes(session).await?;
     let acks = session.ledger.borrow_mut().close();
-    super::backup::show(session, &acks).await
+    super::backup::undo_flush(session, &store, &acks).await
 }
 
 async fn start_group(session: &mut Session<'_>) -> Result<(), Error> {

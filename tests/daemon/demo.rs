@@ -127,13 +127,13 @@ fn shows_both_failovers_and_leaves_nothing_behind(server: &str) {
         assert!(text[killed..moved].contains(event), "no {event} in\n{text}");
     }
     let missing = |command: &str| {
-        let line = text[place("vedette backup take demo")..].split(command).nth(1).unwrap();
+        let line = text[place("vedette backup follow demo")..].split(command).nth(1).unwrap();
         let words: Vec<&str> = line.split_whitespace().take(3).collect();
         (words[0].parse::<u32>().unwrap(), words[2].parse::<u32>().unwrap())
     };
     let (flushed, checked) = missing("FLUSHALL");
-    assert!(flushed == checked && checked > 0 && text.contains(", verified\n"), "{text}");
-    assert_eq!(missing("vedette restore demo"), (0, checked), "{text}");
+    assert!(flushed == checked && checked > 0, "{text}");
+    assert_eq!(missing("vedette restore demo --before FLUSHALL"), (0, checked), "{text}");
     assert!(!text.contains('\x1b'), "the redirected output contains ANSI escape codes");
     for line in text.lines() {
         // The first line has the paths of programs, which can have any length.
