@@ -325,11 +325,12 @@ impl<'a> Track<'a> {
         let is_old = |at: Instant| at.elapsed() > PATIENCE;
         let causes =
             |more: Option<&String>| Vec::from_iter(self.survey.obstacles().chain(more.cloned())).join("; ");
-        let why = if self.is_lost {
-            "no snapshot is continued by the stream, so a new one is needed".to_owned()
-        } else if is_old(self.linked_at) {
+        let why = if is_old(self.linked_at) {
             let failure = self.avoided.as_ref().filter(|(_, until, _)| until.elapsed() < GONE);
             match causes(failure.map(|(.., why)| why)) {
+                _ if self.is_lost => {
+                    "the stream can only go on at a new snapshot (--snapshot-pause)".to_owned()
+                }
                 _ if !self.follower.uploads.has_room() => "the store is slower than the writes".to_owned(),
                 none if none.is_empty() => "no node that may be followed has the next write".to_owned(),
                 causes => format!("no node can be followed: {causes}"),
