@@ -171,6 +171,15 @@ impl Catalog {
         of_snapshots.map(str::to_owned).chain(self.unreadable.values().cloned()).collect()
     }
 
+    /// Whether a snapshot that is newer than this time is damaged or can't be read.
+    pub(super) fn has_damage_after(&self, time_ms: u64) -> bool {
+        let damaged =
+            self.snapshots.iter().filter(|one| one.damage().is_some()).map(|one| &one.manifest.name);
+        damaged
+            .chain(self.unreadable.keys())
+            .any(|name| format::time_of(name).is_some_and(|time| millis(time) > time_ms))
+    }
+
     /// The index of the named snapshot, or of the newest. An older one never stands in for one that can't be read.
     pub(crate) fn choose(&self, name: Option<&str>) -> Result<usize, Error> {
         let newest = self.snapshots.last().map(|snapshot| snapshot.manifest.name.as_str());

@@ -187,6 +187,12 @@ pub(super) fn new_name(time: Timestamp) -> String {
     format!("{}-{}", time.strftime("%Y%m%dT%H%M%SZ"), hex(&rand::random::<[u8; 4]>()))
 }
 
+/// The second in a snapshot's name.
+pub(super) fn time_of(snapshot: &str) -> Option<Timestamp> {
+    let time = jiff::civil::DateTime::strptime("%Y%m%dT%H%M%SZ", snapshot.split_once('-')?.0).ok()?;
+    Some(jiff::tz::Offset::UTC.to_timestamp(time).unwrap_or(Timestamp::MAX))
+}
+
 pub(super) fn data_object(snapshot: &str, is_encrypted: bool) -> String {
     format!("{snapshot}.rdb.zst{}", if is_encrypted { ".age" } else { "" })
 }
@@ -216,8 +222,7 @@ pub(super) enum Kind {
 /// The snapshot that an object belongs to. `None` if vedette doesn't write such a name.
 pub(super) fn classify(object: &str) -> Option<(&str, Kind)> {
     let (snapshot, rest) = object.split_once('.')?;
-    let (time, random) = snapshot.split_once('-')?;
-    jiff::civil::DateTime::strptime("%Y%m%dT%H%M%SZ", time).ok()?;
+    let (_, random) = time_of(snapshot).and(snapshot.split_once('-'))?;
     let shard = rest.strip_prefix(SHARD).and_then(|rest| rest.split_once('.'));
     let data = shard.filter(|(number, _)| number.parse::<u16>().is_ok()).map_or(rest, |(_, data)| data);
     let kind = match (rest.strip_prefix(CLUSTER).unwrap_or(rest), data) {

@@ -233,7 +233,7 @@ impl<'a> Follower<'a> {
 
     /// Returns when slots move.
     async fn renew_rosters(&self, finder: &mut Finder<'_>) {
-        let mut known_at = Instant::now();
+        let (mut known_at, mut is_noted) = (Instant::now(), false);
         // One server has nothing to find out.
         while !self.rosters.borrow().iter().any(|roster| roster.is_alone) {
             sleep(ROSTER_PERIOD[0]).await;
@@ -244,7 +244,7 @@ impl<'a> Follower<'a> {
                     self.rosters.replace(rosters);
                     self.nodes.replace(finder.nodes());
                     self.troubles.set(Trouble::Nodes, None);
-                    known_at = Instant::now();
+                    (known_at, is_noted) = (Instant::now(), false);
                 }
                 Outcome::Moved => {
                     self.gaps.update(|gaps| gaps + 1);
@@ -257,6 +257,7 @@ impl<'a> Follower<'a> {
                     self.troubles
                         .set(Trouble::Nodes, Some(format!("it is unknown whether slots move: {why}")));
                 }
+                Outcome::Unknown(_) if std::mem::replace(&mut is_noted, true) => {}
                 Outcome::Unknown(why) => self.screen.note(&format!("Going on with the known nodes: {why}")),
             }
         }

@@ -1,5 +1,6 @@
 //! Follows the stream of one shard: chooses the node, and leaves it when it must.
 
+use std::collections::BTreeMap;
 use std::future::pending;
 use std::io;
 use std::time::Duration;
@@ -32,7 +33,8 @@ const MARGIN: Duration = Duration::from_secs(2);
 const STALL: Duration = Duration::from_secs(5);
 /// A connection is closed if the node answers no INFO for so long.
 const GONE: Duration = Duration::from_secs(30);
-const RETRY_PAUSE: Duration = Duration::from_millis(500);
+/// The pause after a node has refused, which doubles up to the second value. A refusal may have cost it a fork.
+const RETRY_PAUSE: [Duration; 2] = [Duration::from_millis(500), Duration::from_secs(30)];
 /// How long a trouble must last to be reported, or to be taken for a gap.
 const PATIENCE: Duration = Duration::from_secs(3);
 /// The same for a gap, while a replica without a link has the next byte. It may be promoted.
@@ -43,10 +45,24 @@ const SEGMENT_BYTES: [usize; 2] = [4 << 20, 256 << 10];
 struct Link {
     address: Address,
     stream: Stream,
+    opened: Instant,
     /// When it last sent bytes, and when its node last answered.
     heard: Instant,
     seen: Instant,
     leave_by: Option<Instant>,
+}
+
+/// Why a node is avoided, since when, and for how long.
+struct Failure {
+    why: String,
+    at: Instant,
+    pause: Duration,
+}
+
+impl Failure {
+    fn is_recent(&self) -> bool {
+        self.at.elapsed() < self.pause + STALL
+    }
 }
 
 type Connecting<'a> = LocalBoxFuture<'a, (Address, Position, Result<Stream, String>)>;
@@ -61,8 +77,7 @@ pub(super) struct Track<'a> {
     starts: Vec<(Position, bool)>,
     link: Option<Link>,
     connecting: Option<Connecting<'a>>,
-    /// The node that has failed last, until when it is avoided, and why.
-    avoided: Option<(Address, Instant, String)>,
+    avoided: BTreeMap<Address, Failure>,
     linked_at: Instant,
     cut_at: Instant,
     /// The end of the tape at two earlier times, [`MARGIN`] apart.
@@ -85,7 +100,7 @@ impl<'a> Track<'a> {
             starts,
             link: None,
             connecting: None,
-            avoided: None,
+            avoided: BTreeMap::new(),
             linked_at: now,
             cut_at: now,
             earlier: (0, 0, now),
@@ -111,7 +126,7 @@ impl<'a> Track<'a> {
                 }
                 bytes = receive(self.link.as_mut()) => match bytes.zip(self.tape.as_mut()) {
                     Some((bytes, tape)) => tape.write(&bytes, largest)?,
-                    None => self.link = None,
+                    None => self.lose_link(),
                 },
                 (address, from, stream) = connected(&mut self.connecting) => self.begin(address, from, stream)?,
             }
@@ -185,7 +200,14 @@ impl<'a> Track<'a> {
     }
 
     fn is_avoided(&self, address: &Address) -> bool {
-        self.avoided.as_ref().is_some_and(|(avoided, until, _)| avoided == address && Instant::now() < *until)
+        self.avoided.get(address).is_some_and(|failure| failure.at.elapsed() < failure.pause)
+    }
+
+    fn avoid(&mut self, address: Address, why: String, least: Duration) {
+        self.avoided.retain(|_, failure| failure.is_recent());
+        let pause =
+            self.avoided.get(&address).map_or(least, |last| (last.pause * 2).clamp(least, RETRY_PAUSE[1]));
+        self.avoided.insert(address, Failure { why, at: Instant::now(), pause });
     }
 
     /// Leaves the followed node if that harms it, or if another one is better.
@@ -207,7 +229,7 @@ impl<'a> Track<'a> {
             (sight.is_none_or(|sight| sight.offset <= end.offset), sight.map(|sight| sight.at));
         if is_behind && !is_off_course {
             let why = format!("{} sends nothing, although the primary has more", name(&link.address));
-            self.avoided = Some((link.address.clone(), now + STALL, why));
+            self.avoid(link.address.clone(), why, STALL);
         }
         if !is_off_course {
             self.survey.trim();
@@ -312,22 +334,30 @@ impl<'a> Track<'a> {
             (Ok(stream), Some(tape)) => {
                 self.follower.screen.note(&format!("Following {} from {from}.", name(&address)));
                 tape.switch(from, &self.survey.lineage, &mut self.pending)?;
-                self.link = Some(Link { address, stream, heard: now, seen: now, leave_by: None });
+                self.link =
+                    Some(Link { address, stream, opened: now, heard: now, seen: now, leave_by: None });
             }
             (Ok(_), None) => {}
-            (Err(why), _) => self.avoided = Some((address, now + RETRY_PAUSE, why)),
+            (Err(why), _) => self.avoid(address, why, RETRY_PAUSE[0]),
         }
         Ok(())
+    }
+
+    fn lose_link(&mut self) {
+        if let Some(link) = self.link.take().filter(|link| link.opened.elapsed() < TICK) {
+            let why = format!("{} closes the connection at once", name(&link.address));
+            self.avoid(link.address, why, RETRY_PAUSE[0]);
+        }
     }
 
     /// Why new writes of this shard don't become restorable.
     fn trouble(&self, roster: &Roster) -> Option<String> {
         let is_old = |at: Instant| at.elapsed() > PATIENCE;
-        let causes =
-            |more: Option<&String>| Vec::from_iter(self.survey.obstacles().chain(more.cloned())).join("; ");
+        let refusals =
+            self.avoided.values().filter(|failure| failure.is_recent()).map(|failure| failure.why.clone());
+        let causes = || Vec::from_iter(self.survey.obstacles().chain(refusals)).join("; ");
         let why = if is_old(self.linked_at) {
-            let failure = self.avoided.as_ref().filter(|(_, until, _)| until.elapsed() < GONE);
-            match causes(failure.map(|(.., why)| why)) {
+            match causes() {
                 _ if self.is_lost => {
                     "the stream can only go on at a new snapshot (--snapshot-pause)".to_owned()
                 }
@@ -336,7 +366,7 @@ impl<'a> Track<'a> {
                 causes => format!("no node can be followed: {causes}"),
             }
         } else if self.survey.clock.read_at().is_some_and(is_old) {
-            match causes(None) {
+            match causes() {
                 _ if self.survey.primary().is_some() => "the primary's clock has been set back".to_owned(),
                 none if none.is_empty() => format!("{} is no primary", name(&roster.primary)),
                 causes => format!("no primary answers: {causes}"),

@@ -68,8 +68,9 @@ pub(crate) async fn choose(
     let (mut search, mut found) = (Search::new(&history, &plan, identities, screen), None);
     let ends = match point {
         Point::Newest => match newest(&mut search).await? {
-            Some(ends) => ends,
-            None => return Ok(None),
+            Some(ends) if !catalog.has_damage_after(ends.time_ms.unwrap_or(0)) => ends,
+            // An older state never stands in for a snapshot that can't be read.
+            Some(_) | None => return Ok(None),
         },
         Point::Time(time) => at_time(&mut search, *time).await?,
         Point::Position(position) => at_positions(&mut search, std::slice::from_ref(position)).await?,

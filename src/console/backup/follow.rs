@@ -1,6 +1,5 @@
 //! `vedette backup follow`: its log, and its reports to the daemons.
 
-use std::collections::BTreeMap;
 use std::future::pending;
 use std::io::Write as _;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -28,13 +27,16 @@ const STATE_PERIOD: Duration = Duration::from_secs(1);
 const LONGEST_REPORT_PERIOD: Duration = Duration::from_secs(30);
 /// How long the end waits for the daemons.
 const LAST_REPORT: Duration = Duration::from_secs(2);
-/// A line isn't logged again for so long.
-const QUIET: Duration = Duration::from_mins(1);
-const MOST_LINES: usize = 1000;
+/// A daemon that is gone would fill the log.
+const QUIET: Duration = Duration::from_mins(10);
 
 /// Standard error, with the time of each line.
 #[derive(Default)]
-struct Log(Mutex<BTreeMap<String, Instant>>);
+struct Log {
+    /// After a line, others are left out for so long.
+    pause: Duration,
+    last: Mutex<Option<Instant>>,
+}
 
 impl Progress for Log {
     fn begin(&self, _: &str, _: Work) {}
@@ -42,10 +44,9 @@ impl Progress for Log {
     fn advance(&self, _: u64) {}
 
     fn note(&self, text: &str) {
-        let mut recent = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        recent.retain(|_, at| at.elapsed() < QUIET);
-        if recent.len() < MOST_LINES && !recent.contains_key(text) {
-            recent.insert(text.to_owned(), Instant::now());
+        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        if last.is_none_or(|last| last.elapsed() >= self.pause) {
+            *last = Some(Instant::now());
             // If standard error is closed, nothing can be reported.
             let _ = writeln!(std::io::stderr(), "{} {}", stamp(now_ms()), printable(text));
         }
@@ -61,7 +62,7 @@ struct Reporter<'a> {
     args: &'a FollowArgs,
     fleet: Fleet,
     follower: &'a Follower<'a>,
-    screen: &'a Screen,
+    log: Log,
 }
 
 impl Reporter<'_> {
@@ -69,7 +70,7 @@ impl Reporter<'_> {
         let fleet =
             if let Nodes::OfGroup(fleet, _) = self.follower.nodes() { fleet } else { self.fleet.clone() };
         if self.args.source.reports_to(&fleet, &self.args.group, &self.args.logins).await {
-            fleet.report(&self.args.group, report, &**self.screen).await;
+            fleet.report(&self.args.group, report, &self.log).await;
         }
     }
 
@@ -121,7 +122,7 @@ pub(super) async fn follow(args: &FollowArgs) -> Result<Exit, Failure> {
     };
     let (screen, stop): (Screen, _) = (Arc::new(Log::default()), CancellationToken::new());
     let follower = Follower::new(&settings, &screen);
-    let reporter = Reporter { args, fleet, follower: &follower, screen: &screen };
+    let reporter = Reporter { args, fleet, follower: &follower, log: Log { pause: QUIET, ..Log::default() } };
     screen.note(&format!("Storing the writes of '{}' in {}.", args.group, settings.store.place()));
 
     let taken = async |result: Result<&Catalog, &Error>| {
