@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::history::{DAMAGED, History};
+use super::history::{DAMAGED, History, Timeline};
 use super::plan::{Base, Plan};
 use super::segment::Segment;
 use crate::backup::{Error, millis};
@@ -25,6 +25,16 @@ impl Surplus {
     }
 }
 
+/// All segments with their times, the newest first. One without marks is no newer than the next one with marks.
+fn dated(timeline: &Timeline) -> impl Iterator<Item = (Segment, u64)> {
+    let mut segments: Vec<Segment> = timeline.segments.iter().chain(&timeline.damaged).copied().collect();
+    segments.sort_unstable();
+    segments.into_iter().rev().scan(timeline.written_ms, |time, segment| {
+        *time = segment.times().map_or(*time, |times| times.1);
+        Some((segment, *time))
+    })
+}
+
 impl Plan<'_> {
     /// Where a window begins. It ends at the newest stored time, so neither a wrong clock nor a follower that has stopped
     /// empties the store.
@@ -32,7 +42,7 @@ impl Plan<'_> {
         self.times().end().unwrap_or(now_ms).min(now_ms).saturating_sub(window_ms)
     }
 
-    /// The fewest snapshots that lead to all restorable times from `cutoff` on.
+    /// The fewest snapshots that lead to all restorable times and all writes from `cutoff` on.
     fn needed(&self, cutoff: u64) -> Vec<&Base<'_>> {
         let (mut needed, mut next) = (Vec::new(), Some(cutoff));
         while let Some(time) = next {
@@ -42,6 +52,20 @@ impl Plan<'_> {
             needed.push(base);
             next = end.checked_add(1);
         }
+        // The window also has writes without marks, and timelines that forked before these snapshots.
+        for (id, timeline) in &self.index.timelines {
+            for (segment, _) in dated(timeline).filter(|(_, time)| *time >= cutoff) {
+                let low = if segment.times().is_some() { segment.low } else { segment.start };
+                let leads_to_it =
+                    |base: &&Base<'_>| base.parts.iter().any(|part| part.reaches(id, low, segment.end));
+                if !needed.iter().any(leads_to_it) {
+                    needed.extend(self.bases.iter().rfind(leads_to_it));
+                }
+            }
+        }
+        // These stay, and without its writes a follower's snapshot would show a hole.
+        let stays = |base: &&Base<'_>| base.manifest.is_by_follower() && millis(base.manifest.time) >= cutoff;
+        needed.extend(self.bases.iter().filter(stays));
         needed
     }
 
@@ -65,20 +89,17 @@ impl Plan<'_> {
             self.index.timelines.iter().filter(|(_, one)| one.belongs_to(owner)).collect();
         timelines.sort_by_key(|(_, timeline)| timeline.times.end().unwrap_or(timeline.written_ms));
         for (id, timeline) in timelines {
-            let passing =
-                needed.iter().flat_map(|base| &base.parts).filter(|part| part.reach.contains_key(&**id));
-            let first_needed = passing.map(|part| part.start.offset).min();
-            let mut segments: Vec<Segment> =
-                timeline.segments.iter().chain(&timeline.damaged).copied().collect();
-            segments.sort_unstable();
-            let (count, mut time) = (segments.len(), timeline.written_ms);
-            // A segment without marks is no newer than the next one with marks.
+            let parts = needed.iter().flat_map(|base| base.parts.iter().map(move |part| (base, part)));
+            let passing = parts.filter(|(_, part)| part.reach.contains_key(&**id));
+            let first_needed =
+                passing.map(|(base, part)| (part.start.offset, millis(base.manifest.time))).min();
+            // Marks after the snapshot stay also without writes, or the remaining ones could show a hole.
+            let is_surplus = |(segment, time): &(Segment, u64)| {
+                *time < cutoff && first_needed.is_none_or(|first| (segment.end, *time) < first)
+            };
+            let mut segments: Vec<Segment> = dated(timeline).filter(is_surplus).map(|(one, _)| one).collect();
             segments.reverse();
-            segments.retain(|segment| {
-                time = segment.times().map_or(time, |times| times.1);
-                time < cutoff && first_needed.is_none_or(|offset| segment.end <= offset)
-            });
-            segments.reverse();
+            let count = timeline.segments.len() + timeline.damaged.len();
             let is_all = segments.len() == count && first_needed.is_none() && timeline.written_ms < cutoff;
             if is_all || !segments.is_empty() {
                 all.push(Surplus { id: id.clone(), segments, is_all });

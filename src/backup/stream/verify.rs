@@ -49,21 +49,27 @@ impl<'a> Plan<'a> {
                     .around(segment.start)
                     .filter(|run| run.0 == segment.start && previous != Some(run.0));
                 previous = Some(segment.start);
-                let hole = if let Some((start, end)) = run {
+                let hole = run.and_then(|(start, end)| {
                     // A follower stores the writes after each of its snapshots.
                     let own = parts().filter(|(base, offset)| base.is_by_follower() && *offset < start);
-                    let earlier = stored.end_before(start).max(own.map(|(_, offset)| offset).max());
+                    // A timeline that begins at the fork adds an empty run.
+                    let earlier = stored.iter().rfind(|run| run.0 < run.1 && run.1 < start).map(|run| run.1);
+                    let earlier = earlier.max(own.map(|(_, offset)| offset).max());
                     let has_base = parts().any(|(_, offset)| (start..=end).contains(&offset));
                     let hole = earlier.map(Hole::Bytes).or((!has_base).then_some(Hole::Base));
-                    hole.filter(|_| !any(&|other| other.start == start && other.join == Join::First))
-                } else {
+                    let same = shared.iter().filter(|(_, limit)| **limit >= start);
+                    let timelines = same.filter_map(|(id, _)| self.index.timelines.get(*id));
+                    let mut others = timelines.flat_map(|one| &one.segments);
+                    hole.filter(|_| !others.any(|other| other.start == start && other.join == Join::First))
+                });
+                let hole = hole.or_else(|| {
                     let from = segment.times().map(|times| times.0);
                     let from = from.filter(|from| times.around(*from).is_some_and(|span| span.0 == *from));
                     let from = from.filter(|from| {
                         !any(&|other| other.from_ms == *from && other.join != Join::Continued)
                     });
                     from.and_then(|from| times.end_before(from)).map(Hole::Marks)
-                };
+                });
                 holes.extend(hole.map(|hole| (&**id, segment, hole)));
             }
         }
