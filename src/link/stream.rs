@@ -28,20 +28,14 @@ pub(crate) struct Stream {
 
 impl Stream {
     /// Asks for the bytes after `offset`. `id` must be the server's present one, and its backlog must have them.
-    pub(crate) async fn request(
-        mut wire: Wire,
-        valkey_version: Option<&str>,
-        id: &str,
-        offset: u64,
-    ) -> Result<Self, Error> {
+    ///
+    /// It names no version. Otherwise Valkey's CLUSTER SETSLOT would wait for its acknowledgement, and fail.
+    pub(crate) async fn request(mut wire: Wire, id: &str, offset: u64) -> Result<Self, Error> {
         let port: &[&[u8]] = &[b"REPLCONF", b"listening-port", NO_PORT.as_bytes()];
         for words in [port, &[b"REPLCONF", b"capa", b"eof", b"capa", b"psync2"]] {
             if let Reply::Error(text) = wire.ask(words).await? {
                 return Err(Error::Refused(text.into_owned()));
             }
-        }
-        if let Some(version) = valkey_version {
-            wire.ask(&[b"REPLCONF", b"version", version.as_bytes()]).await?;
         }
         wire.queue(&[b"PSYNC", id.as_bytes(), offset.saturating_add(1).to_string().as_bytes()]);
         wire.flush().await?;

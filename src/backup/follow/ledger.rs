@@ -31,6 +31,10 @@ impl Ledger {
         self.index.has_document(document)
     }
 
+    pub(super) fn is_owned(&self, id: &str, owner: Option<&str>) -> bool {
+        self.index.is_owned(id, owner)
+    }
+
     pub(super) fn add_document(&mut self, document: &Document) {
         self.recent.iter_mut().chain([&mut self.index]).for_each(|index| index.add_document(document));
     }

@@ -35,6 +35,9 @@ pub(super) struct Tape {
     documents: Vec<Document>,
     /// No mark is below the snapshot at which the tape began.
     floor: u64,
+    /// The end of a timeline whose last writes a failover has lost, with its last mark. That state lasts until the next
+    /// mark, because the fork may be much older.
+    abandoned: Option<Header>,
     pub(super) cuts: Vec<Cut>,
 }
 
@@ -68,14 +71,18 @@ impl Pending {
         self.marks.iter().find(|one| one.id != position.id || one.offset > position.offset).map(|one| one.at)
     }
 
-    /// Gives the marks of its ancestors to a timeline.
-    fn inherit(&mut self, id: &str, lineage: &Lineage) {
+    /// Gives the marks of its ancestors to a timeline. `abandoned` is an earlier mark beyond the fork: it stands for them.
+    fn inherit(&mut self, id: &str, lineage: &Lineage, abandoned: Option<Mark>) {
         let (shared, ancestors) = (lineage.shared(id), lineage.ancestors(id));
         let (mut lost_since, mut has_gap) = (None, false);
         self.marks.retain_mut(|one| {
-            if let Some(&fork) = shared.get(&*one.id).filter(|_| ancestors.contains(&*one.id)) {
-                if one.offset > fork && one.time_ms > *lost_since.get_or_insert(one.time_ms) + LONGEST_LOSS {
-                    has_gap = true;
+            if let Some(&fork) = shared.get(&*one.id).filter(|_| one.id != id && ancestors.contains(&*one.id))
+            {
+                let is_lost = one.offset > abandoned.map_or(fork, |last| last.1);
+                let is_unknown =
+                    is_lost && one.time_ms > *lost_since.get_or_insert(one.time_ms) + LONGEST_LOSS;
+                if is_unknown || abandoned.is_some() {
+                    has_gap |= is_unknown || !one.is_joined;
                     return false;
                 }
                 (one.id, one.offset) = (id.to_owned(), one.offset.min(fork));
@@ -97,6 +104,7 @@ impl Tape {
             repeats: false,
             documents: Vec::new(),
             floor: offset,
+            abandoned: None,
             cuts: Vec::new(),
         }
     }
@@ -134,6 +142,11 @@ impl Tape {
     }
 
     fn add(&mut self, mark: Mark, is_joined: bool) -> io::Result<()> {
+        if let Some(mut header) = self.abandoned.take().filter(|_| is_joined) {
+            header.marks.extend(header.marks.last().map(|last| (mark.0, last.1)));
+            let compressed = segment::encoder()?.finish()?;
+            self.cuts.push(Cut { header, join: Join::Continued, compressed, documents: Vec::new() });
+        }
         if self.header.marks.last().is_some_and(|last| !is_joined || mark.1 < last.1) {
             self.cut()?;
             (self.header.marks, self.repeats) = (Vec::new(), false);
@@ -163,8 +176,11 @@ impl Tape {
                 self.documents.push(document);
             }
         }
-        pending.inherit(&to.id, lineage);
-        self.header.marks.iter_mut().for_each(|last| last.1 = last.1.min(to.offset));
+        if self.header.marks.last().is_some_and(|last| last.1 > to.offset) {
+            self.abandoned = Some(self.header.clone());
+            (self.header.marks, self.repeats) = (Vec::new(), false);
+        }
+        pending.inherit(&to.id, lineage, self.abandoned.as_ref().and_then(|old| old.marks.last().copied()));
         self.floor = self.floor.min(to.offset);
         (self.header.id, self.header.start, self.header.end) = (to.id, to.offset, to.offset);
         Ok(())

@@ -118,7 +118,11 @@ fn writes_that_a_failover_has_lost_keep_their_marks_on_the_old_timeline() {
     tape.mark(&mut pending, Instant::now()).unwrap();
     tape.switch(at('b', 7), &forked(7), &mut pending).unwrap();
     tape.write(&[0], usize::MAX).unwrap();
-    let expected = [(Join::First, vec![(100, 9)]), (Join::Continued, vec![(100, 7), (200, 7), (300, 8)])];
+    let expected = [
+        (Join::First, vec![(100, 9)]),
+        (Join::Continued, vec![(100, 9), (300, 9)]),
+        (Join::Resumed, vec![(300, 8)]),
+    ];
     assert_eq!(cuts(tape, &mut pending), expected);
 }
 

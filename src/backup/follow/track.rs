@@ -318,7 +318,7 @@ impl<'a> Track<'a> {
                 {
                     return Err(client::Error::Refused("it has changed meanwhile".to_owned()));
                 }
-                Stream::request(wire, node.text("valkey_version"), &from.id, from.offset).await
+                Stream::request(wire, &from.id, from.offset).await
             };
             let stream = request
                 .await

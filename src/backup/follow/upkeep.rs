@@ -1,5 +1,6 @@
 //! The follower's slow work: it lists the store, prunes it, and takes the snapshots that the stream needs.
 
+use std::cell::Cell;
 use std::time::Duration;
 
 use jiff::SignedDuration;
@@ -34,9 +35,10 @@ impl Follower<'_> {
                 self.troubles.forget(Trouble::Snapshot);
             } else if take_at <= Instant::now() && !self.has_own_snapshot_within(self.settings.snapshot_pause)
             {
-                let result = self.take_snapshot().await;
-                // A failure may have cost no fork.
-                take_at = Instant::now() + self.settings.snapshot_pause / if result.is_ok() { 1 } else { 10 };
+                let has_forked = Cell::new(false);
+                let result = self.take_snapshot(&has_forked).await;
+                take_at =
+                    Instant::now() + self.settings.snapshot_pause / if has_forked.get() { 1 } else { 10 };
                 self.troubles.set(Trouble::Snapshot, result.as_ref().err().map(Error::to_string));
                 taken(result.as_ref()).await;
                 list_at = Instant::now();
@@ -92,11 +94,14 @@ impl Follower<'_> {
         is_following && (self.lost.get() > 0 || self.stored().needs_snapshot || is_old())
     }
 
-    async fn take_snapshot(&self) -> Result<Catalog, Error> {
+    async fn take_snapshot(&self, has_forked: &Cell<bool>) -> Result<Catalog, Error> {
         let settings = self.settings;
         let source = Source { nodes: self.nodes(), login: settings.source.login.clone(), ..settings.source };
         let mut catalog = Catalog::read(&settings.store).await?;
-        let begun = |shard, start| drop(self.begun.borrow_mut().insert(shard, start));
+        let begun = |shard, start| {
+            has_forked.set(true);
+            self.begun.borrow_mut().insert(shard, start);
+        };
         let labels = Labels {
             group: &settings.group,
             owner: settings.owner.as_deref(),

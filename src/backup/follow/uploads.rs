@@ -37,6 +37,7 @@ struct Upload {
 pub(super) struct Uploads {
     queue: RefCell<VecDeque<Rc<Upload>>>,
     added: Notify,
+    has_noted_owner: Cell<bool>,
     pub(super) queued_bytes: Cell<u64>,
     pub(super) stored_bytes: Cell<u64>,
 }
@@ -103,6 +104,14 @@ impl Follower<'_> {
                 timelines.folder(&document.id)?.write(&document.object(), format::seal(document)).await?;
                 self.ledger.borrow_mut().add_document(document);
             }
+        }
+        let is_foreign = !self.ledger.borrow().is_owned(&upload.id, self.settings.owner.as_deref());
+        if is_foreign && !self.uploads.has_noted_owner.replace(true) {
+            let place = timelines.locate(&upload.id);
+            self.screen.note(&format!(
+                "{place} was begun with another --owner, so the follower doesn't prune it. 'vedette backup prune \
+                 --window' with that owner does."
+            ));
         }
         timelines.folder(&upload.id)?.write(&upload.segment.name(), upload.stored.clone()).await?;
         self.ledger.borrow_mut().add_segment(&upload.id, upload.segment);

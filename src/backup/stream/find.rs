@@ -139,7 +139,7 @@ pub(crate) struct Search<'a> {
     pub(super) plan: &'a Plan<'a>,
     pub(super) history: &'a History,
     identities: &'a Arc<Identities>,
-    screen: &'a Screen,
+    pub(super) screen: &'a Screen,
     pub(super) headers: Headers<'a>,
 }
 

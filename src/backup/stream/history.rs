@@ -82,6 +82,11 @@ impl Index {
         known.any(|known| document.parent.is_none() || known.parent == document.parent)
     }
 
+    /// Whether this owner may prune the timeline.
+    pub(in crate::backup) fn is_owned(&self, id: &str, owner: Option<&str>) -> bool {
+        self.timelines.get(id).is_none_or(|timeline| timeline.belongs_to(owner))
+    }
+
     pub(in crate::backup) fn add_all(&mut self, other: Self) {
         for (id, timeline) in other.timelines {
             timeline.documents.iter().for_each(|document| self.add_document(document));

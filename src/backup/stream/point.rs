@@ -88,6 +88,12 @@ pub(crate) async fn choose(
             if positions.len() > 1 {
                 ends.options = format!("--before {command}");
             }
+            if let Some(end) = plan.times().end() {
+                screen.note(&format!(
+                    "The store has the writes up to {}. A later {command} is unknown.",
+                    stamp(end)
+                ));
+            }
             found = uses.into_iter().next();
             ends
         }
@@ -192,6 +198,14 @@ async fn at_positions<'a>(search: &mut Search<'a>, given: &[Position]) -> Result
         Some((time, bases.find(|base| base.times.around(time).is_some_and(|span| latest <= span.1))?))
     });
     let Some((time, base)) = covering else {
+        // A slow command, such as a flush, keeps its own primary from giving marks.
+        let is_near = |(time, latest): &(u64, u64)| latest.saturating_sub(*time) <= 2 * ONE_FLUSH_MS;
+        if let Some((time, _)) = time_ms.zip(latest).filter(is_near)
+            && plan.bases.iter().any(|base| base.times.around(time).is_some() && reaches_all(&base))
+        {
+            search.screen.note(&format!("The marks pause there, so all shards end at {}.", stamp(time)));
+            return at_time(search, time).await;
+        }
         let times = plan.times();
         let earlier =
             time_ms.and_then(|time| times.around(time).map(|_| time).or_else(|| times.end_before(time)));
@@ -247,9 +261,15 @@ async fn last_uses(search: &mut Search<'_>, command: &str, has_base: bool) -> Re
         return Err(Error::Failed(format!("{command} isn't in the stored stream: {stored}")));
     };
     // A later use may be in a hole.
-    if let Some(why) = search.history.missing_after(plan, last.order_ms) {
+    let mut gaps = plan.restorable().into_iter().flat_map(|restorable| restorable.gaps);
+    let gap = gaps.find(|gap| !gap.has_writes && gap.to_ms > last.order_ms);
+    let gap = gap
+        .map(|gap| format!("the store lacks the writes from {} to {}", stamp(gap.from_ms), stamp(gap.to_ms)));
+    if let Some(why) = search.history.missing_after(plan, last.order_ms).or(gap) {
+        let time =
+            last.after_ms.map(|time| format!(", just after --time {}", stamp(time))).unwrap_or_default();
         return Err(Error::Damaged(format!(
-            "the last {command} is unknown: {why}; the last one that is stored is at --position {}",
+            "the last {command} is unknown: {why}; the last one that is stored is at --position {}{time}",
             last.position
         )));
     }

@@ -198,6 +198,10 @@ fn log_in(link: TcpStream, password: &str) -> io::Result<(TcpStream, String)> {
 pub(super) fn send(commands: &mut Commands<impl BufRead>, output: &mut impl Write) -> io::Result<(u64, u64)> {
     let (mut sent, mut complete) = (0, 0);
     while commands.read()? {
+        if commands.is("CLUSTER") && commands.word(1).eq_ignore_ascii_case(b"FLUSHSLOT") {
+            let why = "CLUSTER FLUSHSLOT can't be replayed: restore an earlier point, or one after a later snapshot";
+            return Err(Error::Failed(format!("at offset {}, {why}", commands.before())).into());
+        }
         // Redis 8 ignores HPERSIST for a field whose expiry has passed by now, even as a replica.
         if commands.is("HPERSIST") {
             let start = [b"HPEXPIREAT", commands.word(1), FAR_FUTURE.as_bytes()];

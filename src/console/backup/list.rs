@@ -130,7 +130,11 @@ fn table(group: &Listed, now: u64, terminal: &mut Terminal) -> std::io::Result<(
             terminal.line(&format!("  --output json lists {}.", counted(earlier as u64, "earlier gap")))?;
         }
         for gap in &restorable.gaps[earlier..] {
-            let lacks = if gap.has_writes { "writes without times" } else { "no writes" };
+            let lacks = if gap.has_writes {
+                "its writes are stored without times"
+            } else {
+                "its writes aren't stored"
+            };
             terminal.paragraph(
                 "  ",
                 &format!("gap from {} to {}: {lacks}", stamp(gap.from_ms), stamp(gap.to_ms)),

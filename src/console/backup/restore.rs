@@ -85,27 +85,22 @@ async fn select(args: &RestoreArgs, loader: &Loader, session: &mut Session<'_>) 
         }
         Some(_) | None => None,
     };
-    if let Some(Chosen { index, time_ms, position, .. }) = &point {
-        session.describe(&catalog, *index);
-        session.point = Some(Reached {
-            time_ms: *time_ms,
-            position: position.as_ref().map(ToString::to_string),
-            keys: 0,
-        });
-        return Ok(Selected { catalog, index: *index, point });
-    }
-    let index = catalog.choose(base)?;
+    let index = point.as_ref().map_or_else(|| catalog.choose(base), |point| Ok(point.index))?;
     session.describe(&catalog, index);
-    let keys = catalog.snapshots[index].manifest.server.keys();
-    if let Some(larger) =
-        much_larger(catalog.snapshots[..index].iter(), keys).filter(|_| args.snapshot.is_none())
-    {
+    session.point = point.as_ref().map(|Chosen { time_ms, position, .. }| Reached {
+        time_ms: *time_ms,
+        position: position.as_ref().map(ToString::to_string),
+        keys: 0,
+    });
+    let (keys, is_newest) =
+        (catalog.snapshots[index].manifest.server.keys(), base.is_none() && args.point.point().is_none());
+    if let Some(larger) = much_larger(catalog.snapshots[..index].iter(), keys).filter(|_| is_newest) {
         let (name, more) = (&larger.manifest.name, grouped(larger.manifest.server.keys()));
-        let text = format!(
-            "The newest snapshot has only {}. An older one has {more}: --snapshot {name}",
+        let times = if point.is_some() { ". 'vedette backup list' shows the times after it." } else { "" };
+        session.screen.note(&format!(
+            "The newest snapshot has only {}. An older one has {more}: --snapshot {name}{times}",
             counted(keys, "key")
-        );
-        session.screen.note(&text);
+        ));
     }
     Ok(Selected { catalog, index, point })
 }
