@@ -39,6 +39,8 @@ const RETRY_PAUSE: [Duration; 2] = [Duration::from_millis(500), Duration::from_s
 const PATIENCE: Duration = Duration::from_secs(3);
 /// The same for a gap, while a replica without a link has the next byte. It may be promoted.
 const FAILOVER: Duration = Duration::from_secs(30);
+/// How long, and for how many bytes, a node may wait for the store.
+const UNREAD: (Duration, u64) = (Duration::from_secs(1), 32 << 20);
 /// The compressed size of a segment. The shards share it, down to the second value.
 const SEGMENT_BYTES: [usize; 2] = [4 << 20, 256 << 10];
 
@@ -124,7 +126,7 @@ impl<'a> Track<'a> {
                     }
                     self.watch_link(end.is_cancelled());
                 }
-                bytes = receive(self.link.as_mut()) => match bytes.zip(self.tape.as_mut()) {
+                bytes = receive(self.link.as_mut()), if !self.follower.uploads.is_full() => match bytes.zip(self.tape.as_mut()) {
                     Some((bytes, tape)) => tape.write(&bytes, largest)?,
                     None => self.lose_link(),
                 },
@@ -151,8 +153,17 @@ impl<'a> Track<'a> {
         for cut in tape.cuts.drain(..) {
             self.follower.uploads.add(self.shard, cut, self.follower.settings)?;
         }
-        // A connection that isn't read would fill the node's memory.
-        self.link.take_if(|_| self.follower.uploads.is_full());
+        // A connection that isn't read fills the node's memory.
+        let end = tape.end().offset;
+        let is_burden = |link: &mut Link| {
+            let unread = self.survey.sight(&link.address).map_or(0, |sight| sight.offset.saturating_sub(end));
+            self.follower.uploads.is_full() && (link.heard.elapsed() > UNREAD.0 || unread > UNREAD.1)
+        };
+        if let Some(link) = self.link.take_if(is_burden) {
+            self.follower
+                .screen
+                .note(&format!("Leaving {} until the store has caught up.", name(&link.address)));
+        }
         Ok(())
     }
 

@@ -26,7 +26,14 @@ impl Follower<'_> {
     pub(super) async fn keep_up(&self, taken: impl AsyncFn(Result<&Catalog, &Error>)) {
         let period = (self.settings.window / 10).clamp(LISTING_PERIOD[0], LISTING_PERIOD[1]);
         let (mut list_at, mut take_at) = (Instant::now(), Instant::now());
+        let mut check_at = Instant::now();
         loop {
+            if check_at <= Instant::now() {
+                check_at = Instant::now() + self.settings.interval.max(RETRY_PAUSE);
+                if self.has_lost_snapshot().await {
+                    list_at = Instant::now();
+                }
+            }
             if list_at <= Instant::now() {
                 let failure = self.list_and_prune().await.err();
                 list_at = Instant::now() + if failure.is_some() { RETRY_PAUSE } else { period };
@@ -46,6 +53,19 @@ impl Follower<'_> {
             }
             sleep(POLL_PERIOD).await;
         }
+    }
+
+    /// Whether the newest snapshot is gone. A listing is too slow to notice soon that the store was emptied.
+    async fn has_lost_snapshot(&self) -> bool {
+        let newest = self.ledger.borrow().snapshots.last().map(|newest| newest.manifest.object());
+        let (Some(object), Ok(folder)) = (newest, self.settings.store.folder(format::SNAPSHOTS)) else {
+            return false;
+        };
+        let is_lost = folder.read(&object).await == Ok(None);
+        if is_lost {
+            self.screen.note(&format!("{} has been deleted.", folder.locate(&object)));
+        }
+        is_lost
     }
 
     async fn list_and_prune(&self) -> Result<(), Error> {

@@ -17,7 +17,7 @@ use crate::backup::stream::lineage::Document;
 use crate::backup::stream::segment::Segment;
 use crate::backup::{Error, format};
 
-/// With so many bytes in the queue, the follower disconnects. It connects again below half of that.
+/// With so many bytes in the queue, the follower stops reading, and soon disconnects. It connects again below half of that.
 const MOST_QUEUED: u64 = 20 << 20;
 /// The segments of one shard are stored one after the other, so that a crash leaves no hole.
 const PARALLEL_SHARDS: usize = 8;

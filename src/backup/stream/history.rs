@@ -82,9 +82,10 @@ impl Index {
         known.any(|known| document.parent.is_none() || known.parent == document.parent)
     }
 
-    /// Whether this owner may prune the timeline.
+    /// Whether no other owner has begun the timeline.
     pub(in crate::backup) fn is_owned(&self, id: &str, owner: Option<&str>) -> bool {
-        self.timelines.get(id).is_none_or(|timeline| timeline.belongs_to(owner))
+        let mut documents = self.timelines.get(id).into_iter().flat_map(|timeline| &timeline.documents);
+        documents.all(|document| document.owner.as_deref() == owner)
     }
 
     pub(in crate::backup) fn add_all(&mut self, other: Self) {

@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use super::stream_args::FollowArgs;
 use super::{admin, session};
 use crate::backup::catalog::Catalog;
-use crate::backup::fleet::{Fleet, Nodes};
+use crate::backup::fleet::{Fleet, Login, Nodes};
 use crate::backup::follow::{Follower, Settings};
 use crate::backup::keys::Recipients;
 use crate::backup::store::check_name;
@@ -20,7 +20,7 @@ use crate::backup::stream::stamp;
 use crate::backup::{self, Error, Progress, Screen, Work};
 use crate::console::table::printable;
 use crate::console::{Exit, Failure};
-use crate::types::backup::{LARGEST_REPORT, Operation};
+use crate::types::backup::{LARGEST_REPORT, Operation, Report};
 use crate::types::restorable::Following;
 
 const STATE_PERIOD: Duration = Duration::from_secs(1);
@@ -66,6 +66,47 @@ struct Reporter<'a> {
 }
 
 impl Reporter<'_> {
+    /// Runs the follower until `end`. `empty` is the beginning of a report about a snapshot.
+    async fn run(
+        &self,
+        state: &watch::Sender<Following>,
+        empty: &Report,
+        end: &CancellationToken,
+    ) -> Result<(), Error> {
+        let taken = async |result: Result<&Catalog, &Error>| {
+            let mut report = empty.clone();
+            match result {
+                Ok(catalog) => session::describe(&mut report, catalog, catalog.snapshots.len() - 1),
+                Err(error) => report.error = Some(error.to_string()),
+            }
+            report.ended_ms = now_ms();
+            self.send(&session::shortened(report, None)).await;
+        };
+        let Following { gaps, stored_bytes, .. } = *state.borrow();
+        let renew = || {
+            let mut renewed = Following { sent_ms: now_ms(), ..state.borrow().clone() };
+            self.follower.describe(&mut renewed);
+            renewed.gaps += gaps;
+            renewed.stored_bytes += stored_bytes;
+            state.send_replace(renewed);
+        };
+        let renewing = async {
+            loop {
+                renew();
+                sleep(STATE_PERIOD).await;
+            }
+        };
+        let result = tokio::select! {
+            result = self.follower.run(end, taken) => result,
+            result = renewing => result,
+            () = self.repeat(state) => Ok(()),
+        };
+        renew();
+        let last = Following { error: Some("the follower has ended".to_owned()), ..state.borrow().clone() };
+        let _ = timeout(LAST_REPORT, self.send(&shortened(last))).await;
+        result
+    }
+
     async fn send(&self, report: &str) {
         let fleet =
             if let Nodes::OfGroup(fleet, _) = self.follower.nodes() { fleet } else { self.fleet.clone() };
@@ -90,10 +131,9 @@ impl Reporter<'_> {
 }
 
 pub(super) async fn follow(args: &FollowArgs) -> Result<Exit, Failure> {
-    let (name, fleet) = (args.name.as_ref().unwrap_or(&args.group), args.logins.fleet()?);
+    let name = args.name.as_ref().unwrap_or(&args.group);
     check_name(name)?;
-    let recipients = Recipients::parse(&args.encrypt_to)?;
-    let source = args.source.source(&args.group, fleet.clone(), args.logins.node_login()?);
+    let (recipients, mut logins) = (Recipients::parse(&args.encrypt_to)?, read_logins(args)?);
     let (signalled, listener) = (session::signalled()?, args.admin.map(admin::listen).transpose()?);
     session::protect_files();
     let (store, empty) =
@@ -108,44 +148,46 @@ pub(super) async fn follow(args: &FollowArgs) -> Result<Exit, Failure> {
         encrypted: !recipients.names().is_empty(),
         ..Following::default()
     });
-    let FollowArgs { group, owner, interval, window, snapshot_every, snapshot_pause, .. } = args.clone();
-    let settings = Settings {
-        source,
-        store: store.folder(name)?,
-        group,
-        owner,
-        recipients,
-        interval,
-        window,
-        snapshot_every,
-        snapshot_pause,
-    };
-    let (screen, stop): (Screen, _) = (Arc::new(Log::default()), CancellationToken::new());
-    let follower = Follower::new(&settings, &screen);
-    let reporter = Reporter { args, fleet, follower: &follower, log: Log { pause: QUIET, ..Log::default() } };
-    screen.note(&format!("Storing the writes of '{}' in {}.", args.group, settings.store.place()));
-
-    let taken = async |result: Result<&Catalog, &Error>| {
-        let mut report = empty.clone();
-        match result {
-            Ok(catalog) => session::describe(&mut report, catalog, catalog.snapshots.len() - 1),
-            Err(error) => report.error = Some(error.to_string()),
+    let (folder, stop) = (store.folder(name)?, CancellationToken::new());
+    let screen: Screen = Arc::new(Log::default());
+    screen.note(&format!("Storing the writes of '{}' in {}.", args.group, folder.place()));
+    let following = async {
+        while !stop.is_cancelled() {
+            let FollowArgs { group, owner, interval, window, snapshot_every, snapshot_pause, .. } =
+                args.clone();
+            let (source, store, recipients) = (
+                args.source.source(&group, logins.0.clone(), logins.1.clone()),
+                folder.clone(),
+                recipients.clone(),
+            );
+            let settings = Settings {
+                source,
+                store,
+                group,
+                owner,
+                recipients,
+                interval,
+                window,
+                snapshot_every,
+                snapshot_pause,
+            };
+            let (follower, end) = (Follower::new(&settings, &screen), stop.child_token());
+            let log = Log { pause: QUIET, ..Log::default() };
+            let reporter = Reporter { args, fleet: logins.0.clone(), follower: &follower, log };
+            let rotating = async {
+                logins = other_logins(args, &logins, &state).await;
+                screen.note("A password has changed, so the follower begins again.");
+                end.cancel();
+                pending::<()>().await;
+            };
+            tokio::select! {
+                result = reporter.run(&state, &empty, &end) => result?,
+                () = rotating => {}
+            }
         }
-        report.ended_ms = now_ms();
-        reporter.send(&session::shortened(report, None)).await;
-    };
-    let renew = || {
-        let mut renewed = Following { sent_ms: now_ms(), ..state.borrow().clone() };
-        follower.describe(&mut renewed);
-        state.send_replace(renewed);
+        Ok::<(), Error>(())
     };
     let beside = async {
-        let renewing = async {
-            loop {
-                renew();
-                sleep(STATE_PERIOD).await;
-            }
-        };
         let serving = async {
             if let Some(listener) = listener {
                 admin::serve(listener, state.subscribe()).await;
@@ -155,22 +197,39 @@ pub(super) async fn follow(args: &FollowArgs) -> Result<Exit, Failure> {
             screen.note(&format!("Ending after {}.", signalled.await));
             stop.cancel();
         };
-        let ((), (), (), ()) = tokio::join!(renewing, serving, stopping, reporter.repeat(&state));
+        tokio::join!(serving, stopping);
         pending().await
     };
     let result = tokio::select! {
-        result = follower.run(&stop, taken) => result,
+        result = following => result,
         result = beside => result,
     };
-    renew();
-    let last = state.borrow().clone();
-    if let Some(restorable) = &last.restorable {
+    if let Some(restorable) = &state.borrow().restorable {
         screen.note(&format!("You can restore {}.", restorable.text()));
     }
-    let last = Following { error: Some("the follower has ended".to_owned()), ..last };
-    let _ = timeout(LAST_REPORT, reporter.send(&shortened(last))).await;
     store.settle().await;
     Ok(result.map(|()| Exit::Done)?)
+}
+
+fn read_logins(args: &FollowArgs) -> Result<(Fleet, Login), Failure> {
+    Ok((args.logins.fleet()?, args.logins.node_login()?))
+}
+
+/// Waits until the follower has a problem, and a file has another password.
+async fn other_logins(
+    args: &FollowArgs,
+    old: &(Fleet, Login),
+    state: &watch::Sender<Following>,
+) -> (Fleet, Login) {
+    loop {
+        sleep(STATE_PERIOD).await;
+        if state.borrow().error.is_some()
+            && let Ok(new) = read_logins(args)
+            && (new.0.login.passwords != old.0.login.passwords || new.1.passwords != old.1.passwords)
+        {
+            return new;
+        }
+    }
 }
 
 /// The report as JSON, with as much of its error as the limit allows.
