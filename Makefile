@@ -52,7 +52,7 @@ STATIC = $(TARGET)/$(HOST)/release/vedette
 PREFIX ?= /usr/local
 DESTDIR ?=
 
-.PHONY: help build test soak fmt fmt-check lint lint-scripts doc deny unit daemon simulation system system-servers system-kubernetes packaging conformance fuzz static-build static dynamic-build dist bench bench-table bench-backup bench-partitions bench-console bench-static bench-kubernetes demo install clean
+.PHONY: help build test soak fmt fmt-check lint lint-scripts doc deny unit daemon simulation system system-servers system-kubernetes packaging conformance fuzz static-build static dynamic-build dist bench bench-table bench-backup bench-continuous bench-partitions bench-console bench-static bench-kubernetes demo install clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -136,6 +136,10 @@ bench-table: ## compare vedette with redis-sentinel and valkey-sentinel; ROWS=ki
 bench-backup: ## compare backup and restore with redis-cli, zstd, age and rclone; VEDETTE_BENCH_PROGRAM=path measures that program
 	tests/needs bench-backup
 	$(CARGO) $(RUN) $(if $(VEDETTE_BENCH_PROGRAM),$(TEST_BUILD),bench) --bench backup
+
+bench-continuous: ## measure continuous backup: failovers, cost, replay, lost writes; OPTIONS=--help; VEDETTE_BENCH_PROGRAM=path measures that program
+	tests/needs bench-backup
+	$(CARGO) $(RUN) $(if $(VEDETTE_BENCH_PROGRAM),$(TEST_BUILD),bench) --bench continuous -- $(OPTIONS)
 
 bench-partitions: ## count the writes that partitions lose, also in strict mode; OPTIONS=--help; VEDETTE_BENCH_PROGRAM=path measures that program
 	tests/needs bench-partitions

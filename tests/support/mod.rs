@@ -11,6 +11,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stderr)]
 #![allow(clippy::disallowed_methods, clippy::wildcard_enum_match_arm)]
 
+pub(crate) mod churn;
 pub(crate) mod cluster;
 pub(crate) mod documents;
 pub(crate) mod events;

@@ -19,14 +19,12 @@ pub(crate) struct Writer {
 impl Writer {
     /// Starts to write. It asks the group's Sentinels for the primary.
     pub(crate) fn start(group: &Group) -> Self {
-        let ports: Vec<u16> = group.sentinels.iter().map(super::Sentinel::port).collect();
-        let logins = (group.spec.sentinel_login.clone(), group.spec.node_login.clone());
-        let host = group.spec.host.clone();
+        let connect = connector(group);
         let (acknowledged, stop) = (Arc::new(AtomicU64::new(0)), Arc::new(AtomicBool::new(false)));
         let (count, ended) = (Arc::clone(&acknowledged), Arc::clone(&stop));
         let thread = thread::spawn(move || {
             while !ended.load(Ordering::SeqCst) {
-                if let Some(mut client) = primary(&host, &ports, &logins.0, &logins.1) {
+                if let Some(mut client) = connect() {
                     while !ended.load(Ordering::SeqCst) {
                         let value = (count.load(Ordering::SeqCst) + 1).to_string();
                         match client.command(&["SET", "counter", &value]) {
@@ -62,6 +60,14 @@ impl Drop for Writer {
             let _ = thread.join();
         }
     }
+}
+
+/// A function that connects to the group's primary.
+pub(super) fn connector(group: &Group) -> impl Fn() -> Option<Client> + Send + use<> {
+    let ports: Vec<u16> = group.sentinels.iter().map(super::Sentinel::port).collect();
+    let logins = (group.spec.sentinel_login.clone(), group.spec.node_login.clone());
+    let host = group.spec.host.clone();
+    move || primary(&host, &ports, &logins.0, &logins.1)
 }
 
 /// Asks the Sentinels for the primary, and connects to the address in the first reply. None if that node

@@ -51,7 +51,7 @@ pub(super) fn filled_cluster(program: &'static str, shards: usize, copies: usize
 
 /// The digest and the time of expiry of each key. No key may be on two of the nodes.
 #[track_caller]
-fn content(primaries: &[Node]) -> BTreeMap<String, (Vec<String>, String)> {
+pub(super) fn content(primaries: &[Node]) -> BTreeMap<String, (Vec<String>, String)> {
     let mut found = BTreeMap::new();
     for node in primaries {
         let mut client = node.connect().unwrap();
@@ -98,7 +98,7 @@ pub(super) fn restored(site: &Site, program: &'static str, shards: usize, option
 }
 
 /// Moves the slot of `key` as `redis-cli --cluster reshard` does. `while_open` runs when the key has moved.
-fn move_slot(cluster: &Cluster, key: &str, [from, to]: [usize; 2], while_open: impl FnOnce()) {
+pub(super) fn move_slot(cluster: &Cluster, key: &str, [from, to]: [usize; 2], while_open: impl FnOnce()) {
     let slot = cluster.ok(from, &["CLUSTER", "KEYSLOT", key]).text();
     cluster.ok(to, &["CLUSTER", "SETSLOT", &slot, "IMPORTING", &cluster.id(from)]);
     cluster.ok(from, &["CLUSTER", "SETSLOT", &slot, "MIGRATING", &cluster.id(to)]);

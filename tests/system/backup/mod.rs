@@ -2,6 +2,7 @@
 
 mod bad_input;
 mod cluster;
+mod continuous;
 mod copy;
 mod damage;
 mod data;

@@ -1,0 +1,96 @@
+//! The stream goes on across failovers.
+
+use std::time::Duration;
+
+use super::super::site::{NAME, Site};
+use super::{BACKLOG, at_position, at_time, daemon_option, send};
+use crate::support::churn::Churn;
+use crate::support::node::{REDIS, server_of_this_test};
+use crate::support::{Program, Spec, eventually, poll};
+
+fn spec(server: &'static str, daemon: Program, replicas: usize) -> Spec {
+    let node_lines = vec![BACKLOG.to_owned()];
+    Spec { server, replicas, programs: vec![daemon], quorum: 1, node_lines, ..Spec::default() }
+}
+
+fn has_no_gap(program: &'static str, daemon: Program) {
+    // With one replica, the follower has to use the primary after each failover.
+    let (site, mut group) = (Site::new(), spec(program, daemon, 1).start());
+    group.set_period("info-period", 200);
+    group.set_period("publish-period", 200);
+    let follower = site.follow(&daemon_option(&group));
+    let churn = Churn::in_group(&group);
+    let mut points = vec![site.stored_point_in(&churn, &group.nodes[0])];
+
+    let old = group.primary_port();
+    group.node(old).kill();
+    let new = group.wait_for_switch_from(old);
+    points.push(site.stored_point_in(&churn, group.node(new)));
+    assert_eq!(group.node(new).info("connected_slaves"), "1");
+    group.node(old).restart();
+    group.wait_for_replicas(new);
+    group.wait_until_settled();
+    points.push(churn.point(group.node(new)));
+    site.wait_until_stored();
+
+    poll("the switchover begins", || match group.sentinels[0].call(&["SENTINEL", "FAILOVER", NAME]) {
+        reply if reply.is_error() => Err(reply),
+        _ => Ok(()),
+    });
+    assert_eq!(group.wait_for_switch_from(new), old);
+    group.wait_for_replicas(old);
+    let last = site.stored_point_in(&churn, group.node(old));
+    drop(churn);
+    follower.stop();
+
+    assert_eq!(group.sentinels[0].rows("REPLICAS", NAME).len(), 1);
+    assert!(!group.sentinels[0].log().contains(":65536"));
+    site.assert_unbroken();
+    assert_eq!(site.restorable()["failover_count"], 2);
+    for point in &points {
+        site.assert_restores(program, &at_position(point), point);
+    }
+    site.assert_restores(program, &at_time(points[0].time_ms), &points[0]);
+    site.assert_restores(program, &at_time(last.time_ms), &last);
+}
+
+#[test]
+fn by_vedette() {
+    has_no_gap(server_of_this_test(), Program::subject());
+}
+
+#[test]
+fn by_redis_sentinel() {
+    has_no_gap(REDIS, Program::genuine());
+}
+
+#[test]
+fn the_writes_that_a_failover_lost_can_be_restored() {
+    let program = server_of_this_test();
+    // The test promotes the replica itself.
+    let spec = Spec { down_after: Duration::from_secs(600), ..spec(program, Program::subject(), 1) };
+    let (site, mut group) = (Site::new(), spec.start());
+    let follower = site.follow(&daemon_option(&group));
+    group.nodes[0].write_replicated("order:1", "replicated", 1);
+    send(&group.nodes[1], "CONFIG SET masteruser nobody masterauth wrong; CLIENT KILL TYPE master");
+    send(&group.nodes[0], "SET order:2 lost");
+    let lost = site.stored_point(&group.nodes[0]);
+
+    group.nodes[0].kill();
+    let (new, daemon) = (&group.nodes[1], &group.sentinels[0]);
+    // The offsets of the two primaries overlap.
+    send(new, &format!("REPLICAOF NO ONE; SET order:3 {}", "x".repeat(1000)));
+    daemon.ok(&["SENTINEL", "REMOVE", NAME]);
+    daemon.ok(&["SENTINEL", "MONITOR", NAME, "127.0.0.1", &new.port().to_string(), "1"]);
+    eventually("the follower uses the new primary", || new.info("connected_slaves") == "1");
+    let last = site.stored_point(new);
+    follower.stop();
+
+    site.assert_unbroken();
+    site.assert_restores(program, "", &last);
+    site.assert_restores(program, &at_position(&lost), &lost);
+    let found = site.find("--key 'order:*'");
+    let facts =
+        Vec::from_iter(found.iter().map(|write| (write["key"].as_str().unwrap(), write["lost"] == true)));
+    assert_eq!(facts, [("order:1", false), ("order:2", true), ("order:3", false)]);
+}
