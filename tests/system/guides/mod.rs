@@ -73,6 +73,7 @@ guides! {
     backups: "docs/backups.md",
     cluster: "docs/cluster.md",
     console: "docs/console.md",
+    continuous_backup: "docs/continuous-backup.md",
     install: "docs/install.md",
     kubernetes: "docs/kubernetes.md",
     kubernetes_migration: "docs/kubernetes-migration.md",
