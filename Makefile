@@ -27,7 +27,7 @@ TEST_BUILD = --config profile.test.package.vedette.opt-level=$(OPT_LEVEL) test $
 export PROPTEST_RNG_SEED ?= 1
 REPEAT ?= 1
 FUZZ_SECONDS ?= 60
-FUZZ_TARGETS := requests replies info hello config nodes
+FUZZ_TARGETS := requests replies info hello config nodes segments
 
 # The tests' daemons and data nodes sync many small files. They use /dev/shm if it has 2 GB free, because a
 # slow disk would delay them.
@@ -121,7 +121,7 @@ packaging: ## test the Debian package and the release workflow; needs root, part
 conformance: build ## run Redis's own Sentinel tests, without and with TLS; REPEAT=5 repeats them
 	REPEAT=$(REPEAT) tests/conformance
 
-fuzz: ## fuzz the parsers of requests, replies, INFO, hellos, configurations and nodes.conf, FUZZ_SECONDS for each
+fuzz: ## fuzz the parsers of requests, replies, INFO, hellos, configurations, nodes.conf and segments, FUZZ_SECONDS for each
 	FUZZ_SECONDS=$(FUZZ_SECONDS) tests/fuzz/run $(FUZZ_TARGETS)
 
 soak: ## run the tests many times over, about eight hours: docs/simulation.md; PARTS="fleets" runs one part

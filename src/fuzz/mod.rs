@@ -12,6 +12,7 @@ mod info;
 mod nodes;
 mod replies;
 mod requests;
+mod segments;
 mod world;
 
 pub use config::config;
@@ -20,13 +21,14 @@ pub use info::info;
 pub use nodes::nodes;
 pub use replies::replies;
 pub use requests::requests;
+pub use segments::segments;
 
 /// A fuzz target: takes any bytes and panics if a check fails.
 pub type Target = fn(&[u8]);
 
 /// All targets by name.
 pub const ALL_TARGETS: &[(&str, Target)] =
-    &[TARGETS[0], TARGETS[1], TARGETS[2], TARGETS[3], TARGETS[4], ("nodes", nodes)];
+    &[TARGETS[0], TARGETS[1], TARGETS[2], TARGETS[3], TARGETS[4], ("nodes", nodes), ("segments", segments)];
 
 /// The targets of the first release. It lacks the newer ones, because its length is part of its type.
 pub const TARGETS: [(&str, Target); 5] =
