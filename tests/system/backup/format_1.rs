@@ -46,3 +46,25 @@ fn a_snapshot_of_a_cluster_is_listed_verified_and_restored() {
         assert_eq!(cluster.call(&["GET", &format!("key:{number}")]).text(), number.to_string());
     }
 }
+
+/// The stream has one failover, which lost some heartbeats, and then a FLUSHALL.
+#[test]
+fn a_store_with_segments_is_verified_and_restored() {
+    let mut site = Site::new();
+    site.shell(&format!("cp -r {FIXTURE}/. .")).ok();
+    site.store = "--store format-1-stream".to_owned();
+    for (name, program) in [("plain", REDIS), ("encrypted", newest_valkey())] {
+        site.run(&format!("backup list {name}")).ok().says("1 failover, no gap");
+        site.run(&format!("backup verify {name}")).ok();
+        for (point, digest) in [
+            ("--time 2026-12-28T01:24:31.816Z", "9bf430acfc83dd4cea9767fd788c5889bc3efb11"),
+            ("--before FLUSHALL", "de2b42b20f9f1723b3bf580186f14c6209d98f8e"),
+            ("", "0a0d2f1cb1b76c18e4156206d417cd74baceb70e"),
+        ] {
+            let options = format!("--identity test-key.txt --server {program} --into {name}-{digest}");
+            site.run(&format!("restore {name} {point} {options}")).ok();
+            let node = site.serve(&format!("{name}-{digest}"), program, &[]);
+            assert_eq!(node.call(&["DEBUG", "DIGEST"]).text(), digest, "{name} {point}");
+        }
+    }
+}
