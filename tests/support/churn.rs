@@ -28,7 +28,7 @@ const STEPS: [&str; 24] = [
     "ZADD sorted:? %.% m%%; ZINCRBY sorted:% 0.1 m%; ZPOPMIN sorted:%",
     "XADD stream:? MAXLEN ~ 50 * f %",
     "XGROUP CREATE queue:? g% $ MKSTREAM; XADD queue:? MAXLEN 9 * f %",
-    "PFADD visitors:? %%%; SETBIT bits:? %%% 1; GEOADD places:? 1%.% 5%.% p%",
+    "PFADD visitors:? %%%; SETBIT bits:? 1%%% 1; GEOADD places:? 1%.% 5%.% p%",
     "COPY hash:? hash:% DB % REPLACE; MOVE list:? %",
     "DEL set:%; UNLINK sorted:%",
     "MULTI; INCR number:?; SELECT %; RPUSH list:? %; EXEC",

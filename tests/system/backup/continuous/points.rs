@@ -69,16 +69,14 @@ fn an_encrypted_mistake_is_found_and_undone_in_the_running_group() {
         Spec { server: VALKEY, replicas: 1, programs, quorum: 1, node_lines, ..Spec::default() }.start();
     let (site, primary, daemon) = (Site::new(), &group.nodes[0], daemon_option(&group));
     let recipient = site.key("key.txt");
-    // The stream names this database once, before the follower begins.
-    let mut client = primary.connect().unwrap();
-    client.call(&["SELECT", "5"]);
-    client.call(&["SET", "user:41", "early"]);
     let follower = site.follow(&format!("{daemon} --encrypt-to {recipient}"));
-    client.call(&["SET", "user:42", "a-secret-value"]);
+    send(primary, "SELECT 5; SET user:41 early; SET user:42 a-secret-value");
     let before_deletion = site.stored_point(primary);
     let sent_ms = now_ms();
     send(primary, "MULTI; SET audit 1; SELECT 5; DEL user:41 user:42; EXEC");
     let replied_ms = now_ms();
+    // FLUSHALL and SWAPDB match each key.
+    let user = format!("--key 'user:42*' --until {}", rfc_3339(site.wait_until_stored()));
     let churn = Churn::on(primary);
     churn.wait_for_writes();
     churn.finish();
@@ -87,13 +85,13 @@ fn an_encrypted_mistake_is_found_and_undone_in_the_running_group() {
     site.wait_until_stored();
 
     let (key, find) = ("--identity key.txt", format!("backup find {NAME}"));
-    let found = site.find(&format!("{key} --key 'user:42*' --since 1h"));
+    let found = site.find(&format!("{key} {user} --since 1h"));
     let facts =
         Vec::from_iter(found.iter().map(|write| format!("{} {}", write["command"], write["database"])));
     assert_eq!(facts, ["\"SET\" 5", "\"DEL\" 5"]);
     let [after_ms, by_ms] = ["after_ms", "by_ms"].map(|name| found[1][name].as_u64().unwrap());
     assert!(after_ms <= replied_ms && sent_ms <= by_ms, "{found:?} was from {sent_ms} to {replied_ms}");
-    assert_eq!(site.find(&format!("{key} --key 'user:42*' --limit 1")), found[1..]);
+    assert_eq!(site.find(&format!("{key} {user} --limit 1")), found[1..]);
     site.run(&format!("{find} {key} --command set --key 'user:*'"))
         .ok()
         .says("user:42")
