@@ -108,7 +108,7 @@ fn an_escape_sequence_from_a_sentinel_stays_off_the_terminal() {
 
 #[test]
 fn the_restart_of_a_primary_without_files_is_not_advised_and_sentinel_gets_its_own_remedy() {
-    for program in [Program::subject(), Program::genuine()] {
+    for (program, is_genuine) in [(Program::subject(), false), (Program::genuine(), true)] {
         let (node_lines, programs) = (vec!["replica-priority 0".to_owned()], vec![program; 3]);
         let mut group =
             Spec { node_lines, programs, failover_timeout: Duration::from_secs(600), ..Spec::default() }
@@ -123,6 +123,16 @@ fn the_restart_of_a_primary_without_files_is_not_advised_and_sentinel_gets_its_o
         );
         let allow = remedy(&group, "Allow");
         assert_eq!(values(&group, &format!("explain {NAME}"))["remedies"][0]["short"], allow["short"]);
+        if is_genuine {
+            // Sentinel refuses the order while its own first attempt runs, which a split vote makes last ten seconds.
+            group.wait_for_log("-failover-abort");
+            eventually("each Sentinel has given up", || {
+                group
+                    .sentinels
+                    .iter()
+                    .all(|sentinel| !sentinel.master(NAME)["flags"].contains("failover_in_progress"))
+            });
+        }
         paste(&group, &allow);
         let new = group.wait_for_switch_from(old);
         assert_eq!(group.node(new).call(&["GET", "key"]).text(), "kept");
