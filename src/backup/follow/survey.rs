@@ -26,6 +26,8 @@ const FRESH: Duration = Duration::from_secs(2);
 const SILENCE: Duration = Duration::from_millis(300);
 /// How long the name of the primary counts, if the daemons or the cluster don't repeat it.
 const NAME_LASTS: Duration = Duration::from_secs(10);
+/// How long after a failover a daemon may still name the old primary.
+const NAME_LAG: Duration = Duration::from_secs(3);
 /// A node that is no longer listed is read for so long.
 const UNLISTED_FOR: Duration = Duration::from_secs(60);
 /// Replies of a primary that nobody has named yet: those of a minute.
@@ -40,6 +42,8 @@ struct Member {
     asked: Option<Instant>,
     listed: Instant,
     sight: Option<Sight>,
+    /// When it was last found as a primary with another history than before.
+    restarted: Option<Instant>,
     /// Why the last request has failed.
     failure: Option<String>,
     unnamed: VecDeque<Sight>,
@@ -56,6 +60,32 @@ pub(super) struct Survey {
 }
 
 impl Member {
+    const fn new(client: Option<Client>, listed: Instant) -> Self {
+        Self {
+            client,
+            asked: None,
+            listed,
+            sight: None,
+            restarted: None,
+            failure: None,
+            unnamed: VecDeque::new(),
+        }
+    }
+
+    fn see(&mut self, sight: Sight, is_alone: bool) {
+        if sight.is_current && (sight.is_primary || is_alone) {
+            self.unnamed.drain(..self.unnamed.len().saturating_sub(MOST_UNNAMED));
+            self.unnamed.push_back(sight.clone());
+        } else {
+            self.unnamed.clear();
+        }
+        if sight.is_primary && self.sight.as_ref().is_some_and(|last| last.is_primary && last.id != sight.id)
+        {
+            self.restarted = Some(sight.at);
+        }
+        self.sight = Some(sight);
+    }
+
     fn fresh(&self) -> Option<&Sight> {
         self.sight.as_ref().filter(|sight| self.failure.is_none() && sight.at.elapsed() < FRESH)
     }
@@ -70,14 +100,7 @@ impl Survey {
     pub(super) fn ask(&mut self, roster: &Roster, source: &Source, followed: Option<&Address>) {
         let now = Instant::now();
         for address in roster.replicas.iter().chain([&roster.primary]) {
-            let new = || Member {
-                client: Some(source.login.client(address)),
-                asked: None,
-                listed: now,
-                sight: None,
-                failure: None,
-                unnamed: VecDeque::new(),
-            };
+            let new = || Member::new(Some(source.login.client(address)), now);
             self.members.entry(address.clone()).or_insert_with(new).listed = now;
         }
         self.members.retain(|_, member| member.client.is_none() || now - member.listed < UNLISTED_FOR);
@@ -121,13 +144,7 @@ impl Survey {
             if let Some(parent) = &sight.parent {
                 self.lineage.add(&sight.id, parent);
             }
-            if sight.is_current && (sight.is_primary || roster.is_alone) {
-                member.unnamed.drain(..member.unnamed.len().saturating_sub(MOST_UNNAMED));
-                member.unnamed.push_back(sight.clone());
-            } else {
-                member.unnamed.clear();
-            }
-            member.sight = Some(sight.clone());
+            member.see(sight.clone(), roster.is_alone);
         }
         self.primary = self.choose_primary(roster);
         let primary = self.primary.as_ref().and_then(|primary| self.members.get_mut(primary));
@@ -143,7 +160,11 @@ impl Survey {
         let mut primaries =
             self.sights().filter(|(_, sight)| sight.is_current && (sight.is_primary || roster.is_alone));
         let found = if roster.is_alone || roster.at.elapsed() < NAME_LASTS {
-            primaries.find(|(address, _)| **address == roster.primary)
+            // A primary that was replaced restarts as a primary, with old data. Only a newer name can mean it.
+            let restarted = self.members.get(&roster.primary)?.restarted;
+            let is_doubtful = restarted.is_some_and(|restarted| roster.at < restarted + NAME_LAG)
+                && self.sights().any(|(address, sight)| sight.is_primary && *address != roster.primary);
+            primaries.find(|(address, _)| **address == roster.primary && !is_doubtful)
         } else {
             // The backup goes on without the daemons: with the last primary, or with its successor.
             let last = self.clock.id()?;
@@ -185,5 +206,30 @@ impl Survey {
             (None, Some(failure)) => Some(failure.clone()),
             (None, None) => Some(format!("{} doesn't answer", name(address))),
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::backup::follow::tests::sight;
+
+    #[test]
+    fn a_restarted_primary_beside_another_one_needs_a_new_name() {
+        let ([old, new], now) = ([1, 2].map(|port| ("node".to_owned(), port)), Instant::now());
+        let mut survey = Survey::default();
+        let mut see = |address: &Address, sight: Sight, primary: &Address, at: Instant| {
+            survey.members.entry(address.clone()).or_insert_with(|| Member::new(None, now)).see(sight, false);
+            let (primary, replicas) = (primary.clone(), Vec::new());
+            survey
+                .choose_primary(&Roster { primary, replicas, is_alone: false, slots: None, at })
+                .map(|one| one.1)
+        };
+        assert_eq!(see(&old, sight('a', 1, 9), &old, now), Some(1));
+        assert_eq!(see(&new, Sight { is_primary: false, ..sight('a', 1, 9) }, &old, now), Some(1));
+        assert_eq!(see(&old, sight('c', 2, 5), &old, now), Some(1), "nobody has replaced it");
+        assert_eq!(see(&new, sight('b', 3, 9), &old, now), None);
+        assert_eq!(see(&new, sight('b', 4, 9), &new, now), Some(2), "a promotion is no restart");
+        assert_eq!(see(&new, sight('b', 5, 9), &old, Instant::now() + NAME_LAG), Some(1));
     }
 }

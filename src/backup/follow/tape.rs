@@ -15,6 +15,7 @@ use crate::backup::stream::segment::{self, Header, Join, LARGEST_STREAM, Mark};
 const MOST_PENDING: usize = 18_000;
 /// For so long, in milliseconds, the fork stands for a primary whose last writes have reached nobody.
 const LONGEST_LOSS: u64 = 1000;
+const MOST_BRANCHES: usize = 8;
 
 /// A segment that is complete.
 pub(super) struct Cut {
@@ -38,6 +39,8 @@ pub(super) struct Tape {
     /// The end of a timeline whose last writes a failover has lost, with its last mark. That state lasts until the next
     /// mark, because the fork may be much older.
     abandoned: Option<Header>,
+    /// The ends of timelines that it has left at an earlier fork, the newest first. A later primary may descend from one.
+    branches: Vec<Position>,
     pub(super) cuts: Vec<Cut>,
 }
 
@@ -105,12 +108,18 @@ impl Tape {
             documents: Vec::new(),
             floor: offset,
             abandoned: None,
+            branches: Vec::new(),
             cuts: Vec::new(),
         }
     }
 
     pub(super) fn end(&self) -> Position {
         Position { id: self.header.id.clone(), offset: self.header.end }
+    }
+
+    /// Its end, and then the other positions up to which it has all bytes.
+    pub(super) fn ends(&self) -> Vec<Position> {
+        [self.end()].into_iter().chain(self.branches.iter().cloned()).collect()
     }
 
     /// Adds at most a megabyte. The segment is cut when it has `largest` compressed bytes.
@@ -159,7 +168,7 @@ impl Tape {
         Ok(())
     }
 
-    /// Goes on at a position of a related timeline, which has the same bytes up to there.
+    /// Goes on at a position of a related timeline, whose bytes up to there are those of one of its ends.
     pub(super) fn switch(
         &mut self,
         to: Position,
@@ -176,7 +185,12 @@ impl Tape {
                 self.documents.push(document);
             }
         }
-        if self.header.marks.last().is_some_and(|last| last.1 > to.offset) {
+        let fork = lineage.shared(&self.header.id).get(&*to.id).map_or(0, |fork| to.offset.min(*fork));
+        if self.header.end > fork {
+            self.branches.insert(0, self.end());
+            self.branches.truncate(MOST_BRANCHES);
+        }
+        if self.header.marks.last().is_some_and(|last| last.1 > fork) {
             self.abandoned = Some(self.header.clone());
             (self.header.marks, self.repeats) = (Vec::new(), false);
         }

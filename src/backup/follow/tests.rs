@@ -20,7 +20,7 @@ fn parsed(info: &str) -> Result<Sight, &'static str> {
     Sight::new(&node("n", &format!("{info} {defaults}")), false, Instant::now())
 }
 
-fn sight(letter: char, time_ms: u64, offset: u64) -> Sight {
+pub(super) fn sight(letter: char, time_ms: u64, offset: u64) -> Sight {
     Sight { id: id(letter), time_ms, offset, ..parsed("").unwrap() }
 }
 
@@ -124,6 +124,22 @@ fn writes_that_a_failover_has_lost_keep_their_marks_on_the_old_timeline() {
         (Join::Resumed, vec![(300, 8)]),
     ];
     assert_eq!(cuts(tape, &mut pending), expected);
+}
+
+#[test]
+fn a_tape_that_went_back_to_an_old_fork_keeps_its_further_end() {
+    let mut lineage = forked(2);
+    lineage.add(&id('c'), &Parent { id: id('a'), fork: 10 });
+    let mut pending = pending(&[('a', 100, 10, false), ('b', 200, 3, true), ('c', 300, 10, true)]);
+    let mut tape = Tape::new(at('a', 0), true, None);
+    for (bytes, next) in [(10, at('b', 2)), (1, at('c', 10))] {
+        tape.write(&vec![0; bytes], usize::MAX).unwrap();
+        tape.mark(&mut pending, Instant::now()).unwrap();
+        tape.switch(next, &lineage, &mut pending).unwrap();
+    }
+    assert_eq!(tape.ends(), [at('c', 10), at('b', 3), at('a', 10)]);
+    // The mark of `b` is below the offset of `c`, but no state of it.
+    assert_eq!(cuts(tape, &mut pending).pop(), Some((Join::Resumed, vec![(300, 10)])));
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Follows the stream of one shard: chooses the node, and leaves it when it must.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::pending;
 use std::io;
 use std::time::Duration;
@@ -197,17 +197,28 @@ impl<'a> Track<'a> {
         Ok(())
     }
 
-    /// The nodes that may be followed, and where each continues from this position.
-    fn candidates(&self, end: &Position) -> Vec<(&Address, &Sight, u64)> {
-        let shared = self.survey.lineage.shared(&end.id);
+    /// The nodes that may be followed, and where each continues. The first of `ends` is the present one.
+    fn candidates(&self, ends: &[Position]) -> Vec<(&Address, &Sight, u64)> {
+        let Some(end) = ends.first() else { return Vec::new() };
         let is_on_course = |sight: &Sight| match self.survey.primary() {
             Some(primary) => sight.id == primary.id,
             None => sight.id == end.id || sight.parent.as_ref().is_some_and(|parent| parent.id == end.id),
         };
         let allowed = self.survey.sights().filter(|(_, sight)| sight.bar.is_none() && is_on_course(sight));
-        allowed
-            .filter_map(|(address, sight)| Some((address, sight, sight.continues(&shared, end.offset)?)))
-            .collect()
+        allowed.filter_map(|(address, sight)| Some((address, sight, self.place(sight, ends)?))).collect()
+    }
+
+    /// The furthest offset from which a node continues one of these ends.
+    fn place(&self, sight: &Sight, ends: &[Position]) -> Option<u64> {
+        let from = |end: &Position| sight.continues(&self.survey.lineage.shared(&end.id), end.offset);
+        match ends.first() {
+            Some(end) if end.id == sight.id => from(end),
+            _ => ends.iter().filter_map(from).max(),
+        }
+    }
+
+    fn ends(&self) -> Vec<Position> {
+        self.tape.as_ref().map(Tape::ends).unwrap_or_default()
     }
 
     fn is_avoided(&self, address: &Address) -> bool {
@@ -225,7 +236,7 @@ impl<'a> Track<'a> {
     fn watch_link(&mut self, is_ending: bool) {
         let (Some(link), Some(tape), now) = (&self.link, &self.tape, Instant::now()) else { return };
         let (end, sight) = (tape.end(), self.survey.sight(&link.address));
-        let mut others = self.candidates(&end);
+        let mut others = self.candidates(&tape.ends());
         others.retain(|(address, ..)| **address != link.address && !self.is_avoided(address));
         let bar = sight.and_then(|sight| sight.bar);
         let is_behind =
@@ -255,25 +266,24 @@ impl<'a> Track<'a> {
 
     /// If no node can continue the tape, begins a new one at a snapshot, or asks for a snapshot.
     fn find_place(&mut self, roster: &Roster) -> io::Result<()> {
-        let (end, now) = (self.tape.as_ref().map(Tape::end), Instant::now());
+        let (ends, now) = (self.ends(), Instant::now());
+        let end = ends.first().cloned();
         let primary = self.survey.primary();
         let is_allowed =
             |sight: &Sight| sight.bar.is_none() && primary.is_some_and(|primary| primary.id == sight.id);
-        let can_continue = end.as_ref().is_some_and(|end| !self.candidates(end).is_empty());
+        let can_continue = !self.candidates(&ends).is_empty();
         if can_continue || !self.survey.sights().any(|(_, sight)| is_allowed(sight)) {
             self.stuck_since = None;
             self.set_lost(self.is_lost && !can_continue);
             return Ok(());
         }
-        let patience = end.as_ref().map_or(Duration::ZERO, |end| {
-            let shared = self.survey.lineage.shared(&end.id);
-            let mut unlinked = self.survey.sights().filter(|(_, sight)| sight.bar == Some(Bar::HasNoLink));
-            if unlinked.any(|(_, sight)| sight.continues(&shared, end.offset).is_some()) {
-                FAILOVER
-            } else {
-                PATIENCE
-            }
-        });
+        let may_be_promoted =
+            |sight: &Sight| sight.bar == Some(Bar::HasNoLink) && self.place(sight, &ends).is_some();
+        let patience = match end {
+            None => Duration::ZERO,
+            Some(_) if self.survey.sights().any(|(_, sight)| may_be_promoted(sight)) => FAILOVER,
+            Some(_) => PATIENCE,
+        };
         if !self.is_lost && now - *self.stuck_since.get_or_insert(now) < patience {
             return Ok(());
         }
@@ -286,7 +296,7 @@ impl<'a> Track<'a> {
         }
         let begun = self.follower.begun.borrow().get(&self.shard).map(|start| (start.clone(), false));
         let mut starts = self.starts.iter().cloned().chain(begun);
-        let start = starts.find(|(start, _)| !self.candidates(start).is_empty());
+        let start = starts.find(|(start, _)| !self.candidates(std::slice::from_ref(start)).is_empty());
         self.set_lost(start.is_none());
         if let Some((start, has_segments)) = start {
             self.queue(true)?;
@@ -304,8 +314,7 @@ impl<'a> Track<'a> {
     }
 
     fn connect(&mut self) {
-        let Some(end) = self.tape.as_ref().map(Tape::end) else { return };
-        let mut candidates = self.candidates(&end);
+        let mut candidates = self.candidates(&self.ends());
         candidates.retain(|(address, ..)| !self.is_avoided(address));
         if self.linked_at.elapsed() < CATCH_UP && candidates.iter().any(|(_, sight, _)| !sight.is_primary) {
             candidates.retain(|(_, sight, _)| !sight.is_primary);
@@ -366,7 +375,8 @@ impl<'a> Track<'a> {
         let is_old = |at: Instant| at.elapsed() > PATIENCE;
         let refusals =
             self.avoided.values().filter(|failure| failure.is_recent()).map(|failure| failure.why.clone());
-        let causes = || Vec::from_iter(self.survey.obstacles().chain(refusals)).join("; ");
+        let causes =
+            || Vec::from_iter(BTreeSet::from_iter(self.survey.obstacles().chain(refusals))).join("; ");
         let why = if is_old(self.linked_at) {
             match causes() {
                 _ if self.is_lost => {

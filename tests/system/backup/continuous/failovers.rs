@@ -94,3 +94,38 @@ fn the_writes_that_a_failover_lost_can_be_restored() {
         Vec::from_iter(found.iter().map(|write| (write["key"].as_str().unwrap(), write["lost"] == true)));
     assert_eq!(facts, [("order:1", false), ("order:2", true), ("order:3", false)]);
 }
+
+#[test]
+fn a_primary_that_restarts_from_an_old_file_and_is_replaced_makes_no_gap() {
+    let program = server_of_this_test();
+    // The test promotes the replica itself.
+    let spec = Spec { down_after: Duration::from_secs(600), ..spec(program, Program::subject(), 1) };
+    let (site, mut group) = (Site::new(), spec.start());
+    let follower = site.follow(&daemon_option(&group));
+    send(&group.nodes[0], "SET saved 1; SAVE");
+    for round in 0..30 {
+        group.nodes[0].write_replicated(&format!("later:{round}"), &"x".repeat(10_000), 1);
+    }
+    let before = site.stored_point(&group.nodes[0]);
+    // The replica's backlog no longer reaches back to the file, and it can't copy the restarted primary.
+    send(&group.nodes[1], "CONFIG SET repl-backlog-size 16kb masteruser nobody masterauth wrong");
+    group.sentinels[0].ok(&["SENTINEL", "SET", NAME, "quorum", "9"]);
+    group.nodes[0].kill();
+    group.nodes[0].restart();
+    send(&group.nodes[0], "SET stale 1");
+    let stale = site.stored_point(&group.nodes[0]);
+
+    let (new, daemon) = (&group.nodes[1], &group.sentinels[0]);
+    send(new, "REPLICAOF NO ONE; SET new 1");
+    daemon.ok(&["SENTINEL", "REMOVE", NAME]);
+    daemon.ok(&["SENTINEL", "MONITOR", NAME, "127.0.0.1", &new.port().to_string(), "1"]);
+    eventually("the follower uses the new primary", || new.info("connected_slaves") == "1");
+    let last = site.stored_point(new);
+    follower.stop();
+
+    site.assert_unbroken();
+    site.run(&format!("backup verify {NAME}")).ok();
+    for point in [&before, &stale, &last] {
+        site.assert_restores(program, &at_time(point.time_ms), point);
+    }
+}
