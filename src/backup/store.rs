@@ -275,13 +275,18 @@ impl Store {
         written.map(|_| self.hand_over(name)).map_err(|error| self.failed("write", name, &error))
     }
 
-    /// Gives what root has written in a local store to the store's owner, whose timer must read and prune it.
+    /// Gives what root has written in a local store to the owner of the folder above, whose timer must read and prune it.
     fn hand_over(&self, name: &str) {
         let root = self.root.as_ref().filter(|_| rustix::process::geteuid().is_root());
-        let Some(owner) = root.and_then(|root| fs::metadata(root).ok()) else { return };
-        for path in PathBuf::from(self.locate(name)).ancestors().take(self.prefix.parts().count() + 1) {
-            // A network file system may refuse that, and then has made its own choice.
-            let _ = lchown(path, Some(owner.uid()), Some(owner.gid()));
+        let Some(mut owner) = root.and_then(|root| fs::metadata(root).ok()) else { return };
+        let object = PathBuf::from(self.locate(name));
+        for path in Vec::from_iter(object.ancestors().take(self.prefix.parts().count() + 1)).into_iter().rev()
+        {
+            match fs::symlink_metadata(path) {
+                Ok(found) if found.uid() != 0 => owner = found,
+                // A network file system may refuse that, and then has made its own choice.
+                _ => _ = lchown(path, Some(owner.uid()), Some(owner.gid())),
+            }
         }
     }
 

@@ -105,6 +105,12 @@ fn what_root_writes_belongs_to_the_owner_of_the_store() {
     {
         assert_eq!(fs::metadata(&path).unwrap().uid(), 1, "{path:?}");
     }
+    // A store that root shares with the user of one group.
+    chown(site.path("store"), Some(0), Some(0)).unwrap();
+    let name = site.take(&node, "");
+    for path in [site.object(""), site.object("snapshots"), site.part(&name, ".json")] {
+        assert_eq!(fs::metadata(&path).unwrap().uid(), 1, "{path:?}");
+    }
 }
 
 #[test]
