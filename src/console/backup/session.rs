@@ -130,6 +130,8 @@ impl<'a> Session<'a> {
 /// Catches SIGINT and SIGTERM from now on. The future gives the name of the first.
 pub(super) fn signalled() -> std::io::Result<impl Future<Output = &'static str>> {
     let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    // The handler outlasts the listener. A write beyond the file size limit then fails, as on a full disk.
+    drop(signal(SignalKind::from_raw(rustix::process::Signal::XFSZ.as_raw()))?);
     Ok(async move {
         tokio::select! {
             _ = interrupt.recv() => "SIGINT",

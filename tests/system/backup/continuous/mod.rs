@@ -3,6 +3,7 @@
 mod cluster;
 mod failovers;
 mod gaps;
+mod mishaps;
 mod outages;
 mod points;
 
