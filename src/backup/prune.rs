@@ -26,7 +26,9 @@ pub(crate) struct Retention<'a> {
 pub(crate) struct Pruned {
     pub(crate) deleted: Vec<String>,
     pub(crate) kept: Vec<String>,
-    pub(crate) deleted_segments: usize,
+    /// `None` without a window.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) deleted_segments: Option<usize>,
     pub(crate) dry_run: bool,
 }
 
@@ -124,7 +126,7 @@ pub(super) async fn prune_with(
     Ok(Pruned {
         deleted,
         kept,
-        deleted_segments: segments.iter().map(|timeline| timeline.len()).sum(),
+        deleted_segments: retention.window.map(|_| segments.iter().map(|timeline| timeline.len()).sum()),
         dry_run,
     })
 }

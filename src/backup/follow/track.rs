@@ -289,10 +289,15 @@ impl<'a> Track<'a> {
         }
         if let Some(end) = end.as_ref().filter(|_| !self.is_lost) {
             self.follower.gaps.update(|gaps| gaps + 1);
-            self.follower.screen.note(&format!(
-                "No node has the writes after {end} in its backlog, so there is a gap. Unless the group was \
-                 restarted or replaced, raise repl-backlog-size."
-            ));
+            let shared = self.survey.lineage.shared(&end.id);
+            let why = if primary.is_some_and(|primary| shared.contains_key(&*primary.id)) {
+                "The backlogs no longer reach back to it: raise repl-backlog-size"
+            } else {
+                "The group has restarted, was replaced, or has failed over twice while the follower was away"
+            };
+            self.follower
+                .screen
+                .note(&format!("No node continues the stream after {end}, so there is a gap. {why}."));
         }
         let begun = self.follower.begun.borrow().get(&self.shard).map(|start| (start.clone(), false));
         let mut starts = self.starts.iter().cloned().chain(begun);

@@ -74,7 +74,7 @@ impl Follower<'_> {
         let retention = Retention { keep: None, window, owner, taken: None };
         // The backup works without the right to delete.
         match prune_with(&mut catalog, history, retention, false).await {
-            Ok(pruned) if pruned.deleted.is_empty() && pruned.deleted_segments == 0 => return Ok(()),
+            Ok(pruned) if pruned.deleted.is_empty() && pruned.deleted_segments == Some(0) => return Ok(()),
             Ok(_) => {}
             Err(error) => self.screen.note(&format!("The store isn't pruned: {error}")),
         }
@@ -109,7 +109,12 @@ impl Follower<'_> {
     }
 
     fn is_snapshot_due(&self) -> bool {
-        let is_old = || !self.has_snapshot_within(self.settings.snapshot_every, |one| one.damage().is_none());
+        // After a change of the keys, each new one must be enough for a restore.
+        let keys = self.settings.recipients.names();
+        let counts = |one: &Snapshot| {
+            one.damage().is_none() && keys.iter().all(|key| one.manifest.recipients.contains(key))
+        };
+        let is_old = || !self.has_snapshot_within(self.settings.snapshot_every, counts);
         let is_following = !self.rosters.borrow().is_empty() && self.ledger.borrow().is_read;
         is_following && (self.lost.get() > 0 || self.stored().needs_snapshot || is_old())
     }

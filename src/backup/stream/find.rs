@@ -1,6 +1,6 @@
 //! Searches the stored stream for writes, from its end backwards.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io::{self, BufRead};
 use std::sync::Arc;
 
@@ -76,47 +76,51 @@ impl<'a> Plan<'a> {
             let parent =
                 self.index.lineage.parent(id).filter(|parent| self.index.timelines.contains_key(&parent.id));
             let (fork, beginnings) = (parent.map_or(0, |parent| parent.fork), self.beginnings(id, timeline));
+            let snapshots = BTreeSet::from_iter(self.snapshot_offsets(id));
             for (start, end) in self.stored.get(&**id).into_iter().flat_map(|stored| stored.iter()) {
                 let (mut inside, mut marks) = (beginnings.range(start.max(fork).min(end)..end), 0);
                 let Some((&(mut from), _)) = inside.next() else { continue };
-                for (&to, end_ms) in inside {
-                    marks += 1;
-                    if let Some(end_ms) =
-                        end_ms.filter(|_| marks >= STRETCH_MARKS || to - from >= STRETCH_BYTES)
-                    {
-                        all.push(Stretch { id, from, to, end_ms });
-                        (from, marks) = (to, 0);
-                    }
-                }
                 let last = timeline
                     .segments
                     .iter()
                     .rfind(|segment| segment.end <= end)
                     .and_then(|last| last.times());
-                all.push(Stretch {
-                    id,
-                    from,
-                    to: end,
-                    end_ms: last.map_or(timeline.written_ms, |times| times.1),
-                });
+                let last_ms = last.map_or(timeline.written_ms, |times| times.1);
+                for (&to, end_ms) in inside {
+                    marks += 1;
+                    // What is older than a snapshot may be damaged, or have another key. It is only read if necessary.
+                    let end_ms = if snapshots.contains(&to) {
+                        beginnings.range(to..end).find_map(|(_, time)| *time).or(Some(last_ms))
+                    } else {
+                        end_ms.filter(|_| marks >= STRETCH_MARKS || to - from >= STRETCH_BYTES)
+                    };
+                    if let Some(end_ms) = end_ms {
+                        all.push(Stretch { id, from, to, end_ms });
+                        (from, marks) = (to, 0);
+                    }
+                }
+                all.push(Stretch { id, from, to: end, end_ms: last_ms });
             }
         }
         all.sort_by_key(|stretch| (stretch.end_ms, stretch.from));
         all
     }
 
+    fn snapshot_offsets(&self, id: &str) -> impl Iterator<Item = u64> {
+        let parts = self.bases.iter().flat_map(|base| &base.parts);
+        parts.filter(move |part| part.reach.contains_key(id)).map(|part| part.start.offset)
+    }
+
     /// The offsets at which a command is known to begin, with the time of a mark there.
     fn beginnings(&self, id: &str, timeline: &Timeline) -> BTreeMap<u64, Option<u64>> {
         let fork = self.index.lineage.parent(id).map(|parent| parent.fork);
         let first = timeline.segments.iter().filter(|one| one.join == Join::First).map(|one| one.start);
-        let parts = self.bases.iter().flat_map(|base| &base.parts).filter(|part| part.reach.contains_key(id));
-        let others =
-            first.chain(fork).chain(parts.map(|part| part.start.offset)).map(|offset| (offset, None));
+        let others = first.chain(fork).chain(self.snapshot_offsets(id)).map(|offset| (offset, None));
         others.chain(timeline.marked().rev().map(|one| (one.low, Some(one.from_ms)))).collect()
     }
 
     /// Whether the newest related timeline lacks the byte after this position.
-    fn is_lost(&self, position: &Position) -> bool {
+    pub(super) fn is_lost(&self, position: &Position) -> bool {
         let related = self.index.lineage.shared(&position.id).into_iter();
         let newest =
             related.max_by_key(|(id, _)| self.index.timelines.get(*id).and_then(|one| one.times.end()));
@@ -167,6 +171,9 @@ impl<'a> Search<'a> {
         for Stretch { id, from, to, end_ms } in stretches.into_iter().rev() {
             if found.len() >= query.limit && found.first().is_none_or(|oldest| end_ms < oldest.order_ms) {
                 break;
+            }
+            if found.len() >= query.limit && found[0].position.id == id && to <= found[0].position.offset {
+                continue;
             }
             if !bounds.contains_key(id) {
                 bounds.insert(id, self.bounds(id, query).await?);

@@ -13,6 +13,8 @@ use crate::backup::{Error, Screen, millis};
 
 /// A cluster is flushed by one command for each shard. Those within this time are one mistake.
 const ONE_FLUSH_MS: u64 = 60_000;
+const REPLACED: &str = "This is the state of a primary that was replaced. It can have writes that the failover has lost, \
+                        and lack the first ones of the new primary.";
 
 #[derive(Clone, Debug)]
 pub(crate) enum Point {
@@ -73,11 +75,11 @@ pub(crate) async fn choose(
             Some(_) | None => return Ok(None),
         },
         Point::Time(time) => at_time(&mut search, *time).await?,
-        Point::Position(position) => at_positions(&mut search, std::slice::from_ref(position)).await?,
+        Point::Position(position) => at_positions(&mut search, std::slice::from_ref(position), false).await?,
         Point::Before(command) => {
             let uses = last_uses(&mut search, command, base.is_some()).await?;
             let positions: Vec<Position> = uses.iter().map(|one| one.position.clone()).collect();
-            let ends = at_positions(&mut search, &positions).await;
+            let ends = at_positions(&mut search, &positions, is_flush(command)).await;
             let time = uses[0]
                 .by_ms
                 .or(uses[0].after_ms)
@@ -87,6 +89,7 @@ pub(crate) async fn choose(
                 ends.map_err(|error| error.map(|why| format!("{command} was found{time}, but {why}")))?;
             if positions.len() > 1 {
                 ends.options = format!("--before {command}");
+                screen.note(&one_flush(&uses));
             }
             if let Some(end) = plan.times().end() {
                 screen.note(&format!(
@@ -94,11 +97,16 @@ pub(crate) async fn choose(
                     stamp(end)
                 ));
             }
-            found = uses.into_iter().next();
+            found = uses.into_iter().min_by_key(|one| one.order_ms);
             ends
         }
     };
     let Ends { base, time_ms, positions, options } = ends;
+    let has_lost =
+        |end: &Position| end.offset > 0 && plan.is_lost(&Position { offset: end.offset - 1, ..end.clone() });
+    if positions.iter().any(has_lost) {
+        screen.note(REPLACED);
+    }
     let is_single = base.manifest.shards.is_empty();
     let is_exact = !(is_single && matches!(point, Point::Newest));
     let mut replays = Vec::new();
@@ -113,6 +121,24 @@ pub(crate) async fn choose(
     let position = positions.into_iter().next().filter(|_| is_single && is_exact);
     catalog.snapshots[index].replays = replays;
     Ok(Some(Chosen { index, time_ms, position, found, bytes }))
+}
+
+fn is_flush(command: &str) -> bool {
+    command.to_ascii_uppercase().starts_with("FLUSH")
+}
+
+/// Says where the shards end. The first of `uses` is the last one.
+fn one_flush(uses: &[Found]) -> String {
+    let times = || uses.iter().map(|one| one.order_ms);
+    format!(
+        "{} shards were flushed from {} to {}, which counts as one mistake: each ends before its own {}, and any other \
+         shard before the first. --position {} undoes only the last one.",
+        uses.len(),
+        stamp(times().min().unwrap_or(0)),
+        stamp(times().max().unwrap_or(0)),
+        uses[0].command,
+        uses[0].position
+    )
 }
 
 async fn newest<'a>(search: &mut Search<'a>) -> Result<Option<Ends<'a>>, Error> {
@@ -177,7 +203,11 @@ async fn mark_at<'a>(
 }
 
 /// In a cluster, the other shards end at the mark before the earliest position.
-async fn at_positions<'a>(search: &mut Search<'a>, given: &[Position]) -> Result<Ends<'a>, Error> {
+async fn at_positions<'a>(
+    search: &mut Search<'a>,
+    given: &[Position],
+    is_flush: bool,
+) -> Result<Ends<'a>, Error> {
     let (plan, mut marks) = (search.plan, Vec::new());
     let reached = |part: &Part<'_>, end: &Position| part.reaches(&end.id, end.offset, end.offset);
     let reaches_all =
@@ -198,12 +228,15 @@ async fn at_positions<'a>(search: &mut Search<'a>, given: &[Position]) -> Result
         Some((time, bases.find(|base| base.times.around(time).is_some_and(|span| latest <= span.1))?))
     });
     let Some((time, base)) = covering else {
-        // A slow command, such as a flush, keeps its own primary from giving marks.
-        let is_near = |(time, latest): &(u64, u64)| latest.saturating_sub(*time) <= 2 * ONE_FLUSH_MS;
+        // A slow flush keeps its own primary from giving marks.
+        let is_near =
+            |(time, latest): &(u64, u64)| is_flush && latest.saturating_sub(*time) <= 2 * ONE_FLUSH_MS;
         if let Some((time, _)) = time_ms.zip(latest).filter(is_near)
             && plan.bases.iter().any(|base| base.times.around(time).is_some() && reaches_all(&base))
         {
-            search.screen.note(&format!("The marks pause there, so all shards end at {}.", stamp(time)));
+            search
+                .screen
+                .note(&format!("The flush has no exact time, so all shards end at {}.", stamp(time)));
             return at_time(search, time).await;
         }
         let times = plan.times();
@@ -211,7 +244,7 @@ async fn at_positions<'a>(search: &mut Search<'a>, given: &[Position]) -> Result
             time_ms.and_then(|time| times.around(time).map(|_| time).or_else(|| times.end_before(time)));
         let advice = earlier.map(|time| format!("; the nearest earlier time that works is {}", stamp(time)));
         return Err(Error::Failed(format!(
-            "the other shards have no mark there{}",
+            "the state of the other shards at that moment is unknown{}",
             advice.unwrap_or_default()
         )));
     };
@@ -280,11 +313,12 @@ async fn last_uses(search: &mut Search<'_>, command: &str, has_base: bool) -> Re
     if let Some(other) = others.find(|other| other.times.around(last.order_ms).is_some()) {
         return Err(two_groups("at that time", base.manifest, other.manifest));
     }
-    if command.to_ascii_uppercase().starts_with("FLUSH") {
+    if is_flush(command) {
         query.since_ms = last.order_ms.saturating_sub(ONE_FLUSH_MS);
         for part in base.parts.iter().filter(|part| !part.reach.contains_key(&*last.position.id)) {
             uses.extend(search.find(&query, |id| part.reach.contains_key(id)).await?);
         }
+        uses.retain(|one| one.order_ms >= query.since_ms);
     }
     Ok(uses)
 }

@@ -162,7 +162,8 @@ pub(super) async fn prune(args: &PruneArgs, terminal: &mut Terminal) -> Result<E
         terminal.json(&pruned)?;
         return Ok(Exit::Done);
     }
-    let segments = (pruned.deleted_segments > 0).then(|| counted(pruned.deleted_segments as u64, "segment"));
+    let segments =
+        pruned.deleted_segments.filter(|count| *count > 0).map(|count| counted(count as u64, "segment"));
     for name in pruned.deleted.iter().chain(&segments) {
         terminal.line(&format!("{} {name}", if args.dry_run { "Would delete" } else { "Deleted" }))?;
     }

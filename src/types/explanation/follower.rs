@@ -14,6 +14,8 @@ const BEHIND_AFTER: u64 = 300_000;
 /// A follower reports at each `--interval`, but at least this often. It is silent when three reports are missing.
 const LONGEST_PERIOD: u64 = 30_000;
 const SHORTEST_SILENCE: u64 = 20_000;
+/// For so long a gap needs attention. VedetteBackupGap has the same.
+const RECENT_GAP: u64 = 3_600_000;
 
 /// The continuous backup into one store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -115,12 +117,35 @@ impl FollowerStatus {
         let list = Stored { store: &self.store, name: &self.stored_as }.command("backup list", &[]);
         Some(advice(facts, check, title, why, remedy, list.unwrap_or_default()))
     }
+
+    fn gap(&self, facts: &Facts) -> Option<Finding> {
+        let restorable = self.restorable.as_ref()?;
+        let gap = restorable.gaps.iter().rfind(|gap| !gap.has_writes);
+        let gap = gap.filter(|gap| restorable.to_ms.saturating_sub(gap.to_ms) < RECENT_GAP)?;
+        let why =
+            format!("{} lacks the writes from {} to {}.", self.store, time(gap.from_ms), time(gap.to_ms));
+        let remedy = "Nothing can fill it. The log of 'vedette backup follow' has the cause.";
+        let list = Stored { store: &self.store, name: &self.stored_as }.command("backup list", &[]);
+        Some(advice(
+            facts,
+            "backup-gap",
+            "The continuous backup has a gap",
+            why,
+            remedy,
+            list.unwrap_or_default(),
+        ))
+    }
 }
 
 /// What needs attention. `minute_bytes` is what the primary has written in a minute.
 pub(super) fn findings(facts: &Facts, followers: &[FollowerStatus], minute_bytes: u64) -> Vec<Finding> {
     let backlog = backlog(facts, minute_bytes).filter(|_| !followers.is_empty());
-    followers.iter().filter_map(|follower| follower.finding(facts)).chain(backlog).collect()
+    followers
+        .iter()
+        .flat_map(|follower| [follower.finding(facts), follower.gap(facts)])
+        .flatten()
+        .chain(backlog)
+        .collect()
 }
 
 /// A follower that restarts, or waits for the store, continues from the backlog of any data node.

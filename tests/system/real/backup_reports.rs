@@ -103,6 +103,13 @@ fn a_report_is_shown_everywhere() {
     assert!(!output(daemon, &["doctor"]).contains("backup"));
     assert!(!get("/metrics").contains("vedette_backup_failure_timestamp_seconds"));
     assert!(get(&format!("/api/v1/groups/{NAME}")).contains("--snapshot 20270105T090000Z-0001"));
+    for (has_writes, is_named) in [(false, true), (true, false)] {
+        let mut report = following(0, None);
+        let end = report["restorable"]["to_ms"].as_u64().unwrap() - 60_000;
+        report["restorable"]["gaps"][1] = json!({"from_ms": end - 1, "to_ms": end, "has_writes": has_writes});
+        send(daemon, &report);
+        assert_eq!(output(daemon, &["doctor"]).contains("The continuous backup has a gap"), is_named);
+    }
     let primary = &group.nodes[0];
     primary.set("repl-backlog-size", "16384");
     eventually("doctor finds the backlog too small", || {

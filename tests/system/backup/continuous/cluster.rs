@@ -46,7 +46,9 @@ fn a_time_and_the_state_before_flushall_are_restored_across_failovers() {
     assert_eq!(content(&new.nodes), early);
     let other = Cluster::start(&NodeSpec { program, ..NodeSpec::default() }, 1, 1);
     let target = other.address(0);
-    site.run(&format!("restore {NAME} --before FLUSHALL --into-node {target} --yes --server {program}")).ok();
+    site.run(&format!("restore {NAME} --before FLUSHALL --into-node {target} --yes --server {program}"))
+        .ok()
+        .says("2 shards were flushed");
     assert_eq!(content(&other.nodes), good);
 }
 

@@ -89,6 +89,11 @@ fn the_writes_that_a_failover_lost_can_be_restored() {
     site.assert_unbroken();
     site.assert_restores(program, "", &last);
     site.assert_restores(program, &at_position(&lost), &lost);
+    let restore = |folder, time| {
+        site.run(&format!("restore {NAME} --into {folder} {} --server {program}", at_time(time))).ok()
+    };
+    restore("old", lost.time_ms).says("was replaced");
+    restore("new", last.time_ms).hides("was replaced");
     let found = site.find("--key 'order:*'");
     let facts =
         Vec::from_iter(found.iter().map(|write| (write["key"].as_str().unwrap(), write["lost"] == true)));

@@ -6,6 +6,7 @@ use rustix::process::{Pid, Resource, Rlimit, prlimit};
 
 use super::super::site::{NAME, Site};
 use super::{at_time, node_option, now_ms, send, source};
+use crate::support::churn::Point;
 use crate::support::node::{NodeSpec, REDIS, newest_valkey, server_of_this_test};
 use crate::support::{Cluster, eventually};
 
@@ -49,6 +50,25 @@ fn the_follower_names_a_file_size_limit_and_goes_on_after_it() {
 }
 
 #[test]
+fn a_new_key_alone_undoes_a_later_flushall() {
+    let (site, node) = (Site::new(), source(REDIS));
+    let [old, new] =
+        ["old", "new"].map(|name| format!("{} --encrypt-to {}", node_option(&node), site.key(name)));
+    let follower = site.follow(&old);
+    send(&node, "SET first 1");
+    site.wait_until_stored();
+    follower.stop();
+    let follower = site.follow(&new);
+    eventually("the follower takes a snapshot", || site.names().len() == 2);
+    send(&node, "SET second 1");
+    let good = Point::of(&node);
+    send(&node, "FLUSHALL");
+    site.wait_until_stored();
+    follower.stop();
+    site.assert_restores(REDIS, "--before FLUSHALL --identity new", &good);
+}
+
+#[test]
 fn a_restart_from_an_old_file_changes_no_earlier_time() {
     let program = server_of_this_test();
     let (site, mut node) = (Site::new(), source(program));
@@ -81,7 +101,9 @@ fn a_gap_hides_neither_a_flushall_nor_the_loss_of_all_keys() {
     node.kill();
     let _ = fs::remove_file(node.dir().join("dump.rdb"));
     node.restart();
-    site.follow(&node_option(&node)).stop();
+    let follower = site.follow(&node_option(&node));
+    assert!(follower.err().contains("has restarted") && !follower.err().contains("repl-backlog-size"));
+    follower.stop();
 
     site.refuses_restore(&format!("--before FLUSHALL --server {REDIS}"))
         .says("is unknown")

@@ -44,7 +44,7 @@ fn a_follower_that_is_killed_or_runs_twice_loses_nothing() {
 }
 
 #[test]
-fn a_store_that_is_away_costs_the_server_no_buffer_and_no_snapshot() {
+fn a_store_that_is_away_for_a_minute_costs_the_server_no_buffer_and_no_snapshot() {
     let (program, s3) = (server_of_this_test(), S3::start(None));
     let (proxy, node) = (StoreProxy::start(s3.port()), source(program));
     let site = Site::with_s3(&s3, proxy.port());
@@ -53,6 +53,8 @@ fn a_store_that_is_away_costs_the_server_no_buffer_and_no_snapshot() {
     add_noise(&node, 60);
     eventually("the follower disconnects", || proxy.is_silent() && node.info("connected_slaves") == "0");
     send(&node, "SET written-meanwhile 1");
+    // Its requests time out meanwhile.
+    thread::sleep(Duration::from_mins(1));
     proxy.set(Fault::None);
     let last = site.stored_point(&node);
     follower.stop();
