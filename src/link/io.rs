@@ -22,7 +22,23 @@ pub(super) enum Stream {
     Unix(UnixStream),
 }
 
+/// A connection that the runtime doesn't watch. It never blocks.
+pub(super) trait Polled: io::Read + io::Write {}
+
+impl<T: io::Read + io::Write> Polled for T {}
+
 impl Stream {
+    pub(super) fn into_polled(self) -> io::Result<Box<dyn Polled>> {
+        Ok(match self {
+            Self::Plain(socket) => Box::new(socket.into_std()?),
+            Self::Tls(stream) => {
+                let (socket, session) = stream.into_inner();
+                Box::new(rustls::StreamOwned::new(session, socket.into_std()?))
+            }
+            Self::Unix(socket) => Box::new(socket.into_std()?),
+        })
+    }
+
     /// Reads bytes into `scratch` and returns their number. Zero means that the other side closed the
     /// connection. Redis closes TLS connections without sending `close_notify`, so that is no error; an
     /// incomplete reply is discarded in any case.

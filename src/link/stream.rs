@@ -1,27 +1,33 @@
 //! Receives the replication stream as a replica does, without being listed as one, and without confirming a write.
 
-use std::io;
+use std::io::{self, ErrorKind};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::FutureExt as _;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::client::Error;
+use super::io::Polled;
 use super::snapshot::NO_PORT;
 use super::wire::{CHUNK, Wire, unexpected};
 use crate::protocol::resp::Reply;
 
 /// A server closes the connection of a replica that is silent for `repl-timeout`.
 const ACKNOWLEDGE_PERIOD: Duration = Duration::from_secs(1);
-/// The pause after a small read. Without it each write of a client would cost a system call here.
-const GATHER: Duration = Duration::from_millis(20);
+/// Always offset 0. The true one would count for WAIT.
+const ACKNOWLEDGEMENT: &[u8] = b"*3\r\n$8\r\nREPLCONF\r\n$3\r\nACK\r\n$1\r\n0\r\n";
+/// The pause after a small read, and after a larger one that has emptied the socket.
+const GATHER: [Duration; 2] = [Duration::from_millis(20), Duration::from_millis(1)];
 const SMALL_READ: usize = CHUNK / 8;
 /// A server that can continue replies at once. One that can't waits for `repl-diskless-sync-delay`, and must not fork.
 const REPLY_LIMIT: Duration = Duration::from_secs(2);
 
+/// It is read by the clock. If the runtime watched the socket, each write of a client would wake the thread.
 pub(crate) struct Stream {
-    wire: Wire,
+    socket: Box<dyn Polled>,
+    /// What came with the reply to PSYNC.
+    first: Bytes,
+    buffer: Box<[u8]>,
     read_at: Instant,
     acknowledge_at: Instant,
 }
@@ -47,28 +53,48 @@ impl Stream {
         if line.strip_prefix("+CONTINUE ") != Some(id) {
             return Err(unexpected(&line).into());
         }
-        Ok(Self { wire, read_at: Instant::now(), acknowledge_at: Instant::now() })
+        let (socket, first, now) = (wire.stream.into_polled()?, wire.input.freeze(), Instant::now());
+        Ok(Self { socket, first, buffer: vec![0; CHUNK].into(), read_at: now, acknowledge_at: now })
     }
 
     /// The next bytes. It has no timeout, and loses nothing if it is dropped.
     pub(crate) async fn next(&mut self) -> io::Result<Bytes> {
-        while self.wire.input.is_empty() {
-            if self.read_at > Instant::now() {
-                sleep_until(self.read_at).await;
-            }
-            if self.acknowledge_at <= Instant::now() {
-                // The true offset would count for WAIT.
-                self.wire.queue(&[b"REPLCONF", b"ACK", b"0"]);
-                self.acknowledge_at = Instant::now() + ACKNOWLEDGE_PERIOD;
-                self.wire.flush().await?;
-            }
-            timeout_at(self.acknowledge_at, self.wire.fill()).await.unwrap_or(Ok(()))?;
+        if !self.first.is_empty() {
+            return Ok(std::mem::take(&mut self.first));
         }
-        // TLS gives one record at a time, so more may wait. An error shows again in the next read.
-        let is_small = self.wire.input.len() < SMALL_READ;
-        if is_small && !matches!(self.wire.fill().now_or_never(), Some(Ok(()))) {
-            self.read_at = Instant::now() + GATHER;
+        loop {
+            sleep_until(self.read_at).await;
+            let (count, outcome) = self.read();
+            let now = Instant::now();
+            self.read_at = if count == CHUNK { now } else { now + GATHER[usize::from(count >= SMALL_READ)] };
+            let outcome = outcome.and_then(|()| self.acknowledge(now));
+            // The last bytes of a server that has ended count. Its error shows again in the next read.
+            if count > 0 {
+                return Ok(Bytes::copy_from_slice(&self.buffer[..count]));
+            }
+            outcome?;
         }
-        Ok(self.wire.take(self.wire.input.len()))
+    }
+
+    /// Puts what has arrived into the buffer. Returns its size, also with an error.
+    fn read(&mut self) -> (usize, io::Result<()>) {
+        let mut count = 0;
+        while count < CHUNK {
+            match self.socket.read(&mut self.buffer[count..]) {
+                Ok(0) => return (count, Err(ErrorKind::UnexpectedEof.into())),
+                Ok(more) => count += more,
+                Err(error) if error.kind() == ErrorKind::WouldBlock => break,
+                Err(error) => return (count, Err(error)),
+            }
+        }
+        (count, Ok(()))
+    }
+
+    fn acknowledge(&mut self, now: Instant) -> io::Result<()> {
+        if self.acknowledge_at <= now {
+            self.socket.write_all(ACKNOWLEDGEMENT).and_then(|()| self.socket.flush())?;
+            self.acknowledge_at = now + ACKNOWLEDGE_PERIOD;
+        }
+        Ok(())
     }
 }

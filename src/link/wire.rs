@@ -19,7 +19,7 @@ pub(super) const CHUNK: usize = 256 << 10;
 const LONGEST_LINE: usize = 64 << 10;
 
 pub(crate) struct Wire {
-    stream: Stream,
+    pub(super) stream: Stream,
     pub(super) input: BytesMut,
     output: BytesMut,
     /// Timeout for each read and write.

@@ -1,11 +1,15 @@
 //! Each way to name a point restores exactly its data.
 
+use std::rc::Rc;
+
 use super::super::data::fill;
 use super::super::site::{NAME, Site, server};
 use super::{BACKLOG, at_position, at_time, daemon_option, node_option, now_ms, rfc_3339, send, source};
 use crate::support::churn::{Churn, Point};
-use crate::support::node::{REDIS, VALKEY, newest_redis, newest_valkey, redis_8_8};
-use crate::support::{Program, Spec, eventually};
+use crate::support::node::{
+    NodeSpec, REDIS, VALKEY, newest_redis, newest_valkey, redis_8_8, server_of_this_test,
+};
+use crate::support::{Certs, Node, Program, Spec, eventually};
 
 fn restores_each_point(program: &'static str) {
     let (site, node) = (Site::new(), source(program));
@@ -119,4 +123,19 @@ fn an_encrypted_mistake_is_found_and_undone_in_the_running_group() {
     let target = node_option(&copy).replace("--", "--into-");
     site.run(&format!("restore {NAME} {key} --server {VALKEY} --yes {target}")).ok();
     assert_eq!(Point::of(&copy).content, good.content);
+}
+
+#[test]
+fn a_stream_with_tls_is_restored() {
+    let (site, certs, program) = (Site::new(), Rc::new(Certs::new()), server_of_this_test());
+    let dir = certs.dir().display();
+    let tls = format!("--cacert {dir}/ca.crt --cert {dir}/node.crt --key {dir}/node.key");
+    let (certs, lines) = (Some(Rc::clone(&certs)), vec![BACKLOG.to_owned()]);
+    let node = Node::start(&NodeSpec { program, certs, lines, ..NodeSpec::default() });
+    let follower = site.follow(&format!("{} {tls}", node_option(&node)));
+    send(&node, &format!("SET small 1; SET large {}; INCR small", "x".repeat(3_000_000)));
+    let last = site.stored_point(&node);
+    follower.stop();
+    assert_eq!(node.info("sync_partial_ok"), "1");
+    site.assert_restores(program, "", &last);
 }
