@@ -283,7 +283,7 @@ impl Store {
         for path in Vec::from_iter(object.ancestors().take(self.prefix.parts().count() + 1)).into_iter().rev()
         {
             match fs::symlink_metadata(path) {
-                Ok(found) if found.uid() != 0 => owner = found,
+                Ok(found) if found.uid() != 0 || (owner.uid() == 0 && found.gid() != 0) => owner = found,
                 // A network file system may refuse that, and then has made its own choice.
                 _ => _ = lchown(path, Some(owner.uid()), Some(owner.gid())),
             }

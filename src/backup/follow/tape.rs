@@ -74,13 +74,14 @@ impl Pending {
         self.marks.iter().find(|one| one.id != position.id || one.offset > position.offset).map(|one| one.at)
     }
 
-    /// Gives the marks of its ancestors to a timeline. `abandoned` is an earlier mark beyond the fork: it stands for them.
-    fn inherit(&mut self, id: &str, lineage: &Lineage, abandoned: Option<Mark>) {
+    /// Gives the marks of its ancestors to a timeline. The last mark of `left` stands for those of its own timeline.
+    fn inherit(&mut self, id: &str, lineage: &Lineage, left: Option<&Header>) {
         let (shared, ancestors) = (lineage.shared(id), lineage.ancestors(id));
         let (mut lost_since, mut has_gap) = (None, false);
         self.marks.retain_mut(|one| {
             if let Some(&fork) = shared.get(&*one.id).filter(|_| one.id != id && ancestors.contains(&*one.id))
             {
+                let abandoned = left.filter(|left| left.id == one.id).and_then(|left| left.marks.last());
                 let is_lost = one.offset > abandoned.map_or(fork, |last| last.1);
                 let is_unknown =
                     is_lost && one.time_ms > *lost_since.get_or_insert(one.time_ms) + LONGEST_LOSS;
@@ -190,11 +191,11 @@ impl Tape {
             self.branches.insert(0, self.end());
             self.branches.truncate(MOST_BRANCHES);
         }
-        if self.header.marks.last().is_some_and(|last| last.1 > fork) {
+        if self.header.marks.last().is_some_and(|last| last.1.max(to.offset) > fork) {
             self.abandoned = Some(self.header.clone());
             (self.header.marks, self.repeats) = (Vec::new(), false);
         }
-        pending.inherit(&to.id, lineage, self.abandoned.as_ref().and_then(|old| old.marks.last().copied()));
+        pending.inherit(&to.id, lineage, self.abandoned.as_ref());
         self.floor = self.floor.min(to.offset);
         (self.header.id, self.header.start, self.header.end) = (to.id, to.offset, to.offset);
         Ok(())

@@ -143,6 +143,19 @@ fn a_tape_that_went_back_to_an_old_fork_keeps_its_further_end() {
 }
 
 #[test]
+fn a_primary_that_was_never_followed_keeps_its_marks() {
+    let mut lineage = forked(5);
+    lineage.add(&id('c'), &Parent { id: id('b'), fork: 9 });
+    let mut pending = pending(&[('a', 100, 10, false), ('b', 200, 6, true), ('c', 300, 9, true)]);
+    let mut tape = Tape::new(at('a', 0), true, None);
+    tape.write(&[0; 10], usize::MAX).unwrap();
+    tape.mark(&mut pending, Instant::now()).unwrap();
+    tape.switch(at('c', 5), &lineage, &mut pending).unwrap();
+    tape.write(&[0; 4], usize::MAX).unwrap();
+    assert_eq!(cuts(tape, &mut pending).pop(), Some((Join::Resumed, vec![(200, 6), (300, 9)])));
+}
+
+#[test]
 fn a_long_time_of_writes_that_nobody_has_is_a_gap() {
     let mut pending =
         pending(&[('a', 100, 0, false), ('a', 200, 5, true), ('a', 9000, 9, true), ('b', 9100, 0, true)]);

@@ -131,8 +131,8 @@ fn is_flush(command: &str) -> bool {
 fn one_flush(uses: &[Found]) -> String {
     let times = || uses.iter().map(|one| one.order_ms);
     format!(
-        "{} shards were flushed from {} to {}, which counts as one mistake: each ends before its own {}, and any other \
-         shard before the first. --position {} undoes only the last one.",
+        "{} shards were flushed from {} to {}, which counts as one mistake: the state is before each of them. \
+         The last {} is at --position {}.",
         uses.len(),
         stamp(times().min().unwrap_or(0)),
         stamp(times().max().unwrap_or(0)),
