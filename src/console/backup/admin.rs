@@ -12,6 +12,7 @@ use axum::http::header::CONTENT_TYPE;
 use axum::routing::get;
 use tokio::sync::watch;
 
+use super::follow::now_ms;
 use crate::console::Failure;
 use crate::http::Bound;
 use crate::metrics::follower;
@@ -38,10 +39,7 @@ pub(super) async fn serve(listener: Listener, state: watch::Receiver<Following>)
 
 fn routes(state: watch::Receiver<Following>) -> Router {
     let (live, status) = (state.clone(), state.clone());
-    let live = move || {
-        let now = jiff::Timestamp::now().as_millisecond().try_into().unwrap_or(0);
-        ready(liveness(&live.borrow(), now))
-    };
+    let live = move || ready(liveness(&live.borrow(), now_ms()));
     let metrics = move || {
         // The loop must not wait for a scrape.
         let state = state.borrow().clone();

@@ -53,7 +53,7 @@ impl Progress for Log {
     }
 }
 
-fn now_ms() -> u64 {
+pub(super) fn now_ms() -> u64 {
     backup::millis(backup::now())
 }
 
