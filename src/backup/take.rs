@@ -28,7 +28,7 @@ pub(crate) struct Labels<'a> {
     pub(crate) owner: Option<&'a str>,
     pub(crate) recipients: &'a Recipients,
     pub(crate) command: &'static str,
-    /// Is told the number of each shard, and where its snapshot stands, before the data arrive.
+    /// Called with each shard's number and replication position, before its data arrive.
     pub(crate) begun: &'a dyn Fn(usize, Position),
 }
 

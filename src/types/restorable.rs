@@ -29,12 +29,13 @@ pub(crate) struct Following {
     pub(crate) restorable: Option<Restorable>,
     /// How often this process has lost its place in the stream.
     pub(crate) gaps: u64,
-    /// The bytes of the segments that this process has stored, and of those that wait for the store.
+    /// Bytes of segments that this process has uploaded.
     pub(crate) stored_bytes: u64,
+    /// Bytes of segments in the upload queue.
     pub(crate) queued_bytes: u64,
 }
 
-/// Tells a [`Following`] from a [`super::backup::Report`].
+/// The JSON tag that distinguishes a [`Following`] from a [`super::backup::Report`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Follow {

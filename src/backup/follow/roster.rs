@@ -48,7 +48,7 @@ impl<'a> Finder<'a> {
         Self { given, login, stand_in: None, others: BTreeSet::new(), is_cluster: false, layout: None }
     }
 
-    /// Whom it asks now.
+    /// The daemon or node that the next request goes to.
     pub(super) fn nodes(&self) -> Nodes {
         match (self.given, self.stand_in.clone()) {
             (Nodes::OfGroup(fleet, group), Some((at, _))) => {

@@ -30,7 +30,7 @@ const NAME_LASTS: Duration = Duration::from_secs(10);
 const NAME_LAG: Duration = Duration::from_secs(3);
 /// A node that is no longer listed is read for so long.
 const UNLISTED_FOR: Duration = Duration::from_secs(60);
-/// Replies of a primary that nobody has named yet: those of a minute.
+/// Limit for the replies that are kept of a primary until the roster names it. That is one minute.
 const MOST_UNNAMED: usize = 600;
 const MOST_FORKS: usize = 256;
 

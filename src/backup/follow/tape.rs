@@ -13,7 +13,7 @@ use crate::backup::stream::segment::{self, Header, Join, LARGEST_STREAM, Mark};
 
 /// Marks that wait for their bytes: those of half an hour.
 const MOST_PENDING: usize = 18_000;
-/// For so long, in milliseconds, the fork stands for a primary whose last writes have reached nobody.
+/// Marks of writes that a failover has lost point to the fork for this many milliseconds. Later marks become a gap.
 const LONGEST_LOSS: u64 = 1000;
 const MOST_BRANCHES: usize = 8;
 

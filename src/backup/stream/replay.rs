@@ -157,7 +157,7 @@ fn listen() -> io::Result<TcpListener> {
     socket.listen(16)
 }
 
-/// The first connection that knows the password. It has been told that the stream continues.
+/// Returns the first connection that sends the password, after answering its PSYNC with +CONTINUE.
 async fn accept(listener: &TcpListener, password: &str, start: &Position) -> Result<TcpStream, Error> {
     loop {
         let link = listener.accept().await.and_then(|(link, _)| link.into_std());

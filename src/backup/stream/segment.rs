@@ -20,7 +20,7 @@ const SKIPPABLE: [u8; 4] = 0x184D_2A50_u32.to_le_bytes();
 /// A time in milliseconds since 1970, and the offset at that time.
 pub(in crate::backup) type Mark = (u64, u64);
 
-/// How a segment follows on the one before. Only this tells a lost object from an absent follower.
+/// How a segment joins the previous one. `verify` uses this to distinguish a lost object from a follower's downtime.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::backup) enum Join {
     /// It begins at a snapshot.
