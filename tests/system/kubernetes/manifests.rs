@@ -185,7 +185,15 @@ fn the_rules_for_data_nodes_are_the_same_by_helm_and_kustomize_and_promtool_acce
     // If an object has no namespace, Helm installs it into the namespace of the release.
     chart.iter_mut().for_each(|object| object["metadata"]["namespace"] = namespace.into());
     let chart = by_name(chart);
-    assert_eq!(chart.len(), 3);
+    assert_eq!(
+        Vec::from_iter(chart.keys().map(|(kind, name)| format!("{kind} {name}"))),
+        [
+            "PodMonitor vedette-operator",
+            "PodMonitor vedette-operator-clusters",
+            "PodMonitor vedette-operator-followers",
+            "PrometheusRule vedette-operator",
+        ]
+    );
     assert_eq!(chart, by_name(kustomize("operator-monitoring")));
     let file = tempfile::NamedTempFile::new().unwrap();
     let rules = &chart[&("PrometheusRule".to_owned(), namespace.to_owned())]["spec"];
