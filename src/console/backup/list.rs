@@ -46,13 +46,8 @@ pub(super) async fn list(args: &ListArgs, terminal: &mut Terminal) -> Result<Exi
         let (snapshots, restorable, mut problems) = match Catalog::read(&store.folder(&name)?).await {
             Ok(catalog) if catalog.is_unused() && args.name.is_none() => continue,
             Ok(catalog) => {
-                let history = History::read(&catalog).await?;
-                let plan = history.plan(&catalog.snapshots);
-                (
-                    catalog.snapshots.clone(),
-                    plan.restorable(),
-                    [catalog.problems(), history.problems(&plan)].concat(),
-                )
+                let (restorable, of_stream) = stream_of(&catalog).await?;
+                (catalog.snapshots.clone(), restorable, [catalog.problems(), of_stream].concat())
             }
             // One group must not hide the others.
             Err(Error::Failed(why) | Error::Damaged(why)) if args.name.is_none() => {
@@ -92,6 +87,20 @@ pub(super) async fn list(args: &ListArgs, terminal: &mut Terminal) -> Result<Exi
     let is_fine = groups.iter().all(|group| group.problems.is_empty())
         && !(groups.is_empty() && args.max_age.is_some());
     Ok(if is_fine { Exit::Done } else { Exit::Found })
+}
+
+/// The restorable time, and the problems of the stream. A stream that can't be listed must not hide any snapshot.
+async fn stream_of(catalog: &Catalog) -> Result<(Option<Restorable>, Vec<String>), Error> {
+    match History::read(catalog).await {
+        Ok(history) => {
+            let plan = history.plan(&catalog.snapshots);
+            Ok((plan.restorable(), history.problems(&plan)))
+        }
+        Err(Error::Failed(why) | Error::Damaged(why)) => {
+            Ok((None, vec![format!("the restorable time is unknown: {why}")]))
+        }
+        Err(error) => Err(error),
+    }
 }
 
 fn too_old(name: &str, snapshots: &[Snapshot], limit: Duration, now: u64) -> Option<String> {
