@@ -131,9 +131,14 @@ pub(super) fn locate(store: &Store, id: &str, segment: &Segment) -> String {
     store.locate(&format!("{id}/{}", segment.name()))
 }
 
-/// The stored bytes of a segment.
+/// The stored bytes of a segment, if it is there.
+pub(super) async fn look_up(store: &Store, id: &str, segment: &Segment) -> Result<Option<Bytes>, Error> {
+    store.folder(id)?.read_up_to(&segment.name(), LARGEST_STORED).await
+}
+
+/// The stored bytes of a segment that must be there.
 pub(super) async fn fetch(store: &Store, id: &str, segment: &Segment) -> Result<Bytes, Error> {
-    let stored = store.folder(id)?.read_up_to(&segment.name(), LARGEST_STORED).await?;
+    let stored = look_up(store, id, segment).await?;
     stored.ok_or_else(|| Error::Damaged(format!("{} is missing", locate(store, id, segment))))
 }
 

@@ -2,7 +2,7 @@
 
 use futures_util::{StreamExt as _, stream};
 
-use super::history::{DAMAGED, History, Timeline, fetch, locate};
+use super::history::{DAMAGED, History, Timeline, locate, look_up};
 use super::plan::Plan;
 use super::segment::{Join, Segment};
 use super::spans::Spans;
@@ -127,13 +127,13 @@ impl History {
         screen.begin("Reading the stream back", Work::Bytes(None));
         let check = async |(id, segment, was_damaged): (&String, &Segment, bool)| {
             let (folder, marker) = (self.store.folder(id)?, segment.name() + DAMAGED);
-            let damage = match fetch(&self.store, id, segment).await {
-                Ok(stored) => {
+            let damage = match look_up(&self.store, id, segment).await {
+                Ok(Some(stored)) => {
                     screen.advance(stored.len() as u64);
                     segment.check(id, &stored, &locate(&self.store, id, segment)).err()
                 }
                 // It has just been pruned, or the next listing shows the hole.
-                Err(Error::Damaged(why)) if why.ends_with("is missing") => None,
+                Ok(None) => None,
                 Err(error @ Error::Damaged(_)) => Some(error),
                 Err(error) => return Err(error),
             };
