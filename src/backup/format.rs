@@ -132,6 +132,11 @@ impl Manifest {
         self.taken_by.starts_with(FOLLOW)
     }
 
+    /// Whether each of these keys opens it. Without keys, whether it needs none.
+    pub(super) fn has_keys(&self, keys: &[String]) -> bool {
+        self.recipients.is_empty() == keys.is_empty() && keys.iter().all(|key| self.recipients.contains(key))
+    }
+
     pub(super) fn data_object(&self) -> String {
         data_object(&self.name, !self.recipients.is_empty())
     }

@@ -66,7 +66,9 @@ pub(crate) struct Identities {
 }
 
 impl Identities {
-    pub(crate) fn read(path: &Path) -> Result<Self, Error> {
+    /// Without a file there are no keys.
+    pub(crate) fn read(path: Option<&Path>) -> Result<Self, Error> {
+        let Some(path) = path else { return Ok(Self::default()) };
         let file = path.display().to_string();
         if file.to_ascii_uppercase().contains("AGE-SECRET-KEY-") {
             return Err(Error::Usage("--identity takes the name of a file, not the key itself".to_owned()));
@@ -97,9 +99,14 @@ impl Identities {
         if found.keys.is_empty() { Err("it has no key".to_owned()) } else { Ok(found) }
     }
 
-    /// Fails unless what is encrypted to these public keys can be decrypted.
+    /// Whether what is encrypted to these public keys can be decrypted.
+    pub(super) fn open(&self, recipients: &[String]) -> bool {
+        recipients.is_empty() || self.keys.iter().any(|(public, _)| recipients.contains(public))
+    }
+
+    /// Fails unless they [open](Self::open) it.
     pub(crate) fn check(&self, what: &str, recipients: &[String]) -> Result<(), Error> {
-        if recipients.is_empty() || self.keys.iter().any(|(public, _)| recipients.contains(public)) {
+        if self.open(recipients) {
             return Ok(());
         }
         // A post-quantum key has 2,000 letters.
@@ -140,7 +147,7 @@ pub(super) mod tests {
         let errors = [
             Recipients::parse(std::slice::from_ref(&secret)).unwrap_err().to_string(),
             Recipients::parse(&[format!("age1x {secret}")]).unwrap_err().to_string(),
-            Identities::read(Path::new(&secret)).err().unwrap().to_string(),
+            Identities::read(Some(Path::new(&secret))).err().unwrap().to_string(),
             Identities::parse(format!("# a key\n{secret}x").as_bytes()).err().unwrap(),
         ];
         for error in &errors {

@@ -11,6 +11,7 @@ use crate::backup::catalog::{Catalog, Snapshot};
 use crate::backup::prune::{Retention, prune_with};
 use crate::backup::source::Source;
 use crate::backup::stream::history::History;
+use crate::backup::stream::plan::is_foreign;
 use crate::backup::take::{Labels, take};
 use crate::backup::{Error, format, verify};
 use crate::types::backup::Verdict;
@@ -112,7 +113,8 @@ impl Follower<'_> {
         // After a change of the keys, each new one must be enough for a restore.
         let keys = self.settings.recipients.names();
         let counts = |one: &Snapshot| {
-            one.damage().is_none() && keys.iter().all(|key| one.manifest.recipients.contains(key))
+            let is_foreign = is_foreign(&one.manifest, &self.ledger.borrow().snapshots);
+            one.damage().is_none() && one.manifest.has_keys(keys) && !is_foreign
         };
         let is_old = || !self.has_snapshot_within(self.settings.snapshot_every, counts);
         let is_following = !self.rosters.borrow().is_empty() && self.ledger.borrow().is_read;

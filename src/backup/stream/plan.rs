@@ -27,6 +27,10 @@ pub(super) struct Base<'a> {
     pub(super) parts: Vec<Part<'a>>,
     /// The times that all its parts reach.
     pub(super) times: Spans,
+    /// See [`is_foreign`].
+    pub(super) is_foreign: bool,
+    /// The user's keys don't open it.
+    pub(super) is_locked: bool,
 }
 
 pub(super) struct Part<'a> {
@@ -63,6 +67,14 @@ fn slots(manifest: &Manifest) -> impl Iterator<Item = &str> {
     manifest.shards.iter().map(|shard| &*shard.slots)
 }
 
+/// Whether it is a snapshot of `take` with other keys than the follower's. It never replaces one of the follower, because
+/// the keys of the stream must be enough for a restore.
+pub(in crate::backup) fn is_foreign(manifest: &Manifest, snapshots: &[Snapshot]) -> bool {
+    let mut all = snapshots.iter().map(|one| &one.manifest);
+    let newest = all.rfind(|other| other.is_by_follower() && other.owner == manifest.owner);
+    !manifest.is_by_follower() && newest.is_some_and(|newest| !manifest.has_keys(&newest.recipients))
+}
+
 impl History {
     pub(crate) fn plan<'a>(&'a self, snapshots: &'a [Snapshot]) -> Plan<'a> {
         Plan::new(&self.index, snapshots)
@@ -93,7 +105,8 @@ impl<'a> Plan<'a> {
             let times = parts.iter().fold(allowed, |all, part| {
                 all.intersection(&part.marked(index).filter_map(|(_, segment)| segment.times()).collect())
             });
-            plan.bases.push(Base { number, manifest, parts, times });
+            let is_foreign = is_foreign(manifest, snapshots);
+            plan.bases.push(Base { number, manifest, parts, times, is_foreign, is_locked: false });
         }
         plan
     }
@@ -129,9 +142,15 @@ impl<'a> Plan<'a> {
         Some(Restorable { from_ms, to_ms, gaps, gap_count, failovers_ms, failover_count })
     }
 
-    /// The newest snapshot that leads to this time.
+    /// The newest first, but the locked ones last.
+    pub(super) fn preferred(&self) -> impl Iterator<Item = &Base<'a>> {
+        let those = |is_locked: bool| self.bases.iter().rev().filter(move |base| base.is_locked == is_locked);
+        those(false).chain(those(true))
+    }
+
+    /// The best snapshot that leads to this time.
     pub(super) fn base_at(&self, time: u64) -> Result<&Base<'a>, Error> {
-        let mut fitting = self.bases.iter().rev().filter(|base| base.times.around(time).is_some());
+        let mut fitting = self.preferred().filter(|base| base.times.around(time).is_some());
         let newest = fitting.next().ok_or_else(|| self.outside(time))?;
         let shared = self.index.lineage.shared(&newest.parts[0].start.id);
         match fitting.find(|other| !shared.contains_key(&*other.parts[0].start.id)) {

@@ -67,6 +67,7 @@ pub(crate) async fn choose(
         }
         plan.bases.retain(|base| base.number == number);
     }
+    plan.bases.iter_mut().for_each(|base| base.is_locked = !identities.open(&base.manifest.recipients));
     let (mut search, mut found) = (Search::new(&history, &plan, identities, screen), None);
     let ends = match point {
         Point::Newest => match newest(&mut search).await? {
@@ -212,7 +213,7 @@ async fn at_positions<'a>(
     let reached = |part: &Part<'_>, end: &Position| part.reaches(&end.id, end.offset, end.offset);
     let reaches_all =
         |base: &&Base<'_>| given.iter().all(|end| base.parts.iter().any(|part| reached(part, end)));
-    let mut bases = plan.bases.iter().rev().filter(reaches_all).peekable();
+    let mut bases = plan.preferred().filter(reaches_all).peekable();
     let Some(&newest) = bases.peek() else { return Err(unreachable(plan, given)) };
     for position in given {
         marks.push(search.marks_around(position).await?);

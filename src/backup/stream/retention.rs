@@ -35,18 +35,23 @@ fn dated(timeline: &Timeline) -> impl Iterator<Item = (Segment, u64)> {
     })
 }
 
-impl Plan<'_> {
+impl<'a> Plan<'a> {
     /// Where a window begins. It ends at the newest stored time, so neither a wrong clock nor a follower that has stopped
     /// empties the store.
     pub(in crate::backup) fn cutoff(&self, window_ms: u64, now_ms: u64) -> u64 {
         self.times().end().unwrap_or(now_ms).min(now_ms).saturating_sub(window_ms)
     }
 
-    /// The fewest snapshots that lead to all restorable times and all writes from `cutoff` on.
-    fn needed(&self, cutoff: u64) -> Vec<&Base<'_>> {
+    /// All snapshots, and those that the keys of the stream open. Each set must keep what it restores of the window.
+    fn sets(&self) -> [Vec<&Base<'a>>; 2] {
+        [self.bases.iter().collect(), self.bases.iter().filter(|base| !base.is_foreign).collect()]
+    }
+
+    /// The fewest of `bases` that lead to all their restorable times and all their writes from `cutoff` on.
+    fn needed<'b>(&self, bases: &[&'b Base<'a>], cutoff: u64) -> Vec<&'b Base<'a>> {
         let (mut needed, mut next) = (Vec::new(), Some(cutoff));
         while let Some(time) = next {
-            let spans = self.bases.iter().filter_map(|base| Some((base, base.times.from(time)?)));
+            let spans = bases.iter().filter_map(|base| Some((*base, base.times.from(time)?)));
             // Of the earliest, the newest.
             let Some((base, (_, end))) = spans.rev().min_by_key(|(_, span)| span.0.max(time)) else { break };
             needed.push(base);
@@ -59,32 +64,36 @@ impl Plan<'_> {
                 let leads_to_it =
                     |base: &&Base<'_>| base.parts.iter().any(|part| part.reaches(id, low, segment.end));
                 if !needed.iter().any(leads_to_it) {
-                    needed.extend(self.bases.iter().rfind(leads_to_it));
+                    needed.extend(bases.iter().copied().rfind(leads_to_it));
                 }
             }
         }
         // These stay, and without its writes a follower's snapshot would show a hole.
         let stays = |base: &&Base<'_>| base.manifest.is_by_follower() && millis(base.manifest.time) >= cutoff;
-        needed.extend(self.bases.iter().filter(stays));
+        needed.extend(bases.iter().copied().filter(stays));
         needed
     }
 
     /// Those, and about one later snapshot for each day. Without these the window could never let go of the oldest.
     pub(in crate::backup) fn needed_snapshots(&self, cutoff: u64) -> BTreeSet<String> {
-        let mut needed = self.needed(cutoff);
-        let mut last = needed.first().map_or(u64::MAX, |first| millis(first.manifest.time));
-        for base in self.bases.iter().filter(|base| base.times.end().is_some()) {
-            if millis(base.manifest.time).saturating_sub(last) >= ALMOST_A_DAY_MS {
-                last = millis(base.manifest.time);
-                needed.push(base);
+        let mut names = BTreeSet::new();
+        for bases in self.sets() {
+            let mut needed = self.needed(&bases, cutoff);
+            let mut last = needed.first().map_or(u64::MAX, |first| millis(first.manifest.time));
+            for base in bases.into_iter().filter(|base| base.times.end().is_some()) {
+                if millis(base.manifest.time).saturating_sub(last) >= ALMOST_A_DAY_MS {
+                    last = millis(base.manifest.time);
+                    needed.push(base);
+                }
             }
+            names.extend(needed.iter().map(|base| base.manifest.name.clone()));
         }
-        needed.iter().map(|base| base.manifest.name.clone()).collect()
+        names
     }
 
     /// The oldest timeline first.
     pub(in crate::backup) fn surplus(&self, cutoff: u64, owner: Option<&str>) -> Vec<Surplus> {
-        let (needed, mut all) = (self.needed(cutoff), Vec::new());
+        let (needed, mut all) = (self.sets().map(|bases| self.needed(&bases, cutoff)).concat(), Vec::new());
         let mut timelines: Vec<_> =
             self.index.timelines.iter().filter(|(_, one)| one.belongs_to(owner)).collect();
         timelines.sort_by_key(|(_, timeline)| timeline.times.end().unwrap_or(timeline.written_ms));

@@ -286,7 +286,7 @@ impl StoreArgs {
 
 impl Common {
     pub(super) fn loader(&self) -> Result<Loader, Failure> {
-        let identities = self.identity.as_deref().map(Identities::read).transpose()?.unwrap_or_default();
+        let identities = Identities::read(self.identity.as_deref())?;
         let program = Program { given: self.server.clone(), arguments: self.directives.clone() };
         Ok(Loader { identities: Arc::new(identities), program })
     }

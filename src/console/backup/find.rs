@@ -30,8 +30,7 @@ pub(super) async fn find(args: &FindArgs, terminal: &mut Terminal) -> Result<Exi
     if since_ms > until_ms {
         return Err(Failure::Usage(format!("--since is {}, which is after --until", stamp(since_ms))));
     }
-    let identities =
-        Arc::new(args.identity.as_deref().map(Identities::read).transpose()?.unwrap_or_default());
+    let identities = Arc::new(Identities::read(args.identity.as_deref())?);
     let store = args.store.open(false)?.folder(&args.name)?;
     let catalog = Catalog::read(&store).await?;
     let history = History::read(&catalog).await?;

@@ -113,6 +113,13 @@ impl World {
         Plan::new(&self.index(), &self.snapshots).times()
     }
 
+    /// What can be restored without a key.
+    fn open_times(&self) -> Spans {
+        let mut open = self.clone();
+        open.snapshots.retain(|one| one.manifest.recipients.is_empty());
+        open.times()
+    }
+
     fn holes(&self) -> Vec<String> {
         let index = self.index();
         let holes = Plan::new(&index, &self.snapshots).holes();
@@ -160,6 +167,8 @@ enum Step {
     /// The backlog was too small. True if the server has restarted.
     Gap(bool),
     Snapshot(&'static str),
+    /// A snapshot of `take` with a key of its own.
+    Foreign,
 }
 
 /// The segment that a follower has open.
@@ -195,6 +204,7 @@ fn steps(followers: usize) -> impl Strategy<Value = Vec<Step>> {
         2 => (0..6_u64).prop_map(Step::Failover),
         1 => any::<bool>().prop_map(Step::Gap),
         2 => prop_oneof![Just(BY_FOLLOWER), Just(BY_TAKE)].prop_map(Step::Snapshot),
+        1 => Just(Step::Foreign),
     ];
     vec(step, 0..50)
 }
@@ -237,6 +247,11 @@ fn followed(steps: &[Step], followers: usize) -> World {
                 // A primary sends PING every ten seconds, so offsets grow also without writes.
                 world.write(1);
                 world.snapshot(world.head(), taken_by);
+            }
+            Step::Foreign => {
+                world.write(1);
+                world.snapshot(world.head(), BY_TAKE);
+                world.snapshots.last_mut().unwrap().manifest.recipients.push("another key".to_owned());
             }
         }
     }
@@ -301,6 +316,7 @@ proptest! {
         let cutoff = cutoff.index(world.now as usize) as u64;
         let pruned = world.pruned(cutoff);
         prop_assert_eq!(since(&pruned.times(), cutoff), since(&world.times(), cutoff));
+        prop_assert_eq!(since(&pruned.open_times(), cutoff), since(&world.open_times(), cutoff));
         assert_replayable(&pruned);
     }
 

@@ -69,6 +69,41 @@ fn a_new_key_alone_undoes_a_later_flushall() {
 }
 
 #[test]
+fn a_snapshot_with_another_key_replaces_none_of_the_follower() {
+    let (site, node) = (Site::new(), source(REDIS));
+    let [own, other] =
+        ["own", "other"].map(|name| format!("{} --encrypt-to {}", node_option(&node), site.key(name)));
+    let follower = site.follow(&own);
+    send(&node, "SET first 1");
+    site.run(&format!("backup take {NAME} {other}")).ok();
+    send(&node, "SET second 1");
+    let taken = site.wait_until_stored();
+    eventually("the window can begin after that snapshot", || site.wait_until_stored() > taken + 1000);
+    let good = site.stored_point(&node);
+    send(&node, "FLUSHALL");
+    site.wait_until_stored();
+    follower.stop();
+    site.assert_restores(REDIS, "--before FLUSHALL --identity own", &good);
+    site.assert_restores(REDIS, &format!("{} --identity own", at_time(good.time_ms)), &good);
+
+    site.run(&format!("backup prune {NAME} --window 1s")).ok();
+    assert_eq!(site.names().len(), 2);
+    site.assert_restores(REDIS, "--identity own", &Point::of(&node));
+}
+
+#[test]
+fn a_stream_that_cannot_be_listed_hides_no_snapshot() {
+    let (site, node) = (Site::new(), source(REDIS));
+    for name in [NAME, "second"] {
+        site.run(&format!("backup take {name} {}", node_option(&node))).ok();
+    }
+    std::os::unix::fs::symlink("stream", site.object("stream")).unwrap();
+    let listed = site.run("backup list --output json").exits(1).json();
+    assert_eq!([0, 1].map(|group| listed[group]["snapshots"].as_array().unwrap().len()), [1, 1]);
+    site.run(&format!("backup list {NAME}")).exits(1).says("the restorable time is unknown");
+}
+
+#[test]
 fn a_restart_from_an_old_file_changes_no_earlier_time() {
     let program = server_of_this_test();
     let (site, mut node) = (Site::new(), source(program));
