@@ -192,15 +192,7 @@ impl<T: Write> Write for Hashed<T> {
 mod tests {
     use super::*;
     use crate::backup::keys::tests::pair;
-    use crate::backup::{Work, rdb};
-
-    struct Silent;
-
-    impl Progress for Silent {
-        fn begin(&self, _: &str, _: Work) {}
-        fn advance(&self, _: u64) {}
-        fn note(&self, _: &str) {}
-    }
+    use crate::backup::{Silent, rdb};
 
     fn packed(file: &[u8], recipients: &Recipients) -> (Vec<u8>, Expected) {
         let mut bytes = Vec::new();

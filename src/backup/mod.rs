@@ -88,6 +88,15 @@ pub(crate) trait Progress: Send + Sync {
     fn note(&self, text: &str);
 }
 
+/// Shows nothing.
+struct Silent;
+
+impl Progress for Silent {
+    fn begin(&self, _: &str, _: Work) {}
+    fn advance(&self, _: u64) {}
+    fn note(&self, _: &str) {}
+}
+
 /// [`Progress`] for several threads.
 pub(crate) type Screen = Arc<dyn Progress>;
 

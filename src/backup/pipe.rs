@@ -18,6 +18,11 @@ pub(super) fn pipe() -> (Sender, Reader) {
     (sender, Reader { pieces, current: Some(Bytes::new()) })
 }
 
+/// The error when the other end is gone.
+pub(super) fn interrupted() -> Error {
+    Error::Failed("the transfer was interrupted".to_owned())
+}
+
 pub(super) struct Reader {
     pieces: mpsc::Receiver<Result<Option<Bytes>, Error>>,
     /// `None` after the end.
@@ -27,7 +32,6 @@ pub(super) struct Reader {
 impl BufRead for Reader {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
         while self.current.as_ref().is_some_and(Bytes::is_empty) {
-            let interrupted = || Error::Failed("the transfer was interrupted".to_owned());
             self.current = self.pieces.blocking_recv().ok_or_else(interrupted)??;
         }
         Ok(self.current.as_deref().unwrap_or_default())

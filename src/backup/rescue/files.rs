@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::backup::format::{self, Kind, MARKER, MARKER_TEXT, Manifest, SNAPSHOTS};
 use crate::backup::keys::Recipients;
 use crate::backup::store::check_name;
-use crate::backup::{Error, Progress, Work, codec};
+use crate::backup::{Error, Silent, codec};
 use crate::protocol::hex::hex;
 use crate::types::explanation::size;
 
@@ -163,14 +163,6 @@ impl Write for Limited<'_> {
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
     }
-}
-
-struct Silent;
-
-impl Progress for Silent {
-    fn begin(&self, _: &str, _: Work) {}
-    fn advance(&self, _: u64) {}
-    fn note(&self, _: &str) {}
 }
 
 #[cfg(test)]

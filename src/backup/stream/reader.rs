@@ -3,19 +3,23 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use futures_util::{FutureExt as _, StreamExt as _, stream};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
 use super::history::{fetch, locate};
 use super::plan::Piece;
 use super::segment::{Header, Segment};
 use crate::backup::keys::Identities;
-use crate::backup::pipe::{self, pipe};
+use crate::backup::pipe::{self, interrupted, pipe};
 use crate::backup::store::Store;
 use crate::backup::{Error, Screen, blocking};
 
 const PARALLEL_READS: usize = 8;
-/// Bytes that are passed on at a time.
-const CHUNK: usize = 256 << 10;
+/// Stored bytes that are held at a time. A restore shares the memory of one instance with the scratch server.
+const READ_AHEAD: u32 = 8 << 20;
+
+/// A stored segment, with its share of [`READ_AHEAD`].
+type Fetched = Result<(Bytes, Option<OwnedSemaphorePermit>), Error>;
 
 /// Runs `consume` on a thread, with the bytes of the pieces. `store` is the folder of the timelines.
 pub(super) async fn feed<T: Send + 'static>(
@@ -25,34 +29,57 @@ pub(super) async fn feed<T: Send + 'static>(
     screen: &Screen,
     consume: impl FnOnce(pipe::Reader) -> Result<T, Error> + Send + 'static,
 ) -> Result<T, Error> {
-    let (sender, reader) = pipe();
-    let sending = async {
-        let fetched = stream::iter(pieces)
-            .map(async |piece| Ok((piece, fetch(store, &piece.id, &piece.segment).await?)));
-        let unpacked = fetched.buffered(PARALLEL_READS).map_ok(|(piece, stored)| {
-            let (Piece { id, segment, from, to }, identities) = (piece.clone(), identities.clone());
-            let place = locate(store, &id, &segment);
-            blocking(move || {
-                let stream = segment.unpack(&segment.open(&id, stored, &identities, &place)?.1, &place)?;
-                let index = |offset: u64| usize::try_from(offset - segment.start).unwrap_or(usize::MAX);
-                Ok(Bytes::from(stream).slice(index(from)..index(to)))
-            })
+    let ((queue, fetched), (sender, reader)) = (mpsc::channel(PARALLEL_READS), pipe());
+    let placed: Vec<_> =
+        pieces.iter().map(|piece| (piece.clone(), locate(store, &piece.id, &piece.segment))).collect();
+    let (identities, screen) = (identities.clone(), screen.clone());
+    let unpacking = blocking(move || {
+        let unpacked = unpack(&placed, fetched, &identities, |chunk| {
+            screen.advance(chunk.len() as u64);
+            sender.blocking_send(Ok(Some(chunk))).map_err(|_| interrupted())
         });
-        let mut unpacked = std::pin::pin!(unpacked.try_buffered(2));
-        while let Some(mut bytes) = unpacked.try_next().await? {
-            while !bytes.is_empty() {
-                let chunk = bytes.split_to(bytes.len().min(CHUNK));
-                screen.advance(chunk.len() as u64);
-                // A consumer that has ended has a result of its own.
-                if sender.send(Ok(Some(chunk))).await.is_err() {
-                    return Ok(());
-                }
-            }
-        }
-        let _ = sender.send(Ok(None)).await;
-        Ok::<(), Error>(())
-    };
-    tokio::try_join!(sending, blocking(move || consume(reader))).map(|((), result)| result)
+        // The consumer reports the error. If it has ended, it has a result of its own.
+        let _ = sender.blocking_send(unpacked.map(|()| None));
+        Ok(())
+    });
+    let fetching = fetch_ahead(store, pieces, queue).map(Ok);
+    tokio::try_join!(fetching, unpacking, blocking(move || consume(reader))).map(|((), (), result)| result)
+}
+
+/// Ends when nobody reads the queue.
+async fn fetch_ahead(store: &Store, pieces: &[Piece], queue: mpsc::Sender<Fetched>) {
+    let room = Arc::new(Semaphore::new(READ_AHEAD as usize));
+    // The name has no stored size. That is at most about the size of the stream, and a follower cuts at 4 MiB.
+    let share =
+        |segment: Segment| u32::try_from(segment.end - segment.start).unwrap_or(u32::MAX).min(READ_AHEAD / 2);
+    let admitted = stream::iter(pieces)
+        .then(async |piece| (piece, room.clone().acquire_many_owned(share(piece.segment)).await.ok()));
+    let fetched =
+        admitted.map(async |(piece, permit)| Ok((fetch(store, &piece.id, &piece.segment).await?, permit)));
+    let mut fetched = std::pin::pin!(fetched.buffered(PARALLEL_READS));
+    while let Some(one) = fetched.next().await
+        && queue.send(one).await.is_ok()
+    {}
+}
+
+/// Blocks. Each piece comes with its place for messages.
+fn unpack(
+    pieces: &[(Piece, String)],
+    mut fetched: mpsc::Receiver<Fetched>,
+    identities: &Identities,
+    mut send: impl FnMut(Bytes) -> Result<(), Error>,
+) -> Result<(), Error> {
+    for (Piece { id, segment, from, to }, place) in pieces {
+        let (stored, _permit) = fetched.blocking_recv().ok_or_else(interrupted)??;
+        let (_, compressed) = segment.open(id, stored, identities, place)?;
+        segment.unpack(&compressed, place, |start, chunk| {
+            let index = |offset: u64| {
+                usize::try_from(offset.saturating_sub(start)).unwrap_or(usize::MAX).min(chunk.len())
+            };
+            send(chunk.slice(index(*from)..index(*to)))
+        })?;
+    }
+    Ok(())
 }
 
 /// Reads headers, and remembers the last one.

@@ -14,6 +14,8 @@ use crate::protocol::hex::hex;
 /// Limits for a segment in the store, and for its part of the stream, in bytes.
 pub(super) const LARGEST_STORED: u64 = 16 << 20;
 pub(in crate::backup) const LARGEST_STREAM: u64 = 64 << 20;
+/// Bytes that are unpacked at a time.
+const CHUNK: u64 = 128 << 10;
 /// Begins a frame that zstd skips.
 const SKIPPABLE: [u8; 4] = 0x184D_2A50_u32.to_le_bytes();
 
@@ -165,18 +167,30 @@ impl Segment {
         }
     }
 
-    /// The stream from `start` to `end`.
-    pub(super) fn unpack(&self, compressed: &[u8], place: &str) -> Result<Vec<u8>, Error> {
-        let length = self.end - self.start;
-        let mut stream = Vec::with_capacity(usize::try_from(length).unwrap_or(0));
-        let read = zstd::Decoder::with_buffer(compressed).and_then(|mut decoder| {
-            decoder.window_log_max(WINDOW_LOG)?;
-            decoder.take(length + 1).read_to_end(&mut stream)
-        });
-        match read {
-            Ok(count) if count as u64 == length => Ok(stream),
-            Ok(_) => Err(damaged(place, "it unpacks to another size than its name says")),
-            Err(error) => Err(damaged(place, &format!("it can't be unpacked ({error})"))),
+    /// Passes the stream from `start` to `end` on in chunks, each with its offset.
+    pub(super) fn unpack(
+        &self,
+        compressed: &[u8],
+        place: &str,
+        mut take: impl FnMut(u64, Bytes) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        let unreadable = |error| damaged(place, &format!("it can't be unpacked ({error})"));
+        let mut decoder = zstd::Decoder::with_buffer(compressed).map_err(unreadable)?;
+        decoder.window_log_max(WINDOW_LOG).map_err(unreadable)?;
+        let mut offset = self.start;
+        loop {
+            // One more byte shows that there are too many.
+            let most = CHUNK.min(self.end - offset + 1);
+            let mut chunk = Vec::with_capacity(usize::try_from(most).unwrap_or(0));
+            let count = (&mut decoder).take(most).read_to_end(&mut chunk).map_err(unreadable)? as u64;
+            if count == 0 && offset == self.end {
+                return Ok(());
+            }
+            if count == 0 || count > self.end - offset {
+                return Err(damaged(place, "it unpacks to another size than its name says"));
+            }
+            take(offset, chunk.into())?;
+            offset += count;
         }
     }
 }
@@ -218,8 +232,13 @@ pub(super) fn fuzz(bytes: &[u8]) {
     if let Some(segment) = Segment::parse(&named)
         && let Ok((_, compressed)) =
             segment.open(&header.id, Bytes::copy_from_slice(bytes), &Identities::default(), "")
-        && let Ok(stream) = segment.unpack(&compressed, "")
     {
-        assert_eq!(stream.len() as u64, segment.end - segment.start);
+        let mut end = segment.start;
+        let unpacked = segment.unpack(&compressed, "", |offset, chunk| {
+            assert_eq!(offset, end);
+            end += chunk.len() as u64;
+            Ok(())
+        });
+        assert!(end == segment.end || (end < segment.end && unpacked.is_err()));
     }
 }

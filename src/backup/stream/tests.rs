@@ -1,8 +1,9 @@
-//! The readers of the stream, without servers and stores.
+//! The readers of the stream, without servers.
 
 mod plans;
 
-use std::io::{BufReader, Write as _};
+use std::io::{BufReader, Read as _, Write as _};
+use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use proptest::collection::vec;
@@ -11,12 +12,16 @@ use proptest::prelude::*;
 use super::commands::Commands;
 use super::find::{Query, scan};
 use super::lineage::{Lineage, Parent};
+use super::plan::Piece;
+use super::reader::feed;
 use super::segment::{Header, Join, Segment, encoder};
 use super::spans::Spans;
 use super::{Position, replay};
-use crate::backup::Error;
+use crate::backup::cloud::Allowed;
 use crate::backup::keys::tests::pair;
 use crate::backup::keys::{Identities, Recipients};
+use crate::backup::store::{Location, Store};
+use crate::backup::{Error, Screen, Silent, pipe};
 use crate::protocol::resp::encode_request;
 
 /// The offset at which the streams of these tests begin.
@@ -48,7 +53,49 @@ fn header(length: usize) -> Header {
 }
 
 fn read(segment: &Segment, id: &str, stored: &[u8], identities: &Identities) -> Result<Vec<u8>, Error> {
-    segment.unpack(&segment.open(id, Bytes::copy_from_slice(stored), identities, "it")?.1, "it")
+    let ((_, compressed), mut bytes) =
+        (segment.open(id, Bytes::copy_from_slice(stored), identities, "it")?, Vec::new());
+    segment.unpack(&compressed, "it", |_, chunk| {
+        bytes.extend(chunk);
+        Ok(())
+    })?;
+    Ok(bytes)
+}
+
+/// The segments are larger than the room for reading ahead, and the pieces begin and end inside of chunks.
+#[tokio::test]
+async fn large_segments_arrive_in_small_chunks_and_a_missing_one_is_named() {
+    let folder = tempfile::tempdir().unwrap();
+    let location = Location::parse(folder.path().to_str().unwrap()).unwrap();
+    let store = Store::open(&location, Allowed::default(), true).unwrap();
+    let bytes = Vec::from_iter((0..=250).cycle().take(5 << 20));
+    let header = header(bytes.len());
+    let (segment, stored) = packed(&header, &bytes, &Recipients::default());
+    let (_, compressed) =
+        segment.open(&header.id, stored.clone().into(), &Identities::default(), "it").unwrap();
+    let is_small = |_, chunk: Bytes| {
+        assert!(chunk.len() <= 1 << 20);
+        Ok(())
+    };
+    segment.unpack(&compressed, "it", is_small).unwrap();
+
+    store.folder(&header.id).unwrap().write(&segment.name(), stored).await.unwrap();
+    let ranges = [0..7, 200_001..4_000_003, 9..9, 5_000_000..bytes.len()];
+    let mut pieces = Vec::from_iter(ranges.iter().map(|range| {
+        let [from, to] = [range.start, range.end].map(|index| START + index as u64);
+        Piece { id: header.id.clone(), segment, from, to }
+    }));
+    let fed = async |pieces: &[Piece]| {
+        let read = |mut input: pipe::Reader| {
+            let mut all = Vec::new();
+            let read = input.read_to_end(&mut all);
+            read.map(|_| all).map_err(|error| Error::from_io(error, |error| panic!("{error}")))
+        };
+        feed(&store, pieces, &Arc::default(), &(Arc::new(Silent) as Screen), read).await
+    };
+    assert!(fed(&pieces).await.unwrap() == ranges.map(|range| &bytes[range]).concat());
+    pieces[1].segment.hash = [0; 16];
+    assert!(matches!(fed(&pieces).await, Err(Error::Damaged(why)) if why.ends_with("is missing")));
 }
 
 #[test]
