@@ -17,7 +17,7 @@ use crate::backup::{Error, format, verify};
 use crate::types::backup::Verdict;
 
 const POLL_PERIOD: Duration = Duration::from_millis(100);
-/// The shortest and the longest time between two listings. Between these it is a tenth of the window.
+/// The shortest and the longest time between two listings. Between these it grows up to a tenth of the window.
 const LISTING_PERIOD: [Duration; 2] = [Duration::from_secs(2), Duration::from_mins(10)];
 /// The pause after a listing that has failed.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
@@ -25,7 +25,8 @@ const RETRY_PAUSE: Duration = Duration::from_secs(2);
 impl Follower<'_> {
     /// Never returns. `taken` gets the result of each snapshot, which is the last one of the catalog.
     pub(super) async fn keep_up(&self, taken: impl AsyncFn(Result<&Catalog, &Error>)) {
-        let period = (self.settings.window / 10).clamp(LISTING_PERIOD[0], LISTING_PERIOD[1]);
+        let longest = (self.settings.window / 10).clamp(LISTING_PERIOD[0], LISTING_PERIOD[1]);
+        let started = Instant::now();
         let (mut list_at, mut take_at) = (Instant::now(), Instant::now());
         let mut check_at = Instant::now();
         loop {
@@ -37,6 +38,8 @@ impl Follower<'_> {
             }
             if list_at <= Instant::now() {
                 let failure = self.list_and_prune().await.err();
+                // The follower that this one replaces may still store segments. Without them there would be a gap.
+                let period = started.elapsed().clamp(LISTING_PERIOD[0], longest);
                 list_at = Instant::now() + if failure.is_some() { RETRY_PAUSE } else { period };
                 self.troubles.set(Trouble::Listing, failure.map(|error| error.to_string()));
             } else if !self.is_snapshot_due() {

@@ -215,7 +215,7 @@ pub(super) fn open_admin_port(group: &mut Group) -> Port {
 }
 
 /// Sends a request with these header lines. Returns the whole response.
-pub(super) fn request(admin: &Port, line: &str, headers: &str, body: &str) -> String {
+pub(crate) fn request(admin: &Port, line: &str, headers: &str, body: &str) -> String {
     let mut stream = TcpStream::connect(("127.0.0.1", admin.number())).unwrap();
     stream.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
     // With HTTP/1.0 the response isn't chunked.

@@ -9,7 +9,7 @@ mod backup_timer;
 mod cluster_console;
 mod cluster_pods;
 mod compose;
-mod console;
+pub(crate) mod console;
 pub(crate) mod disk;
 mod doctor;
 mod failover;

@@ -6,11 +6,12 @@ use std::{fs, thread};
 use super::super::data::add_noise;
 use super::super::site::{NAME, Site};
 use super::{at_position, node_option, send, source};
+use crate::real::console::request;
 use crate::support::churn::{Churn, Point};
 use crate::support::node::server_of_this_test;
 use crate::support::store_proxy::{Fault, StoreProxy};
 use crate::support::stores::S3;
-use crate::support::{Node, eventually};
+use crate::support::{Node, Port, eventually};
 
 fn log(node: &Node) -> String {
     fs::read_to_string(node.dir().join("log.txt")).unwrap()
@@ -41,6 +42,19 @@ fn a_follower_that_is_killed_or_runs_twice_loses_nothing() {
     for point in &points {
         site.assert_restores(program, &at_position(point), point);
     }
+}
+
+/// In a rolling update the old follower stores its last segment after the new one has listed the store.
+#[test]
+fn a_follower_reports_the_last_times_of_the_one_that_it_replaces() {
+    let (site, node, admin) = (Site::new(), source(server_of_this_test()), Port::reserve());
+    let old = site.start(&format!("backup follow {NAME} --interval 60m {}", node_option(&node)));
+    eventually("it follows", || ["Following", "Stored snapshot"].iter().all(|text| old.err().contains(text)));
+    let new = site.follow(&format!("{} --admin 127.0.0.1:{}", node_option(&node), admin.number()));
+    old.stop();
+    let oldest = format!("\"restorable\":{{\"from_ms\":{},", site.restorable()["from_ms"]);
+    eventually(&oldest, || request(&admin, "GET /status", "Host: localhost\r\n", "").contains(&oldest));
+    new.stop();
 }
 
 #[test]
