@@ -137,8 +137,8 @@ async fn applied(scratch: &mut Scratch, offset: u64) -> Result<(), Error> {
         let why = match node.text("unexpected_error_replies") {
             None => "is older than Redis 7.0; name another one in --server".to_owned(),
             Some(count) if count != "0" => format!(
-                "has refused {count} of the writes. It may lack a module ('-- --loadmodule FILE'), or be older than the \
-                 group's servers (--server)"
+                "has refused {count} of the writes. It may lack a module ('-- --loadmodule FILE') or a renamed command \
+                 ('-- --rename-command OLD NEW'), or be older than the group's servers (--server)"
             ),
             Some(_) if reached == offset => return Ok(()),
             Some(_) if node.text("master_link_status") == Some("up") && since.elapsed() < STALL => {

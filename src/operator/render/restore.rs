@@ -49,7 +49,7 @@ pub(super) fn template(group: &RedisGroup, inputs: &Inputs<'_>, origin: &Origin<
     }
     // An init container runs again after a restart of its node.
     task.words.push("--skip-if-data".to_owned());
-    task.use_server(group, &["databases", "loadmodule", "maxmemory", "appendonly"]);
+    task.use_server(group, &["databases", "loadmodule", "maxmemory", "appendonly", "rename-command"]);
     let server = named(&usual["spec"]["containers"], "redis");
     // Modules may be in volumes of the user.
     let mounts = server["volumeMounts"].as_array().into_iter().flatten();

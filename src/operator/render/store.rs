@@ -113,8 +113,12 @@ impl Task {
             super::settings(&group.spec).iter().filter(|(name, _)| names.contains(&name.as_str()))
         {
             for line in directives::lines(name, value) {
-                self.words.push(format!("--{name}"));
                 let words = split_words(line.as_bytes()).unwrap_or_default();
+                // Stored writes may have a command that this group switches off.
+                if name == "rename-command" && words.last().is_some_and(|new| new.is_empty()) {
+                    continue;
+                }
+                self.words.push(format!("--{name}"));
                 self.words.extend(words.iter().map(|word| String::from_utf8_lossy(word).into_owned()));
             }
         }
