@@ -185,11 +185,12 @@ pub(super) fn condition(group: &RedisGroup, seen: &Observed) -> Option<(&'static
             format!("The snapshot '{}' with about {} keys is stored and verified", last.name, last.keys),
         )
     } else {
-        (
-            "Unknown",
-            "NoBackupYet",
-            "No backup has ended yet. To take one now, create a RedisBackup".to_owned(),
-        )
+        let message = if backup.continuous.is_some() {
+            "No scheduled or requested backup has ended yet. The condition Following describes the continuous one"
+        } else {
+            "No backup has ended yet. To take one now, create a RedisBackup"
+        };
+        ("Unknown", "NoBackupYet", message.to_owned())
     };
     let hint = seen.backups.records.as_ref().err().filter(|why| !message.contains(*why));
     Some((status, reason, hint.map_or_else(|| message.clone(), |why| format!("{message}. {why}"))))

@@ -23,7 +23,7 @@ use crate::types::text::cut;
 pub(in crate::operator) const FOLLOWING: &str = "Following";
 /// How often the follower is asked, and how often the advancing time is written to the status.
 const INTERVAL: Duration = Duration::from_secs(30);
-/// How often it is asked until it has a restorable time.
+/// How often it is asked until it has stored writes.
 const START_INTERVAL: Duration = Duration::from_secs(5);
 /// How far the newest restorable time may be behind, beyond `interval`.
 const MOST_BEHIND: SignedDuration = SignedDuration::from_mins(5);
@@ -257,9 +257,10 @@ fn of_pod(group: &RedisGroup, pod: &Pod, seen: &Observed) -> Finding {
         let why = cut(why, jobs::LONGEST).trim_end_matches('.');
         ("False", "FollowerFailing", format!("New writes don't become restorable: {why}. {log}"))
     };
+    let starting = || ("Unknown", STARTING, format!("Pod '{name}' has stored no writes yet. {log}"));
     match &seen.backups.follower.answer {
         Some(Ok(Following { error: Some(why), .. })) => failing(why),
-        Some(Ok(Following { restorable: Some(restorable), .. })) => {
+        Some(Ok(Following { restorable: Some(restorable), stored_bytes, .. })) => {
             let interval = group.spec.continuous().map_or(0, |own| render::milliseconds(&own.interval));
             if seen.now.duration_since(time(restorable.to_ms.saturating_add(interval))) > MOST_BEHIND {
                 (
@@ -267,11 +268,14 @@ fn of_pod(group: &RedisGroup, pod: &Pod, seen: &Observed) -> Finding {
                     "FollowerBehind",
                     format!("The newest restorable time is {}. {log}", written(restorable.to_ms)),
                 )
+            } else if *stored_bytes == 0 {
+                // The times are those of an earlier follower, or of an earlier group.
+                starting()
             } else {
                 ("True", "WritesStored", "New writes are stored. status.restorable has the times".to_owned())
             }
         }
-        Some(Ok(_)) => ("Unknown", STARTING, format!("No time is restorable yet. {log}")),
+        Some(Ok(_)) => starting(),
         Some(Err(why)) if pods::is_ready(pod) || is_late => {
             let cause = "Its node may be down, or a NetworkPolicy doesn't admit the operator";
             (

@@ -37,6 +37,7 @@ impl Point {
 #[derive(Deserialize)]
 pub(super) struct Replayed {
     pub(super) time_ms: Option<u64>,
+    pub(super) keys: u64,
 }
 
 pub(super) fn replayed(pod: &Pod) -> Option<Replayed> {

@@ -18,6 +18,9 @@ use crate::protocol::cluster::SLOTS;
 
 /// The condition that says where the data came from.
 pub(crate) const RESTORED: &str = "Restored";
+/// Begins the note of a group that has the volumes of an earlier one.
+const INHERITED: &str =
+    "Nothing was restored now: the group continues with the volumes of an earlier one. Back then: ";
 
 /// How far the first data are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,7 +71,11 @@ pub(super) fn progress(group: &RedisGroup, seen: &Observed) -> Option<Progress> 
     let known = recorded(group, seen).filter(|known| is_own(known) && known.stage != Stage::Loading);
     // The status replaces a ConfigMap that was deleted.
     let reported = || Some((Stage::Done, group.status.condition(RESTORED)?.message.clone()));
-    let (stage, note) = match known.map(|known| (known.stage, known.note)).or_else(reported) {
+    let noted = |known: Progress| {
+        let is_news = known.group != group.uid() && !known.note.starts_with(INHERITED);
+        (known.stage, if is_news { format!("{INHERITED}{}", known.note) } else { known.note })
+    };
+    let (stage, note) = match known.map(noted).or_else(reported) {
         Some((Stage::Copying, note)) if has_second_copy(group, seen) => (Stage::Done, note),
         Some((Stage::Copying, note)) if has_no_copy(group, seen) => (Stage::Lost, note),
         Some(known) => known,
@@ -77,7 +84,7 @@ pub(super) fn progress(group: &RedisGroup, seen: &Observed) -> Option<Progress> 
             let has_keys = data::primary(seen).is_some_and(|primary| primary.used_databases > 0);
             let is_at_risk =
                 has_keys && !group.is_cluster() && group.spec.storage.is_none() && source.address.is_none();
-            (if is_at_risk { Stage::Copying } else { Stage::Done }, note(source, seen))
+            (if is_at_risk { Stage::Copying } else { Stage::Done }, note(group, source, seen))
         }
     };
     let point = (stage == Stage::Loading && point::is_open(group)).then(|| {
@@ -138,7 +145,7 @@ fn has_second_copy(group: &RedisGroup, seen: &Observed) -> bool {
     })
 }
 
-fn note(source: &Source, seen: &Observed) -> String {
+fn note(group: &RedisGroup, source: &Source, seen: &Observed) -> String {
     let now = passwords::written(seen.now);
     if let Some(address) = &source.address {
         return format!(
@@ -153,7 +160,13 @@ fn note(source: &Source, seen: &Observed) -> String {
             Some(replayed) => {
                 let end =
                     replayed.time_ms.map_or_else(|| "the requested point".to_owned(), follower::written);
-                format!("The snapshot '{}' and the writes up to {end} were restored at {now}", snapshot.name)
+                // The newest state may be an empty one. A Pod of a cluster knows only its shard.
+                let keys =
+                    if group.is_cluster() { String::new() } else { format!(". Keys: {}", replayed.keys) };
+                format!(
+                    "The snapshot '{}' and the writes up to {end} were restored at {now}{keys}",
+                    snapshot.name
+                )
             }
             None => format!(
                 "The snapshot '{}' with about {} keys was restored at {now}",

@@ -226,6 +226,7 @@ pub(super) fn definition() -> Value {
                     column("Age", "date", ".metadata.creationTimestamp"),
                     {"name": "Shards", "type": "integer", "jsonPath": ".spec.shards", "priority": 1},
                     {"name": "Slots to move", "type": "integer", "jsonPath": ".status.slotsToMove", "priority": 1},
+                    {"name": "Restorable", "type": "date", "jsonPath": ".status.restorable.to", "priority": 1},
                 ],
                 "schema": {"openAPIV3Schema": {
                     "type": "object",

@@ -42,6 +42,10 @@ spec:
       name: Slots to move
       priority: 1
       type: integer
+    - jsonPath: .status.restorable.to
+      name: Restorable
+      priority: 1
+      type: date
     name: v1alpha1
     schema:
       openAPIV3Schema:

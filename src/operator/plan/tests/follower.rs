@@ -70,7 +70,7 @@ fn advance(seen: &mut Observed, seconds: i64, gaps: &[Gap]) {
     let to_ms = seen.now.as_millisecond().try_into().unwrap();
     let restorable = Restorable { from_ms: 1, to_ms, gaps: gaps.to_vec(), ..Restorable::default() };
     seen.backups.follower.answer =
-        Some(Ok(Following { restorable: Some(restorable), ..Following::default() }));
+        Some(Ok(Following { restorable: Some(restorable), stored_bytes: 1, ..Following::default() }));
 }
 
 #[test]
@@ -211,6 +211,10 @@ fn the_condition_says_why_the_time_does_not_advance_and_the_group_stays_ready() 
         Some(Ok(Following { error: Some("The store is full.".to_owned()), ..Following::default() }));
     expect(&seen, "FollowerFailing", "The store is full. See");
     advance(&mut seen, 1, &[]);
+    seen.backups.follower.answer.as_mut().unwrap().as_mut().unwrap().stored_bytes = 0;
+    expect(&seen, "FollowerStarting", "has stored no writes yet");
+    assert!(condition(&group, &seen, "BackedUp").message.contains("Following"));
+    advance(&mut seen, 1, &[]);
     expect(&seen, "WritesStored", "");
     assert_eq!(outcome(&group, &seen).again, Some(Duration::from_secs(30)));
     seen.now += SignedDuration::from_mins(6);
@@ -294,6 +298,16 @@ fn all_shards_restore_a_named_point_at_once() {
         namespace.run(1);
         assert_eq!([0, 2].map(|shard| point_of(&namespace, shard).unwrap()), [option; 2]);
     }
+}
+
+#[test]
+fn the_server_that_replays_has_the_renamed_commands_and_those_that_are_switched_off() {
+    let mut namespace = restoring(&json!({}));
+    namespace.edit("config", json!({"rename-command": ["FLUSHDB wipe", "FLUSHALL \"\""]}));
+    namespace.run(1);
+    let containers = namespace.pods["cache-0-0"].template["spec"]["initContainers"].as_array().unwrap();
+    let words = typed::<Vec<String>>(&containers.last().unwrap()["command"]).join(" ");
+    assert!(words.contains("--rename-command FLUSHDB wipe") && !words.contains("FLUSHALL"), "{words}");
 }
 
 #[test]

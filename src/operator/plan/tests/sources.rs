@@ -69,6 +69,8 @@ proptest! {
         (0..3).for_each(|ordinal| cluster.run(Task::RemovePod(ordinal)));
         let applied = format!("{:?}", cluster.plan().steps);
         prop_assert_eq!(applied.contains("--skip-if-data"), !has_volumes);
+        let restored = cluster.plan().status.condition("Restored").map(|restored| restored.message.clone());
+        prop_assert_eq!(restored.is_some_and(|text| text.starts_with("Nothing was restored now")), has_volumes);
         cluster.edit("source", json!({"object": {"destination": {"claimName": "store"}, "group": "other"}}));
         let stalled = cluster.plan().status.condition("Stalled").map(|stalled| stalled.reason.clone());
         prop_assert_eq!(stalled.as_deref(), has_volumes.then_some("SourceUnsuitable"));

@@ -160,6 +160,7 @@ fn a_flushall_is_undone(site: &Site, public_key: &str) {
     site.apply("undone", with_debug(json!({"replicas": 1, "source": {"object": object}}))).unwrap();
     site.wait_until_ready("undone");
     assert_eq!(digest(site, "undone"), data);
+    assert!(wait_for(site, "undone", "Restored", "Restored").contains("Keys: 2"));
     site.delete("undone");
     change(site, "cache", &json!({"continuous": null}));
     eventually("the follower is gone", || {
