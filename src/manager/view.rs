@@ -51,6 +51,8 @@ pub(super) struct Row {
     version: Option<String>,
     /// The moment of the newest verified snapshot.
     last_backup: Option<i64>,
+    /// The newest time that the continuous backup can restore.
+    restorable_to: Option<i64>,
     /// Whether the spec names a store.
     has_backup: bool,
 }
@@ -182,6 +184,7 @@ impl Group {
             primary: status.primary.clone(),
             version: (!versions.is_empty()).then(|| versions.join(", ")),
             last_backup: status.last_backup.as_ref().and_then(|last| milliseconds(&last.time)),
+            restorable_to: status.restorable.as_ref().and_then(|times| milliseconds(&times.to)),
             has_backup: spec.backup.is_some(),
         }
     }

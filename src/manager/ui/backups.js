@@ -89,7 +89,7 @@ export default function (main, signal, query) {
   function draw() {
     const all = backups.value?.backups;
     const shown = all?.slice(0, most);
-    const hint = group?.value?.restorable ? "This group has no scheduled or requested snapshot." : group ? "This group has no backup yet." : "No backup yet. Choose a group to set up its backups.";
+    const hint = group?.value?.restorable ? "This group has no scheduled or requested snapshot." : group ? "This group has no backup yet." : "No scheduled or requested snapshot yet. Choose a group to set up its backups, or to see its continuous one.";
     morph(head, trouble(backups), backups.value?.problem && h("p", { class: "notice", "data-key": "problem" }, backups.value.problem), group && header());
     const details = group?.problem?.kind === "not-found" ? null : group?.value;
     picker.show(details, details && whyNot(details.row));

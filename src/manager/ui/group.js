@@ -60,7 +60,7 @@ function backups(group, rights) {
   const list = link(["backups"], { namespace: row.namespace, group: row.name });
   return section("Backup", h("a", { class: "inline", href: list }, "snapshots and restore"),
     backup ? facts([
-      ["Newest", row.last_backup === null ? "none yet" : `${ago(row.last_backup)}, verified`], ["Store", actions.storeOf(backup)],
+      (row.last_backup !== null || !backup.continuous) && ["Newest", row.last_backup === null ? "none yet" : `${ago(row.last_backup)}, verified`], ["Store", actions.storeOf(backup)],
       ["Schedule", !backup.schedule ? "only on request" : `${backup.schedule}${backup.suspend ? ", suspended" : ""}`],
       backup.continuous && ["Any time", group.restorable ? `${clock(group.restorable.from_ms)} to ${clock(group.restorable.to_ms)}${group.restorable.gap_count ? `, except ${count(group.restorable.gap_count, "gap")}` : ""}` : "none yet"],
     ]) : null,

@@ -46,7 +46,8 @@ function used({ memory: bytes, limit }) {
 
 function line(row, sample) {
   const cell = (kind, content, title) => h("span", { role: "cell", class: kind, title }, content);
-  const backup = row.last_backup !== null ? ago(row.last_backup) : h("span", { class: "muted" }, row.has_backup ? "none yet" : "off");
+  const newest = Math.max(row.last_backup ?? 0, row.restorable_to ?? 0);
+  const backup = newest > 0 ? ago(newest) : h("span", { class: "muted" }, row.has_backup ? "none yet" : "off");
   return h("div", { class: `row ${markOf(row)}`, role: "row", "data-key": keyOf(row) },
     cell("", mark(markOf(row), row.state)),
     cell("name", h("a", { href: groupLink(row) }, row.name), row.name),

@@ -31,7 +31,7 @@ export function restorableBar({ from_ms: from, to_ms: to, gaps, gap_count: gapCo
     h("p", { class: "ends muted small" }, h("span", {}, short(from)), h("span", {}, short(to))),
     h("p", { class: "legend muted small" }, key("whole", "restorable"),
       failovers.length > 0 && key("failover", failoverCount > failovers.length ? `the last ${failovers.length} failovers` : "failover"),
-      has("lost") && key("lost", "gap"), has("untimed") && key("untimed", "gap that only --before and --position restore"),
+      has("lost") && key("lost", "gap"), has("untimed") && key("untimed", "writes without times"),
       unlisted > 0 && key("unlisted", `has ${number(unlisted)} more ${unlisted === 1 ? "gap" : "gaps"}`)),
     gaps.length > 0 && h("ul", { class: "muted small" }, gaps.slice(-3).map((gap) => h("li", {}, words(gap)))));
 }

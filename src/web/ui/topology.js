@@ -65,7 +65,7 @@ export default function (group, { own = "this page", nameOf = (address) => addre
   const server = group.primary.server;
   const rate = server.input_rate === null ? null : `receives ${size(server.input_rate)}/s`;
   put(h("div", { class: `box primary ${down ? "down" : ""}` },
-    h("b", {}, down && mark("no_primary", ""), nameOf(group.primary.address)),
+    h("b", {}, down && mark("no_primary", ""), group.primary.address.endsWith(":0") ? "none yet" : nameOf(group.primary.address)),
     h("span", {}, down ? `primary, ${group.primary.down ? "down" : "no reply"}` : ["primary", server.version].filter(Boolean).join(", ")),
     h("span", {}, down && group.primary.last_reply !== null ? ["last reply ", age(group.primary.last_reply), " ago"] : rate)),
   292, middle - PRIMARY / 2, 208, PRIMARY);

@@ -44,7 +44,7 @@ await run(async () => {
   await page.keyboard.press("End");
   await see(page, `group-${groups - 1}`);
   await follow(page, "Backups");
-  await see(page, "No backup yet");
+  await see(page, "No scheduled or requested snapshot yet");
   await inspect(page, "many-backups");
   await follow(page, "Activity");
   await page.getByRole("table").waitFor();
