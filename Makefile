@@ -5,10 +5,19 @@ SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 
 CARGO ?= cargo
-FEATURES := --all-features
-# Only the engine, without the rest of the daemon and the crates that the rest needs.
-SIMULATION := --no-default-features --features sim
-SIMULATION_PROFILE ?= sim
+# All builds for tests name the same packages and features, so that they share the compiled libraries.
+PACKAGES = --workspace --all-features
+# Builds and runs only the unit tests of one folder of src/: `make unit CRATE=engine`.
+CRATE ?=
+ifneq ($(CRATE),)
+unit: PACKAGES = --package $(patsubst vedette-vedette,vedette,vedette-$(CRATE)) --package vedette-test-features
+endif
+# `make simulation SIMULATION_PROFILE=soak` builds only the engine, with all optimisations.
+ifneq ($(SIMULATION_PROFILE),)
+simulation: PACKAGES = --package vedette-engine --features sim --profile $(SIMULATION_PROFILE)
+else
+simulation: PACKAGES = --package vedette-engine --package vedette-test-features
+endif
 TARGET := $(or $(CARGO_TARGET_DIR),target)
 # Runs only tests whose path contains this: `make system TESTS=real::failover`.
 TESTS ?=
@@ -19,10 +28,7 @@ TEST_THREADS ?= 4
 # Nearly each of these tests starts a control plane, which takes seconds of CPU time.
 KUBERNETES_TESTS := kubernetes:: guides::
 KUBERNETES_THREADS ?= 2
-# `make system OPT_LEVEL=0` builds vedette sooner, and runs it slower. Unit tests are quick without optimisation.
-OPT_LEVEL ?= 1
-unit: OPT_LEVEL = 0
-TEST_BUILD = --config profile.test.package.vedette.opt-level=$(OPT_LEVEL) test $(FEATURES)
+TEST_BUILD = test $(PACKAGES)
 # The same sources get the same cases. `make soak` sets another seed.
 export PROPTEST_RNG_SEED ?= 1
 REPEAT ?= 1
@@ -71,41 +77,40 @@ fmt: ## format the sources
 fmt-check: ## check the format of the sources
 	$(CARGO) fmt --all -- --check
 
-# Lints and documentation have their own target folder, so that they don't wait for a build of the tests.
-lint: ## clippy for all features, and for those of a release; warnings are errors
-	$(CARGO) clippy --target-dir "$(TARGET)/check" $(FEATURES) --all-targets -- -D warnings
-	$(CARGO) clippy --target-dir "$(TARGET)/check" --lib --bins -- -D warnings
+lint: ## clippy for all features, for those of a release, and for the library without IO; warnings are errors
+	$(CARGO) clippy $(PACKAGES) --all-targets -- -D warnings
+	$(CARGO) clippy --lib --bins -- -D warnings
+	$(CARGO) clippy --lib --no-default-features --features sim -- -D warnings
 
 lint-scripts: ## eslint and shellcheck
 	tests/lint/run
 
 doc: ## API documentation, warnings are errors
 	RUSTDOCFLAGS="-D warnings -A rustdoc::private-intra-doc-links" \
-		$(CARGO) doc --target-dir "$(TARGET)/check" $(FEATURES) --no-deps --document-private-items
+		$(CARGO) doc --lib $(PACKAGES) --exclude vedette-test-support --no-deps --document-private-items
 
 deny: ## licences, sources and banned crates of all dependencies
 	command -v cargo-deny >/dev/null || PATH=$$(tests/external/get cargo-deny)/bin:$$PATH; \
 	$(CARGO) deny --log-level error check bans licenses sources; \
 	$(CARGO) deny --log-level error --manifest-path tests/fuzz/Cargo.toml --config deny.toml check bans licenses sources
 
-unit: ## unit and documentation tests
-	$(TEST) --lib --bins $(TESTS) -- --skip sim:: $(OPTIONS)
-	$(CARGO) $(TEST_BUILD) --doc $(TESTS) -- $(OPTIONS)
+unit: ## unit tests; CRATE=engine builds only those of one folder of src/
+	$(TEST) --lib -- $(TESTS) --skip sim:: $(OPTIONS)
 
 daemon: ## test one daemon (server, process, file, demo), the documents, and the fuzz corpus
-	$(TEST) --test daemon $(TESTS) -- --test-threads $(TEST_THREADS) $(OPTIONS)
+	$(TEST) --test daemon -- $(TESTS) --test-threads $(TEST_THREADS) $(OPTIONS)
 
 # `make unit` runs the other tests of the library.
-SIMULATE = $(CARGO) $(call RUNNER,tests/harness) test --profile $(SIMULATION_PROFILE) $(SIMULATION)
+SIMULATE = $(CARGO) $(call RUNNER,tests/harness) $(TEST_BUILD)
 simulation: ## simulate several daemons with faults, check that it detects deliberate mistakes, check models
-	$(SIMULATE) --lib $(or $(TESTS),sim::) -- --show-output $(OPTIONS)
-	$(SIMULATE) --test simulation $(TESTS) -- --show-output $(OPTIONS)
+	$(SIMULATE) --lib -- $(or $(TESTS),sim::) --show-output $(OPTIONS)
+	$(SIMULATE) --test simulation -- $(TESTS) --show-output $(OPTIONS)
 
 system: ## test with real servers, with a Kubernetes API server, and with client libraries
 ifeq ($(TESTS),)
 	$(MAKE) --jobs 2 --output-sync system-servers system-kubernetes
 else
-	$(call TEST,--root) --test system $(TESTS) -- --test-threads $(TEST_THREADS) $(OPTIONS)
+	$(call TEST,--root) --test system -- $(TESTS) --test-threads $(TEST_THREADS) $(OPTIONS)
 endif
 
 system-servers:
@@ -116,7 +121,7 @@ system-kubernetes:
 
 packaging: ## test the Debian package and the release workflow; needs root, part of `make dist`
 	tests/needs dist
-	$(TEST) --test packaging $(TESTS) -- $(OPTIONS)
+	$(TEST) --test packaging -- $(TESTS) $(OPTIONS)
 
 conformance: build ## run Redis's own Sentinel tests, without and with TLS; REPEAT=5 repeats them
 	REPEAT=$(REPEAT) tests/conformance
@@ -170,15 +175,15 @@ dist: ## build and test the files of a release in target/dist: archive, package,
 	VEDETTE_TEST_PACKAGE=$$(realpath $(TARGET)/dist/vedette_*.deb) $(MAKE) packaging
 
 bench-kubernetes: ## compare a fleet on Kubernetes with redis-sentinel; ROWS=kill,rest measures only these; needs root
-	$(CARGO) $(call RUN,--root) bench $(FEATURES) --bench kubernetes -- $(if $(ROWS),--rows $(ROWS))
+	$(CARGO) $(call RUN,--root) bench --bench kubernetes -- $(if $(ROWS),--rows $(ROWS))
 
 # Without a terminal there is no Ctrl-C to stop the demo, so it runs once and exits.
 demo: ## show a failover of a real group in the terminal; installs a server if there is none
 	tests/needs demo
-	$(CARGO) run --bin vedette -- demo $$([ -t 0 ] || echo --once)
+	$(CARGO) run --locked --profile demo --bin vedette -- demo $$([ -t 0 ] || echo --once)
 
 install: ## install binary, man page and completions; LINKS="redis-sentinel valkey-sentinel" adds these names
-	$(CARGO) build --release --bins
+	$(CARGO) build --locked --release --bins
 	deploy/tree $(TARGET)/release/vedette "$(DESTDIR)$(PREFIX)" "$(PREFIX)"
 	for name in $(LINKS); do ln -sf vedette "$(DESTDIR)$(PREFIX)/bin/$$name"; done
 

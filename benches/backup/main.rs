@@ -9,13 +9,13 @@
 
 #[path = "../common/mod.rs"]
 mod common;
-#[path = "../../tests/support/mod.rs"]
-mod support;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Instant;
 use std::{env, fs};
+
+use vedette_test_support as support;
 
 use common::sheet::median;
 use support::node::{NodeSpec, newest_valkey};

@@ -10,11 +10,11 @@
 mod common;
 mod lab;
 mod rows;
-#[path = "../../tests/support/mod.rs"]
-mod support;
 
 use std::process::ExitCode;
 use std::{env, fs};
+
+use vedette_test_support as support;
 
 use clap::{Parser, ValueEnum};
 use common::cleanup::Guard;

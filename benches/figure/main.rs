@@ -15,12 +15,12 @@
 mod load;
 mod node;
 mod stats;
-#[path = "../../tests/support/mod.rs"]
-mod support;
 
 use std::process::{Command, ExitCode};
 use std::thread;
 use std::time::{Duration, Instant};
+
+use vedette_test_support as support;
 
 use load::{Query, SetClients, Subscribers, machine};
 use node::FakeNodes;

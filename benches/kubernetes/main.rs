@@ -22,18 +22,15 @@ mod create;
 mod endpoints;
 mod faults;
 mod fleet;
-#[path = "../../tests/support/kube/mod.rs"]
-#[allow(dead_code, unused_imports)]
-mod k8s;
 mod many_groups;
 mod rows;
 mod scale;
-#[path = "../../tests/support/mod.rs"]
-mod support;
 mod update;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+
+use vedette_test_support::{self as support, k8s};
 
 use common::{Bench, Kind};
 use k8s::world;

@@ -12,14 +12,14 @@ mod common;
 mod lab;
 mod run;
 mod scenarios;
-#[path = "../../tests/support/mod.rs"]
-mod support;
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Mutex;
 use std::{env, fs, thread};
+
+use vedette_test_support as support;
 
 use clap::builder::PossibleValuesParser;
 use clap::{Parser, ValueEnum as _};

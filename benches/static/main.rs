@@ -9,11 +9,11 @@
 
 #[path = "../common/mod.rs"]
 mod common;
-#[path = "../../tests/support/mod.rs"]
-mod support;
 
 use std::fs;
 use std::process::{Child, Command, ExitCode, Stdio};
+
+use vedette_test_support as support;
 
 use common::sheet::median;
 use support::group::NAME;

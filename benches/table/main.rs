@@ -26,12 +26,12 @@ mod load;
 mod moves;
 mod rows;
 mod short;
-#[path = "../../tests/support/mod.rs"]
-mod support;
 mod watch;
 
 use std::path::Path;
 use std::process::ExitCode;
+
+use vedette_test_support as support;
 
 use common::{Bench, Kind};
 

@@ -17,33 +17,33 @@ const PARALLEL_READS: usize = 16;
 /// Clocks may differ by this time.
 const CLOCK_ERROR: SignedDuration = SignedDuration::from_hours(1);
 
-pub(crate) struct Catalog {
+pub struct Catalog {
     /// The group's folder.
-    pub(super) group: Store,
+    pub group: Store,
     /// The folder of the snapshots.
-    pub(super) store: Store,
+    pub store: Store,
     /// The oldest first.
-    pub(crate) snapshots: Vec<Snapshot>,
+    pub snapshots: Vec<Snapshot>,
     /// Snapshots whose manifest is damaged, lost or refused, with the reason. Nothing of them is ever deleted.
-    pub(crate) unreadable: BTreeMap<String, String>,
+    pub unreadable: BTreeMap<String, String>,
     /// Objects of commands that were killed, or that still run.
-    pub(super) leftovers: Vec<Object>,
+    pub leftovers: Vec<Object>,
     is_marked: bool,
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Snapshot {
-    pub(crate) manifest: Manifest,
+pub struct Snapshot {
+    pub manifest: Manifest,
     /// The latest one.
-    pub(crate) verification: Option<Verification>,
+    pub verification: Option<Verification>,
     /// Why the record of the latest verification can't be read.
-    pub(crate) bad_record: Option<String>,
+    pub bad_record: Option<String>,
     /// What the listing shows to be wrong with data objects, by their names.
-    pub(super) bad_data: BTreeMap<String, String>,
+    pub bad_data: BTreeMap<String, String>,
     /// In the order in which they are deleted.
-    pub(super) objects: Vec<String>,
+    pub objects: Vec<String>,
     /// The writes that a restore adds to each of its parts. Empty for the snapshot alone.
-    pub(super) replays: Vec<Replay>,
+    pub replays: Vec<Replay>,
 }
 
 enum Found {
@@ -77,15 +77,15 @@ impl Snapshot {
     }
 
     /// A wrong clock has dated it, so its age is unknown.
-    pub(crate) fn is_from_future(&self) -> bool {
+    pub fn is_from_future(&self) -> bool {
         self.manifest.time.duration_since(super::now()) > CLOCK_ERROR
     }
 
-    pub(crate) fn is_verified(&self) -> bool {
+    pub fn is_verified(&self) -> bool {
         self.verification.is_some() && self.damage().is_none()
     }
 
-    pub(crate) fn summary(&self) -> Summary {
+    pub fn summary(&self) -> Summary {
         let manifest = &self.manifest;
         let verified = match (self.bad_data.values().next(), &self.verification) {
             (Some(_), _) => Some(Verified { result: Verdict::Damaged, at_ms: millis(super::now()) }),
@@ -108,7 +108,7 @@ impl Snapshot {
 
 impl Catalog {
     /// Reads the folder of a group. It is empty if the group has no backups.
-    pub(crate) async fn read(group: &Store) -> Result<Self, Error> {
+    pub async fn read(group: &Store) -> Result<Self, Error> {
         let store = group.folder(SNAPSHOTS)?;
         let mut objects: BTreeMap<String, Vec<(Kind, Object)>> = BTreeMap::new();
         for object in store.list().await? {
@@ -160,12 +160,12 @@ impl Catalog {
     }
 
     /// Whether the folder is none of vedette's.
-    pub(crate) const fn is_unused(&self) -> bool {
+    pub const fn is_unused(&self) -> bool {
         !self.is_marked
     }
 
     /// Everything that is known to be wrong.
-    pub(crate) fn problems(&self) -> Vec<String> {
+    pub fn problems(&self) -> Vec<String> {
         let of_snapshots =
             self.snapshots.iter().flat_map(|one| [one.damage(), one.bad_record.as_deref()]).flatten();
         of_snapshots.map(str::to_owned).chain(self.unreadable.values().cloned()).collect()
@@ -181,7 +181,7 @@ impl Catalog {
     }
 
     /// The index of the named snapshot, or of the newest. An older one never stands in for one that can't be read.
-    pub(crate) fn choose(&self, name: Option<&str>) -> Result<usize, Error> {
+    pub fn choose(&self, name: Option<&str>) -> Result<usize, Error> {
         let newest = self.snapshots.last().map(|snapshot| snapshot.manifest.name.as_str());
         if let Some(last) = self.snapshots.last().filter(|last| name.is_none() && last.is_from_future()) {
             return Err(Error::Failed(format!(
@@ -206,7 +206,7 @@ impl Catalog {
     }
 
     /// Adds to an error about a damaged snapshot which other one may work.
-    pub(crate) fn with_alternative(&self, name: &str, error: Error) -> Error {
+    pub fn with_alternative(&self, name: &str, error: Error) -> Error {
         let mut others =
             self.snapshots.iter().filter(|one| one.manifest.name != name && one.damage().is_none());
         match others.next_back() {
@@ -219,10 +219,7 @@ impl Catalog {
 }
 
 /// The snapshot with the most keys, if it has more than twice `keys`. Then the group may have lost its data since.
-pub(crate) fn much_larger<'a>(
-    snapshots: impl Iterator<Item = &'a Snapshot>,
-    keys: u64,
-) -> Option<&'a Snapshot> {
+pub fn much_larger<'a>(snapshots: impl Iterator<Item = &'a Snapshot>, keys: u64) -> Option<&'a Snapshot> {
     let larger =
         snapshots.filter(|one| one.damage().is_none() && one.manifest.server.keys() > keys.saturating_mul(2));
     larger.max_by_key(|one| (one.manifest.server.keys(), one.is_verified(), one.manifest.time))

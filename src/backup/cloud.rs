@@ -20,7 +20,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// What the user has allowed.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Allowed {
+pub struct Allowed {
     pub(crate) http: bool,
     /// Asking the cloud's metadata address for keys.
     pub(crate) instance_credentials: bool,

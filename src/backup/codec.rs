@@ -191,8 +191,8 @@ impl<T: Write> Write for Hashed<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::backup::keys::tests::pair;
-    use crate::backup::{Silent, rdb};
+    use crate::keys::tests::pair;
+    use crate::{Silent, rdb};
 
     fn packed(file: &[u8], recipients: &Recipients) -> (Vec<u8>, Expected) {
         let mut bytes = Vec::new();

@@ -27,7 +27,7 @@ const BATCH_BYTES: usize = 4 << 20;
 const CORE_TYPES: [&str; 7] = ["none", "string", "list", "set", "zset", "hash", "stream"];
 
 /// What is copied, and where to.
-pub(crate) struct Request {
+pub struct Request {
     pub(crate) nodes: Nodes,
     pub(crate) login: Login,
     /// `None`: all keys, and the functions.
@@ -37,21 +37,21 @@ pub(crate) struct Request {
 
 /// What the user is asked about.
 #[derive(Debug, Default)]
-pub(crate) struct Plan {
+pub struct Plan {
     /// Or a node of the cluster.
-    pub(crate) primary: String,
-    pub(crate) is_cluster: bool,
+    pub primary: String,
+    pub is_cluster: bool,
     /// Keys in the primary, or in the cluster.
-    pub(crate) present: u64,
+    pub present: u64,
     /// Keys of the snapshot that match, and how many of those exist in the primary.
-    pub(crate) selected: u64,
-    pub(crate) existing: u64,
-    pub(crate) libraries: usize,
+    pub selected: u64,
+    pub existing: u64,
+    pub libraries: usize,
 }
 
 /// What the primary has confirmed.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
-pub(crate) struct Copied {
+pub struct Copied {
     pub(crate) keys: u64,
     /// Keys that kept their present value.
     pub(crate) existed: u64,
@@ -62,7 +62,7 @@ pub(crate) struct Copied {
 }
 
 /// A snapshot, and primaries that can take it.
-pub(crate) struct Copier<'a> {
+pub struct Copier<'a> {
     request: &'a Request,
     loader: &'a Loader,
     store: &'a Store,
@@ -76,7 +76,7 @@ pub(crate) struct Copier<'a> {
     libraries: BTreeMap<String, Bytes>,
     /// Keys that had expired when their part was first loaded.
     expired: u64,
-    pub(crate) plan: Plan,
+    pub plan: Plan,
 }
 
 /// An RDB file with selected keys.
@@ -136,7 +136,7 @@ impl Request {
 
 impl<'a> Copier<'a> {
     /// Loads the snapshot, and checks that the primaries can take it. Changes nothing there.
-    pub(crate) async fn prepare(
+    pub async fn prepare(
         request: &'a Request,
         catalog: &'a Catalog,
         index: usize,
@@ -288,7 +288,7 @@ impl<'a> Copier<'a> {
     }
 
     /// Copies. `copied` is also right after an error.
-    pub(crate) async fn run(mut self, copied: &mut Copied, screen: &Screen) -> Result<(), Error> {
+    pub async fn run(mut self, copied: &mut Copied, screen: &Screen) -> Result<(), Error> {
         copied.expired = self.expired;
         // The user may have taken long to answer.
         let present = self.request.targets(screen).await?;

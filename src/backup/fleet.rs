@@ -21,14 +21,14 @@ pub(super) const MOST_MEMBERS: usize = 32;
 /// The end of the error if a data node was taken for a daemon.
 pub(super) const NO_DAEMON: &str = "; a single server, or a node of a cluster, belongs in --node";
 
-pub(crate) type Address = (String, u16);
+pub type Address = (String, u16);
 
 /// How to log in to the daemons, or to the data nodes.
 #[derive(Clone, Default)]
-pub(crate) struct Login {
-    pub(crate) user: Option<String>,
-    pub(crate) passwords: Vec<Bytes>,
-    pub(crate) tls: Option<Arc<ClientConfig>>,
+pub struct Login {
+    pub user: Option<String>,
+    pub passwords: Vec<Bytes>,
+    pub tls: Option<Arc<ClientConfig>>,
 }
 
 impl Login {
@@ -88,14 +88,14 @@ pub(super) fn explain(server: &str, command: &str, error: &client::Error) -> Err
 
 /// One daemon: a vedette or a Sentinel.
 #[derive(Clone)]
-pub(crate) struct Fleet {
-    pub(crate) at: Address,
-    pub(crate) login: Login,
+pub struct Fleet {
+    pub at: Address,
+    pub login: Login,
 }
 
 /// The data nodes that a command may use.
 #[derive(Clone)]
-pub(crate) enum Nodes {
+pub enum Nodes {
     OfGroup(Fleet, String),
     One(Address),
     /// A shard of a Redis Cluster. A replica that hasn't reached `offset` may have the keys of other slots.
@@ -145,7 +145,7 @@ impl Fleet {
     }
 
     /// Whether the daemon lists this node in the group.
-    pub(crate) async fn has_node(&self, group: &str, node: &Address) -> bool {
+    pub async fn has_node(&self, group: &str, node: &Address) -> bool {
         let nodes = Nodes::OfGroup(self.clone(), group.to_owned());
         let replicas = self.ask("REPLICAS", group).await;
         let listed =
@@ -159,7 +159,7 @@ impl Fleet {
     }
 
     /// Sends a report to all daemons of the group. A Sentinel doesn't know the command, which is no error.
-    pub(crate) async fn report(&self, group: &str, report: &str, progress: &dyn Progress) {
+    pub async fn report(&self, group: &str, report: &str, progress: &dyn Progress) {
         let others = self.others(group).await;
         let daemons = others.iter().flatten().cloned().chain([self.at.clone()]);
         let send = async |at: Address| {

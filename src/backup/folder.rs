@@ -34,7 +34,7 @@ pub(super) const NAMES: [(&str, &str); 3] =
     [("dbfilename", DUMP), ("appenddirname", AOF_FOLDER), ("appendfilename", "appendonly.aof")];
 
 /// A folder without data. No other restore can use it meanwhile.
-pub(crate) struct Folder {
+pub struct Folder {
     path: PathBuf,
     /// The folder itself, locked.
     handle: File,
@@ -43,7 +43,7 @@ pub(crate) struct Folder {
 }
 
 /// What a folder is like.
-pub(crate) enum Opened {
+pub enum Opened {
     Empty(Folder),
     /// The name of a data file in it.
     HasData(String),
@@ -51,7 +51,7 @@ pub(crate) enum Opened {
 
 impl Folder {
     /// Makes the folder if it is missing, and removes what an interrupted restore has left.
-    pub(crate) fn open(path: &Path) -> Result<Opened, Error> {
+    pub fn open(path: &Path) -> Result<Opened, Error> {
         let open = || {
             fs::create_dir_all(path)?;
             let handle = File::open(path)?;
@@ -75,7 +75,7 @@ impl Folder {
     }
 
     /// For a node of a cluster, the file with its id and slots counts as data.
-    pub(crate) fn open_for_shard(path: &Path) -> Result<Opened, Error> {
+    pub fn open_for_shard(path: &Path) -> Result<Opened, Error> {
         Ok(match Self::open(path)? {
             Opened::Empty(_) if path.join(NODES).exists() => Opened::HasData(NODES.to_owned()),
             opened @ (Opened::Empty(_) | Opened::HasData(_)) => opened,

@@ -22,7 +22,7 @@ pub(super) const SNAPSHOTS: &str = "snapshots";
 /// Limit for a JSON document, in bytes.
 pub(super) const LARGEST_DOCUMENT: u64 = 1 << 20;
 /// The commands that take snapshots.
-pub(crate) const TAKE: &str = "vedette backup take";
+pub const TAKE: &str = "vedette backup take";
 pub(super) const FOLLOW: &str = "vedette backup follow";
 const CHECKSUM: &str = "checksum";
 /// In the names of a cluster's documents and data. A version without clusters ignores such objects, so it neither restores
@@ -32,31 +32,31 @@ const SHARD: &str = "shard-";
 
 /// Describes a snapshot. It is written last: without it there is no snapshot.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Manifest {
-    pub(crate) name: String,
+pub struct Manifest {
+    pub name: String,
     /// The group's name at the daemons.
-    pub(crate) group: String,
-    pub(crate) time: Timestamp,
-    pub(crate) replication_id: String,
-    pub(crate) offset: u64,
+    pub group: String,
+    pub time: Timestamp,
+    pub replication_id: String,
+    pub offset: u64,
     /// The first nine bytes of the RDB file, and its size.
-    pub(crate) rdb_magic: String,
-    pub(crate) rdb_bytes: u64,
-    pub(crate) stored: Stored,
+    pub rdb_magic: String,
+    pub rdb_bytes: u64,
+    pub stored: Stored,
     /// The public keys of age. Empty if the snapshot isn't encrypted.
-    pub(crate) recipients: Vec<String>,
-    pub(crate) server: Server,
+    pub recipients: Vec<String>,
+    pub server: Server,
     /// The command and its version.
-    pub(crate) taken_by: String,
-    pub(crate) owner: Option<String>,
+    pub taken_by: String,
+    pub owner: Option<String>,
     /// Only for a Redis Cluster, by their lowest slot. The sizes and the keys above are then their sums.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) shards: Vec<Shard>,
+    pub shards: Vec<Shard>,
 }
 
 /// The part of a snapshot that has one shard of a Redis Cluster. The other fields are those of [`Manifest`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Shard {
+pub struct Shard {
     /// Such as `0-5460,6000`.
     pub(crate) slots: String,
     pub(crate) time: Timestamp,
@@ -70,49 +70,49 @@ pub(crate) struct Shard {
 
 /// The bytes of a data object.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Stored {
-    pub(crate) bytes: u64,
-    pub(crate) sha256: String,
+pub struct Stored {
+    pub bytes: u64,
+    pub sha256: String,
 }
 
 /// What a server's INFO said when it began the snapshot.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Server {
-    pub(crate) address: String,
+pub struct Server {
+    pub address: String,
     /// `primary` or `replica`; `cluster` for the sum of all shards.
-    pub(crate) role: String,
+    pub role: String,
     /// `redis` or `valkey`.
-    pub(crate) product: String,
-    pub(crate) version: String,
-    pub(crate) modules: Vec<String>,
+    pub product: String,
+    pub version: String,
+    pub modules: Vec<String>,
     /// The number of keys in each database that has any.
-    pub(crate) databases: BTreeMap<u32, u64>,
+    pub databases: BTreeMap<u32, u64>,
     /// The memory that the data needs, in bytes.
-    pub(crate) memory: u64,
+    pub memory: u64,
 }
 
 /// The result of one verification.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Verification {
-    pub(crate) snapshot: String,
-    pub(crate) time: Timestamp,
-    pub(crate) result: Verdict,
+pub struct Verification {
+    pub snapshot: String,
+    pub time: Timestamp,
+    pub result: Verdict,
     /// What is damaged, or which server has loaded how many keys.
-    pub(crate) detail: String,
+    pub detail: String,
 }
 
 impl Server {
-    pub(crate) fn keys(&self) -> u64 {
+    pub fn keys(&self) -> u64 {
         self.databases.values().fold(0, |sum, keys| sum.saturating_add(*keys))
     }
 
     /// Such as `valkey 9.1.0`.
-    pub(crate) fn program(&self) -> String {
+    pub fn program(&self) -> String {
         format!("{} {}", self.product, self.version)
     }
 
     /// Such a server has no functions, and its AOF is one file.
-    pub(crate) fn is_before_7(&self) -> bool {
+    pub fn is_before_7(&self) -> bool {
         self.version
             .split('.')
             .next()
@@ -121,7 +121,7 @@ impl Server {
     }
 
     /// The least value of the directive `databases` that holds the data.
-    pub(crate) fn databases_needed(&self) -> u32 {
+    pub fn databases_needed(&self) -> u32 {
         self.databases.keys().next_back().map_or(1, |last| last.saturating_add(1))
     }
 }
@@ -147,7 +147,7 @@ impl Manifest {
     }
 
     /// A manifest for each RDB file, as if that were a snapshot of its own.
-    pub(crate) fn parts(&self) -> Vec<Self> {
+    pub fn parts(&self) -> Vec<Self> {
         if self.shards.is_empty() {
             return vec![self.clone()];
         }

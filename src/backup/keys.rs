@@ -12,10 +12,10 @@ const MOST_RECIPIENTS: usize = 64;
 
 /// The public keys that a snapshot is encrypted to. Empty: it isn't encrypted.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Recipients(Vec<String>);
+pub struct Recipients(Vec<String>);
 
 impl Recipients {
-    pub(crate) fn parse(keys: &[String]) -> Result<Self, Error> {
+    pub fn parse(keys: &[String]) -> Result<Self, Error> {
         if keys.len() > MOST_RECIPIENTS {
             return Err(Error::Usage(format!("--encrypt-to takes at most {MOST_RECIPIENTS} keys")));
         }
@@ -24,7 +24,7 @@ impl Recipients {
         Ok(recipients)
     }
 
-    pub(crate) fn names(&self) -> &[String] {
+    pub fn names(&self) -> &[String] {
         &self.0
     }
 
@@ -59,7 +59,7 @@ fn recipient((key, number): (&String, usize)) -> Result<Box<dyn age::Recipient>,
 
 /// The private keys of one file, by their public keys.
 #[derive(Default)]
-pub(crate) struct Identities {
+pub struct Identities {
     /// The file, for messages. `None` if none was given.
     file: Option<String>,
     keys: Vec<(String, Box<dyn age::Identity + Send + Sync>)>,
@@ -67,7 +67,7 @@ pub(crate) struct Identities {
 
 impl Identities {
     /// Without a file there are no keys.
-    pub(crate) fn read(path: Option<&Path>) -> Result<Self, Error> {
+    pub fn read(path: Option<&Path>) -> Result<Self, Error> {
         let Some(path) = path else { return Ok(Self::default()) };
         let file = path.display().to_string();
         if file.to_ascii_uppercase().contains("AGE-SECRET-KEY-") {
@@ -105,7 +105,7 @@ impl Identities {
     }
 
     /// Fails unless they [open](Self::open) it.
-    pub(crate) fn check(&self, what: &str, recipients: &[String]) -> Result<(), Error> {
+    pub fn check(&self, what: &str, recipients: &[String]) -> Result<(), Error> {
         if self.open(recipients) {
             return Ok(());
         }
@@ -135,7 +135,7 @@ pub(super) mod tests {
 
     use super::*;
 
-    pub(in crate::backup) fn pair() -> (Recipients, Identities) {
+    pub(crate) fn pair() -> (Recipients, Identities) {
         let key = x25519::Identity::generate();
         let identities = Identities::parse(key.to_string().expose_secret().as_bytes()).unwrap();
         (Recipients::parse(&[key.to_public().to_string()]).unwrap(), identities)

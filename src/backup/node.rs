@@ -139,7 +139,7 @@ impl Node {
 pub(super) mod tests {
     use super::*;
 
-    pub(in crate::backup) fn node(address: &str, info: &str) -> Node {
+    pub(crate) fn node(address: &str, info: &str) -> Node {
         Node::new(address, &Reply::bulk(info.replace(' ', "\r\n")))
     }
 

@@ -11,7 +11,7 @@ use super::{Error, format, millis};
 
 /// Which snapshots stay.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Retention<'a> {
+pub struct Retention<'a> {
     /// The number of snapshots of `take`. `None`: all.
     pub(crate) keep: Option<usize>,
     /// The time that stays restorable. `None`: all segments, and all snapshots of a follower.
@@ -23,13 +23,13 @@ pub(crate) struct Retention<'a> {
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Pruned {
-    pub(crate) deleted: Vec<String>,
-    pub(crate) kept: Vec<String>,
+pub struct Pruned {
+    pub deleted: Vec<String>,
+    pub kept: Vec<String>,
     /// `None` without a window.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) deleted_segments: Option<usize>,
-    pub(crate) dry_run: bool,
+    pub deleted_segments: Option<usize>,
+    pub dry_run: bool,
 }
 
 /// The names of the snapshots that `keep` has no room for. `snapshots` begins with the oldest.
@@ -80,11 +80,7 @@ fn expired(snapshots: &[Snapshot], cutoff: u64, owner: Option<&str>) -> Vec<Stri
     old.map(|one| one.manifest.name.clone()).collect()
 }
 
-pub(crate) async fn prune(
-    catalog: &mut Catalog,
-    retention: Retention<'_>,
-    dry_run: bool,
-) -> Result<Pruned, Error> {
+pub async fn prune(catalog: &mut Catalog, retention: Retention<'_>, dry_run: bool) -> Result<Pruned, Error> {
     let history = History::read(catalog).await?;
     prune_with(catalog, history, retention, dry_run).await
 }
@@ -136,7 +132,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::backup::format::Verification;
+    use crate::format::Verification;
     use crate::types::backup::Verdict;
 
     /// One letter for each snapshot: verified, unverified, damaged, nearly empty and verified, from the future, or of another owner.

@@ -67,7 +67,7 @@ pub(super) mod tests {
     use super::*;
 
     /// A file with these bytes as its data.
-    pub(in crate::backup) fn file(data: &[u8]) -> Vec<u8> {
+    pub(crate) fn file(data: &[u8]) -> Vec<u8> {
         let body = [b"REDIS0010", data, &[END]].concat();
         [&body[..], &crc_fast::checksum(CrcAlgorithm::Crc64Redis, &body).to_le_bytes()].concat()
     }

@@ -31,20 +31,20 @@ const HEAD_START: Duration = Duration::from_secs(2);
 const WATCH_PERIOD: Duration = Duration::from_millis(250);
 
 #[derive(Clone)]
-pub(crate) struct Rescuer {
+pub struct Rescuer {
     root: PathBuf,
     places: Arc<Semaphore>,
 }
 
 impl Rescuer {
     /// The folder is made when the first snapshot is saved.
-    pub(crate) fn new(root: PathBuf) -> Self {
+    pub fn new(root: PathBuf) -> Self {
         Self { root: std::path::absolute(&root).unwrap_or(root), places: Arc::new(Semaphore::new(AT_ONCE)) }
     }
 
     /// Ends within [`TIME_LIMIT`]. The node is demoted then, which breaks off the transfers to other daemons. So after a
     /// failure this waits for them.
-    pub(crate) async fn rescue(self, request: Request, client: Client) -> Result<Saved, String> {
+    pub async fn rescue(self, request: Request, client: Client) -> Result<Saved, String> {
         let (start, end) = (Instant::now(), Instant::now() + TIME_LIMIT);
         let late = |_| format!("it wasn't complete after {} s", TIME_LIMIT.as_secs());
         let result = timeout_at(end, self.save(&request, &client)).await.map_err(late)?;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::catalog::{Catalog, Snapshot};
 use super::codec::{self, Expected};
 use super::folder::{self, Output};
-pub(crate) use super::folder::{Folder, Opened};
+pub use super::folder::{Folder, Opened};
 use super::format::{Manifest, Server};
 use super::keys::Identities;
 use super::layout::Owner;
@@ -20,9 +20,9 @@ use crate::link;
 use crate::types::explanation::size;
 
 /// What it takes to open a snapshot.
-pub(crate) struct Loader {
-    pub(crate) identities: Arc<Identities>,
-    pub(crate) program: Program,
+pub struct Loader {
+    pub identities: Arc<Identities>,
+    pub program: Program,
 }
 
 /// Opens the data object of a snapshot.
@@ -46,7 +46,7 @@ pub(super) async fn open(
 impl Loader {
     /// Writes the files for a new server. `part` is the number of a shard, and 0 outside a cluster. The manifest describes
     /// what was written.
-    pub(crate) async fn write_files(
+    pub async fn write_files(
         &self,
         catalog: &Catalog,
         (index, part): (usize, usize),

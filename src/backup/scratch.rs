@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep};
 use super::Error;
 use super::format::Server;
 use super::node::Node;
-use crate::agent::modules;
+use crate::files::modules;
 use crate::link::client::Client;
 use crate::types::explanation::size;
 
@@ -34,7 +34,7 @@ const DEFAULT_DATABASES: u32 = 16;
 
 /// Which program is the server.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Program {
+pub struct Program {
     /// A path, or a name on the PATH.
     pub(crate) given: Option<PathBuf>,
     /// Directives, such as `--loadmodule FILE`.
@@ -171,7 +171,7 @@ impl Scratch {
 }
 
 /// Replaces this process by a server that the kernel ends with `parent`, even if that is killed. Returns only if it fails.
-pub(crate) fn run_server(parent: i32, command: &[OsString]) -> io::Error {
+pub fn run_server(parent: i32, command: &[OsString]) -> io::Error {
     if let Err(error) = rustix::process::set_parent_process_death_signal(Some(Signal::KILL)) {
         return error.into();
     }

@@ -97,13 +97,13 @@ pub(super) fn join(entry: &Address, layout: &Layout, parts: Vec<Manifest>) -> Ma
 
 /// The values of `--shard` and `--shards`.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Choice {
+pub struct Choice {
     shard: Option<usize>,
     shards: Option<usize>,
 }
 
 impl Choice {
-    pub(crate) fn new(shard: Option<usize>, shards: Option<usize>) -> Result<Self, Error> {
+    pub fn new(shard: Option<usize>, shards: Option<usize>) -> Result<Self, Error> {
         match shard.zip(shards) {
             Some((shard, shards)) if shard >= shards => Err(Error::Usage(format!(
                 "--shard is {shard}, but with --shards {shards} it must be from 0 to {}",
@@ -114,7 +114,7 @@ impl Choice {
     }
 
     /// The part of the snapshot that the folder gets, with the `nodes.conf` that this adds. `None` if it gets nothing.
-    pub(crate) fn part_of(self, manifest: &Manifest, folder: &mut Folder) -> Result<Option<usize>, Error> {
+    pub fn part_of(self, manifest: &Manifest, folder: &mut Folder) -> Result<Option<usize>, Error> {
         let slots: Vec<String> = manifest.shards.iter().map(|shard| shard.slots.clone()).collect();
         self.choose(&format!("snapshot {}", manifest.name), &slots, folder)
     }
@@ -162,7 +162,7 @@ fn nodes_file(shard: usize, slots: &str) -> String {
 
 /// Writes the files for a new server from a running group, or from one shard of a running cluster. The manifest describes
 /// what was received. `None` if the cluster lacks this shard.
-pub(crate) async fn clone_files(
+pub async fn clone_files(
     loader: &Loader,
     source: &Source,
     choice: Choice,

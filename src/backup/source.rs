@@ -26,7 +26,7 @@ const WATCH_PERIOD: Duration = Duration::from_millis(100);
 const ATTEMPTS: [Duration; 3] = [Duration::ZERO, Duration::from_secs(2), Duration::from_secs(8)];
 
 /// Where a snapshot may come from.
-pub(crate) struct Source {
+pub struct Source {
     pub(crate) nodes: Nodes,
     pub(crate) login: Login,
     pub(crate) only_replicas: bool,
@@ -285,7 +285,7 @@ async fn watch(client: &mut Client, node: &Node, waited: &Cell<Duration>) -> Mis
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::backup::node::tests::node;
+    use crate::node::tests::node;
 
     #[test]
     fn only_nodes_with_the_data_of_the_primary_are_fit() {

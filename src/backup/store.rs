@@ -18,7 +18,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
 
-pub(crate) use super::cloud::Allowed;
+pub use super::cloud::Allowed;
 use super::format::LARGEST_DOCUMENT;
 use super::pipe::pipe;
 use super::{Error, cloud};
@@ -33,7 +33,7 @@ const QUICK_PART: Duration = Duration::from_secs(5);
 const ABORT_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Clone)]
-pub(crate) struct Store {
+pub struct Store {
     objects: Arc<dyn ObjectStore>,
     prefix: Path,
     /// The folder or its URL.
@@ -45,7 +45,7 @@ pub(crate) struct Store {
 
 /// An object in a listing.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Object {
+pub struct Object {
     pub(super) name: String,
     pub(super) bytes: u64,
     pub(super) written: Timestamp,
@@ -60,13 +60,13 @@ impl Object {
 
 /// Where a store is.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Location {
+pub enum Location {
     Folder(PathBuf),
     Bucket { scheme: String, bucket: String, prefix: Path },
 }
 
 impl Location {
-    pub(crate) fn parse(text: &str) -> Result<Self, Error> {
+    pub fn parse(text: &str) -> Result<Self, Error> {
         let folder = |path: &str| {
             let absolute = std::path::absolute(path).map(|path| path.components().collect());
             absolute
@@ -119,7 +119,7 @@ impl std::fmt::Display for Location {
 }
 
 /// Checks the name of a group's folder.
-pub(crate) fn check_name(name: &str) -> Result<PathPart<'_>, Error> {
+pub fn check_name(name: &str) -> Result<PathPart<'_>, Error> {
     let is_plain = (1..=200).contains(&name.len()) && !name.contains("..") && !name.contains('\\');
     PathPart::parse(name).ok().filter(|_| is_plain).ok_or_else(|| {
         Error::Usage(format!(
@@ -131,7 +131,7 @@ pub(crate) fn check_name(name: &str) -> Result<PathPart<'_>, Error> {
 
 impl Store {
     /// Opens no connection yet. `create`: a missing folder is made.
-    pub(crate) fn open(location: &Location, allowed: Allowed, create: bool) -> Result<Self, Error> {
+    pub fn open(location: &Location, allowed: Allowed, create: bool) -> Result<Self, Error> {
         let (objects, prefix): (Arc<dyn ObjectStore>, Path) = match location {
             Location::Bucket { scheme, bucket, prefix } => {
                 (cloud::connect(scheme, bucket, allowed)?, prefix.clone())
@@ -151,12 +151,12 @@ impl Store {
     }
 
     /// A folder in this one.
-    pub(crate) fn folder(&self, name: &str) -> Result<Self, Error> {
+    pub fn folder(&self, name: &str) -> Result<Self, Error> {
         let prefix = self.prefix.clone().join(check_name(name)?);
         Ok(Self { prefix, place: self.locate(name), ..self.clone() })
     }
 
-    pub(crate) fn place(&self) -> &str {
+    pub fn place(&self) -> &str {
         &self.place
     }
 
@@ -166,7 +166,7 @@ impl Store {
     }
 
     /// The names of the folders in this one.
-    pub(crate) async fn folders(&self) -> Result<Vec<String>, Error> {
+    pub async fn folders(&self) -> Result<Vec<String>, Error> {
         let listed = self.objects.list_with_delimiter(Some(&self.prefix)).await;
         let folders = listed.map_err(|error| self.failed("list", "", &error))?.common_prefixes;
         Ok(folders.iter().filter_map(|folder| Some(folder.filename()?.to_owned())).collect())
@@ -334,7 +334,7 @@ impl Store {
     }
 
     /// Waits until the store has discarded the uploads that were given up.
-    pub(crate) async fn settle(&self) {
+    pub async fn settle(&self) {
         self.aborts.close();
         let _ = tokio::time::timeout(ABORT_TIMEOUT, self.aborts.wait()).await;
     }

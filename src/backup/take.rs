@@ -23,17 +23,17 @@ const MOST_PARTS: u64 = 9000;
 const CLUSTER_ATTEMPTS: u32 = 3;
 
 /// What is written beside the data.
-pub(crate) struct Labels<'a> {
-    pub(crate) group: &'a str,
-    pub(crate) owner: Option<&'a str>,
-    pub(crate) recipients: &'a Recipients,
-    pub(crate) command: &'static str,
+pub struct Labels<'a> {
+    pub group: &'a str,
+    pub owner: Option<&'a str>,
+    pub recipients: &'a Recipients,
+    pub command: &'static str,
     /// Called with each shard's number and replication position, before its data arrive.
-    pub(crate) begun: &'a dyn Fn(usize, Position),
+    pub begun: &'a dyn Fn(usize, Position),
 }
 
 /// Adds a snapshot to the store, and to the end of the catalog.
-pub(crate) async fn take(
+pub async fn take(
     source: &Source,
     catalog: &mut Catalog,
     labels: &Labels<'_>,

@@ -9,7 +9,7 @@ use crate::types::explanation::grouped;
 
 /// Verifies the checksum; with a loader, also that a server loads the snapshot. Damage is a result. An error says nothing
 /// about the snapshot: the store is gone, or the server lacks a module.
-pub(crate) async fn verify(
+pub async fn verify(
     catalog: &mut Catalog,
     index: usize,
     loader: Option<&Loader>,
@@ -37,14 +37,14 @@ pub(crate) async fn verify(
 }
 
 /// Writes the result into the store.
-pub(crate) async fn record(catalog: &Catalog, verification: &Verification) -> Result<(), Error> {
+pub async fn record(catalog: &Catalog, verification: &Verification) -> Result<(), Error> {
     let snapshot = catalog.snapshots.iter().find(|one| one.manifest.name == verification.snapshot);
     let is_of_cluster = snapshot.is_some_and(|one| !one.manifest.shards.is_empty());
     catalog.store.write(&verification.object(is_of_cluster), format::seal(verification)).await
 }
 
 /// Lets a server load a snapshot, with the writes that were added to it. Says how many keys it has.
-pub(crate) async fn load(
+pub async fn load(
     catalog: &Catalog,
     index: usize,
     loader: &Loader,

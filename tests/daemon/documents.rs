@@ -191,7 +191,7 @@ fn is_reason(text: &&str) -> bool {
 
 #[test]
 fn the_documented_events_are_those_that_exist() {
-    let files = fs::read_dir(path("src/engine/leases")).unwrap().map(|entry| entry.unwrap().path());
+    let files = fs::read_dir(path("src/engine/engine/leases")).unwrap().map(|entry| entry.unwrap().path());
     let mut written = BTreeSet::new();
     for file in files.filter(|file| file.is_file()) {
         let text = fs::read_to_string(file).unwrap();

@@ -9,7 +9,7 @@ const FOLDERS: &[&[&str]] = &[
     &["protocol"],
     &["types"],
     &["engine", "redis_cluster"],
-    &["files"],
+    &["files", "random"],
     &["dns"],
     &["kubernetes"],
     &["telemetry"],
@@ -46,7 +46,7 @@ const DRIVERS: &[&str] = &["daemon", "app", "sim", "fuzz"];
 /// These folders must have no import cycles between their files.
 const ACYCLIC: &[&str] = &["protocol", "types", "engine"];
 
-/// The names of a module's path: `["engine", "state", "group"]` is `src/engine/state/group.rs`.
+/// The names of a module's path: `["engine", "state", "group"]` is `src/engine/engine/state/group.rs`.
 type Module = Vec<String>;
 type Imports = BTreeMap<Module, BTreeSet<Module>>;
 
@@ -186,7 +186,8 @@ fn sources(root: &Path, folder: &Path, found: &mut BTreeMap<Module, String>) {
             sources(root, &entry, found);
         } else if entry.extension().is_some_and(|extension| extension == "rs") {
             module.truncate(module.len() - usize::from(name == "mod"));
-            found.insert(module, fs::read_to_string(&entry).unwrap());
+            // Two crates have a module `sim`.
+            found.entry(module).or_default().push_str(&fs::read_to_string(&entry).unwrap());
         }
     }
 }
@@ -195,7 +196,13 @@ fn sources(root: &Path, folder: &Path, found: &mut BTreeMap<Module, String>) {
 fn sources_import_only_what_the_order_allows() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
     let mut files = BTreeMap::new();
-    sources(&root, &root, &mut files);
+    for folder in fs::read_dir(&root).unwrap().map(|entry| entry.unwrap().path()) {
+        // This crate has no layers, and the compiler checks which crates it uses.
+        if !folder.ends_with("backup") {
+            sources(&folder, &folder, &mut files);
+        }
+    }
+    files.insert(vec!["backup".to_owned()], String::new());
     let imports = imports(&files);
     assert!(imports.values().map(BTreeSet::len).sum::<usize>() > 1000, "too few imports were found");
     let found = violations(&imports);

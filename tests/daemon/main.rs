@@ -3,9 +3,6 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::disallowed_methods)]
 
-#[path = "../support/mod.rs"]
-mod support;
-
 mod corpus;
 mod demo;
 mod documents;
@@ -18,3 +15,5 @@ mod released;
 mod rewrite;
 mod server;
 mod source_rules;
+
+use vedette_test_support as support;

@@ -39,7 +39,7 @@ const BANNED: &[&str] = &[
 ];
 
 /// The folders that may not use these names. [`super::imports`] checks what else they may import.
-const PURE_FOLDERS: &[&str] = &["src/protocol", "src/types", "src/engine", "src/redis_cluster"];
+const PURE_FOLDERS: &[&str] = &["src/core", "src/engine/engine"];
 
 fn sources(path: &Path, found: &mut Vec<PathBuf>) {
     if path.is_dir() {

@@ -3,12 +3,9 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::disallowed_methods)]
 
-#[path = "../support/kube/manifests.rs"]
-#[allow(dead_code)]
-mod manifests;
-#[path = "../support/mod.rs"]
-mod support;
-
 mod debian;
 mod packages;
 mod release;
+
+use vedette_test_support as support;
+use vedette_test_support::k8s::manifests;

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::thread;
 
 use super::range::{RUNS, number, repeat, seeds};
-use vedette::sim::run_fleet;
+use vedette_engine::sim::run_fleet;
 
 /// Number of lines of the trace that a failure prints.
 const TAIL: usize = 400;

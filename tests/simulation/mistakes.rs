@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use vedette::engine::state::faults::Mistake;
-use vedette::sim::{Keep, Plan, run};
+use vedette_engine::engine::state::faults::Mistake;
+use vedette_engine::sim::{Keep, Plan, run};
 
 /// Maximum number of seeds per mistake.
 const SEEDS: u64 = 6_000;

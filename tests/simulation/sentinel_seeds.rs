@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 
 use super::range::{RUNS, number, repeat, seeds};
-use vedette::sim::{Figures, Keep, Outcome, Plan, run, shrink};
+use vedette_engine::sim::{Figures, Keep, Outcome, Plan, run, shrink};
 
 /// Number of seeds between two progress lines.
 const PROGRESS_EVERY: u64 = 10_000;

@@ -66,7 +66,7 @@ const DETAILS: &str = "local found = {}
     return #found .. ' keys, details ' .. redis.sha1hex(table.concat(found, ','))";
 
 #[derive(Debug, Default)]
-pub(crate) struct Progress {
+pub struct Progress {
     steps: usize,
     /// The newest error reply.
     refusal: Option<String>,
@@ -75,19 +75,19 @@ pub(crate) struct Progress {
 
 /// Writes until it is dropped.
 #[derive(Debug)]
-pub(crate) struct Churn {
+pub struct Churn {
     progress: Arc<Mutex<Progress>>,
     thread: Option<JoinHandle<()>>,
 }
 
 impl Churn {
-    pub(crate) fn on(node: &Node) -> Self {
+    pub fn on(node: &Node) -> Self {
         let port = node.port();
         Self::start(move || Client::connect("127.0.0.1", port).ok())
     }
 
     /// Writes to the primary that the group's Sentinels report.
-    pub(crate) fn in_group(group: &Group) -> Self {
+    pub fn in_group(group: &Group) -> Self {
         Self::start(writer::connector(group))
     }
 
@@ -112,20 +112,20 @@ impl Churn {
     }
 
     /// No write is sent while the result lives.
-    pub(crate) fn pause(&self) -> MutexGuard<'_, Progress> {
+    pub fn pause(&self) -> MutexGuard<'_, Progress> {
         self.progress.lock().unwrap()
     }
 
     /// Waits for 100 more steps.
     #[track_caller]
-    pub(crate) fn wait_for_writes(&self) {
+    pub fn wait_for_writes(&self) {
         let before = self.pause().steps;
         eventually("writes are acknowledged", || self.pause().steps > before + 100);
     }
 
     /// Waits for more writes, and records a point between two steps.
     #[track_caller]
-    pub(crate) fn point(&self, primary: &Node) -> Point {
+    pub fn point(&self, primary: &Node) -> Point {
         self.wait_for_writes();
         let _paused = self.pause();
         Point::of(primary)
@@ -133,7 +133,7 @@ impl Churn {
 
     /// Stops. No write may have failed.
     #[track_caller]
-    pub(crate) fn finish(self) {
+    pub fn finish(self) {
         let refusal = self.pause().refusal.take();
         assert_eq!(refusal, None);
     }
@@ -168,18 +168,18 @@ fn step(client: &mut Client, random: &mut StdRng) -> io::Result<()> {
 
 /// The state of a server at one instant.
 #[derive(Clone, Debug)]
-pub(crate) struct Point {
-    pub(crate) time_ms: u64,
+pub struct Point {
+    pub time_ms: u64,
     /// `REPLICATION_ID:OFFSET`.
-    pub(crate) position: String,
+    pub position: String,
     /// Equal for servers with equal data and functions.
-    pub(crate) content: String,
+    pub content: String,
 }
 
 impl Point {
     /// No step of a [`Churn`] may run meanwhile.
     #[track_caller]
-    pub(crate) fn of(primary: &Node) -> Self {
+    pub fn of(primary: &Node) -> Self {
         let mut client = primary.connect().unwrap();
         assert_eq!(client.call(&["EVAL", DELETE_BRIEF, "0"]), Value::Null);
         let info = client.call(&["INFO", "server", "replication"]).text();

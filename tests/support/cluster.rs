@@ -9,8 +9,8 @@ use super::{Node, Port, Value, poll};
 /// Nodes in cluster mode. After [`Cluster::start`], node `shard + copy * shards` belongs to `shard`, and the first
 /// `shards` nodes are the primaries.
 #[derive(Debug)]
-pub(crate) struct Cluster {
-    pub(crate) nodes: Vec<Node>,
+pub struct Cluster {
+    pub nodes: Vec<Node>,
     /// The default, 10000 above the port for clients, may be in use.
     buses: Vec<Port>,
     spec: NodeSpec,
@@ -18,7 +18,7 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     /// Starts `count` nodes that don't know each other. `spec.lines` come last, so they can change each setting.
-    pub(crate) fn unformed(spec: &NodeSpec, count: usize) -> Self {
+    pub fn unformed(spec: &NodeSpec, count: usize) -> Self {
         let mut cluster = Self { nodes: Vec::new(), buses: Vec::new(), spec: spec.clone() };
         for _ in 0..count {
             cluster.add(spec);
@@ -27,14 +27,14 @@ impl Cluster {
     }
 
     /// Starts and forms a cluster with `copies` nodes in each shard, and waits until it is at rest.
-    pub(crate) fn start(spec: &NodeSpec, shards: usize, copies: usize) -> Self {
+    pub fn start(spec: &NodeSpec, shards: usize, copies: usize) -> Self {
         let cluster = Self::unformed(spec, shards * copies);
         cluster.form(shards);
         cluster
     }
 
     /// Starts one more node, which knows no other. Returns its index.
-    pub(crate) fn add(&mut self, spec: &NodeSpec) -> usize {
+    pub fn add(&mut self, spec: &NodeSpec) -> usize {
         let bus = Port::reserve();
         let mut lines = vec![
             "cluster-enabled yes".to_owned(),
@@ -58,7 +58,7 @@ impl Cluster {
     }
 
     /// Gives the slots to the first `shards` nodes, makes the others their replicas, and waits.
-    pub(crate) fn form(&self, shards: usize) {
+    pub fn form(&self, shards: usize) {
         for shard in 0..shards {
             let slots = slots_of(shard, shards);
             self.ok(shard, &["CLUSTER", "SET-CONFIG-EPOCH", &(shard + 1).to_string()]);
@@ -77,13 +77,13 @@ impl Cluster {
         self.wait();
     }
 
-    pub(crate) fn meet(&self, from: usize, to: usize) {
+    pub fn meet(&self, from: usize, to: usize) {
         let (node, bus) = (&self.nodes[to], self.bus_port(to).to_string());
         self.ok(from, &["CLUSTER", "MEET", node.host(), &node.port().to_string(), &bus]);
     }
 
     /// Sends CLUSTER REPLICATE as soon as the replica knows the primary.
-    pub(crate) fn replicate(&self, replica: usize, primary: usize) {
+    pub fn replicate(&self, replica: usize, primary: usize) {
         let id = self.id(primary);
         poll("the replica knows its primary", || {
             match self.nodes[replica].call(&["CLUSTER", "REPLICATE", &id]) {
@@ -94,7 +94,7 @@ impl Cluster {
     }
 
     /// Waits until all running nodes serve, agree on roles and slots, and are linked if they are replicas.
-    pub(crate) fn wait(&self) {
+    pub fn wait(&self) {
         let running = || (0..self.nodes.len()).filter(|index| self.nodes[*index].running());
         poll("the cluster is at rest", || {
             let mut views = Vec::new();
@@ -111,27 +111,27 @@ impl Cluster {
         });
     }
 
-    pub(crate) fn bus_port(&self, index: usize) -> u16 {
+    pub fn bus_port(&self, index: usize) -> u16 {
         self.buses[index].number()
     }
 
     /// `HOST:PORT`.
-    pub(crate) fn address(&self, index: usize) -> String {
+    pub fn address(&self, index: usize) -> String {
         format!("{}:{}", self.nodes[index].host(), self.nodes[index].port())
     }
 
-    pub(crate) fn id(&self, index: usize) -> String {
+    pub fn id(&self, index: usize) -> String {
         self.nodes[index].call(&["CLUSTER", "MYID"]).text()
     }
 
     /// The reply to CLUSTER NODES.
-    pub(crate) fn view(&self, index: usize) -> String {
+    pub fn view(&self, index: usize) -> String {
         self.nodes[index].call(&["CLUSTER", "NODES"]).text()
     }
 
     /// Sends a command whose reply must be no error.
     #[track_caller]
-    pub(crate) fn ok(&self, index: usize, words: &[&str]) -> Value {
+    pub fn ok(&self, index: usize, words: &[&str]) -> Value {
         let reply = self.nodes[index].call(words);
         assert!(!reply.is_error(), "node {index}: {words:?}: {reply:?}");
         reply
@@ -139,14 +139,14 @@ impl Cluster {
 
     /// Sends a command with a key to each running node, until one doesn't redirect it.
     #[track_caller]
-    pub(crate) fn call(&self, words: &[&str]) -> Value {
+    pub fn call(&self, words: &[&str]) -> Value {
         let mut replies = self.nodes.iter().filter(|node| node.running()).map(|node| node.call(words));
         let found = replies.find(|reply| !matches!(reply, Value::Error(text) if text.starts_with("MOVED")));
         found.unwrap_or_else(|| panic!("all nodes redirect {words:?}"))
     }
 
     /// Runs `redis-cli --cluster check` against the first running node. The error is its output.
-    pub(crate) fn check(&self) -> Result<(), String> {
+    pub fn check(&self) -> Result<(), String> {
         let first = self.nodes.iter().position(Node::running).expect("a running node");
         let mut command = Command::new("redis-cli");
         command.args(self.spec.login.user.iter().flat_map(|user| ["--user", user]));
@@ -164,12 +164,12 @@ impl Cluster {
 }
 
 /// The slots that [`Cluster::form`] gives to a shard.
-pub(crate) const fn slots_of(shard: usize, shards: usize) -> RangeInclusive<usize> {
+pub const fn slots_of(shard: usize, shards: usize) -> RangeInclusive<usize> {
     shard * 16384 / shards..=(shard + 1) * 16384 / shards - 1
 }
 
 /// The id, the primary and the slots of each node in a reply to CLUSTER NODES, sorted.
-pub(crate) fn roles_and_slots(view: &str) -> Vec<String> {
+pub fn roles_and_slots(view: &str) -> Vec<String> {
     let describe = |line: &str| {
         let words: Vec<&str> = line.split(' ').collect();
         let slots = words[8..].iter().filter(|word| !word.starts_with('['));

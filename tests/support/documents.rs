@@ -1,12 +1,11 @@
 //! Extracts shell commands from the documentation, so that tests can run them unchanged.
 
 use std::fs;
-use std::path::Path;
 
 /// The only code block of a page that contains `text`.
 #[track_caller]
-pub(crate) fn printed(page: &str, text: &str) -> String {
-    let page = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(page)).unwrap();
+pub fn printed(page: &str, text: &str) -> String {
+    let page = fs::read_to_string(crate::project().join(page)).unwrap();
     let blocks = page.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next());
     let found: Vec<&str> = blocks.filter(|block| block.contains(text)).collect();
     assert_eq!(found.len(), 1, "expected exactly one code block with '{text}': {found:?}");
@@ -14,7 +13,7 @@ pub(crate) fn printed(page: &str, text: &str) -> String {
 }
 
 /// The metrics that a daemon has only after reports about backups.
-pub(crate) const BACKUP_METRICS: [&str; 14] = [
+pub const BACKUP_METRICS: [&str; 14] = [
     "vedette_backup_failure_timestamp_seconds",
     "vedette_backup_failures_total",
     "vedette_backup_follower_failing",

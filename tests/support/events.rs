@@ -9,24 +9,24 @@ use super::{Client, Sentinel, Value};
 
 /// A published event.
 #[derive(Clone, Debug)]
-pub(crate) struct Event {
+pub struct Event {
     /// When it arrived.
-    pub(crate) at: Instant,
+    pub at: Instant,
     /// For example `+switch-master`.
-    pub(crate) channel: String,
-    pub(crate) text: String,
+    pub channel: String,
+    pub text: String,
 }
 
 /// All events that a Sentinel has published since [`Events::listen`], until the connection ends.
 #[derive(Clone, Debug)]
-pub(crate) struct Events {
+pub struct Events {
     seen: Arc<Mutex<Vec<Event>>>,
 }
 
 impl Events {
     /// Subscribes to all channels. Events that are published after this returns are recorded.
     #[track_caller]
-    pub(crate) fn listen(sentinel: &Sentinel) -> Self {
+    pub fn listen(sentinel: &Sentinel) -> Self {
         let mut client = sentinel.connect().unwrap();
         let reply = client.call(&["PSUBSCRIBE", "*"]);
         assert_eq!(reply.items()[0].text(), "psubscribe", "{reply:?}");
@@ -38,17 +38,17 @@ impl Events {
     }
 
     /// The number of events so far, for [`Events::since`].
-    pub(crate) fn mark(&self) -> usize {
+    pub fn mark(&self) -> usize {
         self.seen.lock().unwrap().len()
     }
 
     /// The events on `channel` from `mark` on.
-    pub(crate) fn since(&self, mark: usize, channel: &str) -> Vec<Event> {
+    pub fn since(&self, mark: usize, channel: &str) -> Vec<Event> {
         self.seen.lock().unwrap()[mark..].iter().filter(|event| event.channel == channel).cloned().collect()
     }
 
     /// All events from `mark` on as lines, for the output of a failed test.
-    pub(crate) fn text(&self, mark: usize) -> String {
+    pub fn text(&self, mark: usize) -> String {
         let seen = self.seen.lock().unwrap();
         let start = seen.get(mark).map(|event| event.at);
         seen[mark..]

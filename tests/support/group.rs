@@ -8,34 +8,34 @@ use super::sentinel::SentinelSpec;
 use super::{Certs, Login, Node, Program, Sentinel, eventually, poll};
 
 /// The group's name in all tests.
-pub(crate) const NAME: &str = "mymaster";
+pub const NAME: &str = "mymaster";
 
 /// Settings of a [`Group`].
 #[derive(Clone, Debug)]
-pub(crate) struct Spec {
+pub struct Spec {
     /// The program of the data nodes.
-    pub(crate) server: &'static str,
+    pub server: &'static str,
     /// The number of replicas.
-    pub(crate) replicas: usize,
+    pub replicas: usize,
     /// The program of each Sentinel.
-    pub(crate) programs: Vec<Program>,
-    pub(crate) quorum: usize,
+    pub programs: Vec<Program>,
+    pub quorum: usize,
     /// The address or host name of all processes.
-    pub(crate) host: String,
+    pub host: String,
     /// Additional lines of each data node's file.
-    pub(crate) node_lines: Vec<String>,
+    pub node_lines: Vec<String>,
     /// Lines of each Sentinel's file before `sentinel monitor`.
-    pub(crate) head: Vec<String>,
+    pub head: Vec<String>,
     /// Lines about the group without the word `sentinel`, for example `auth-pass mymaster secret`.
-    pub(crate) group_lines: Vec<String>,
-    pub(crate) down_after: Duration,
-    pub(crate) failover_timeout: Duration,
+    pub group_lines: Vec<String>,
+    pub down_after: Duration,
+    pub failover_timeout: Duration,
     /// The credentials that tests use for data nodes.
-    pub(crate) node_login: Login,
+    pub node_login: Login,
     /// The credentials that tests use for Sentinels.
-    pub(crate) sentinel_login: Login,
+    pub sentinel_login: Login,
     /// If set, all processes accept only TLS.
-    pub(crate) certs: Option<Rc<Certs>>,
+    pub certs: Option<Rc<Certs>>,
 }
 
 impl Default for Spec {
@@ -75,7 +75,7 @@ impl Spec {
     }
 
     /// The settings of a Sentinel that monitors this group with the primary at port `primary`.
-    pub(crate) fn sentinel(&self, program: &Program, primary: u16) -> SentinelSpec {
+    pub fn sentinel(&self, program: &Program, primary: u16) -> SentinelSpec {
         let mut lines = self.head.clone();
         lines.push(format!("sentinel monitor {NAME} {} {primary} {}", self.host, self.quorum));
         lines.push(format!("sentinel down-after-milliseconds {NAME} {}", self.down_after.as_millis()));
@@ -92,14 +92,14 @@ impl Spec {
     }
 
     /// Starts everything and waits until every Sentinel knows every other process.
-    pub(crate) fn start(self) -> Group {
+    pub fn start(self) -> Group {
         let group = self.start_without_waiting();
         group.wait_until_settled();
         group
     }
 
     /// As [`Spec::start`]. `prepare` changes the data nodes before the first Sentinel starts.
-    pub(crate) fn start_after(self, prepare: impl FnOnce(&mut Group)) -> Group {
+    pub fn start_after(self, prepare: impl FnOnce(&mut Group)) -> Group {
         let mut group = Self { programs: Vec::new(), ..self.clone() }.start_without_waiting();
         prepare(&mut group);
         let port = group.nodes[0].port();
@@ -110,7 +110,7 @@ impl Spec {
     }
 
     /// As [`Spec::start`], but doesn't wait.
-    pub(crate) fn start_without_waiting(self) -> Group {
+    pub fn start_without_waiting(self) -> Group {
         let primary = Node::start(&self.node(None));
         let port = primary.port();
         let mut nodes = vec![primary];
@@ -126,29 +126,29 @@ impl Spec {
 
 /// A running topology. The Sentinels end before the data nodes.
 #[derive(Debug)]
-pub(crate) struct Group {
-    pub(crate) sentinels: Vec<Sentinel>,
+pub struct Group {
+    pub sentinels: Vec<Sentinel>,
     /// The first one was started as the primary.
-    pub(crate) nodes: Vec<Node>,
+    pub nodes: Vec<Node>,
     /// The settings that it was started with.
-    pub(crate) spec: Spec,
+    pub spec: Spec,
 }
 
 impl Group {
     /// One primary, two replicas, three Sentinels of the program under test.
-    pub(crate) fn start() -> Self {
+    pub fn start() -> Self {
         Spec::default().start()
     }
 
     /// Sets a period of SENTINEL DEBUG on all running daemons.
-    pub(crate) fn set_period(&self, period: &str, milliseconds: u64) {
+    pub fn set_period(&self, period: &str, milliseconds: u64) {
         for sentinel in self.running() {
             sentinel.ok(&["SENTINEL", "DEBUG", period, &milliseconds.to_string()]);
         }
     }
 
     /// Waits until a running daemon has logged this text. Returns that daemon.
-    pub(crate) fn wait_for_log(&self, text: &str) -> &Sentinel {
+    pub fn wait_for_log(&self, text: &str) -> &Sentinel {
         poll(&format!("a daemon logs '{text}'"), || {
             self.running().find(|sentinel| sentinel.log().contains(text)).ok_or("none has")
         })
@@ -156,7 +156,7 @@ impl Group {
 
     /// Waits until every Sentinel knows every other process and sees no fault.
     #[track_caller]
-    pub(crate) fn wait_until_settled(&self) {
+    pub fn wait_until_settled(&self) {
         let replicas = self.nodes.len() - 1;
         let others = self.sentinels.iter().filter(|sentinel| sentinel.running()).count() - 1;
         for sentinel in self.sentinels.iter().filter(|sentinel| sentinel.running()) {
@@ -180,13 +180,13 @@ impl Group {
         }
     }
 
-    pub(crate) fn node(&mut self, port: u16) -> &mut Node {
+    pub fn node(&mut self, port: u16) -> &mut Node {
         self.nodes.iter_mut().find(|node| node.port() == port).expect("a node at that port")
     }
 
     /// Waits until all running Sentinels report the same primary. Returns its port.
     #[track_caller]
-    pub(crate) fn primary_port(&self) -> u16 {
+    pub fn primary_port(&self) -> u16 {
         poll("all Sentinels report the same primary", || {
             let mut ports = self.running().map(|sentinel| sentinel.address(NAME).map(|(_, port)| port));
             let first = ports.next().flatten().ok_or_else(|| "no answer".to_owned())?;
@@ -199,14 +199,14 @@ impl Group {
     }
 
     /// The running Sentinels.
-    pub(crate) fn running(&self) -> impl Iterator<Item = &Sentinel> {
+    pub fn running(&self) -> impl Iterator<Item = &Sentinel> {
         self.sentinels.iter().filter(|sentinel| sentinel.running())
     }
 
     /// Waits until all Sentinels report a primary other than `old` and have finished the failover.
     /// Returns the new primary's port.
     #[track_caller]
-    pub(crate) fn wait_for_switch_from(&self, old: u16) -> u16 {
+    pub fn wait_for_switch_from(&self, old: u16) -> u16 {
         eventually("every Sentinel reports a new primary", || {
             self.running().all(|sentinel| sentinel.address(NAME).is_some_and(|(_, port)| port != old))
         });
@@ -222,7 +222,7 @@ impl Group {
 
     /// Waits until all other running data nodes replicate from `primary`.
     #[track_caller]
-    pub(crate) fn wait_for_replicas(&self, primary: u16) {
+    pub fn wait_for_replicas(&self, primary: u16) {
         let node = self.nodes.iter().find(|node| node.port() == primary).unwrap();
         assert_eq!(node.info("role"), "master");
         for node in self.nodes.iter().filter(|node| node.port() != primary && node.running()) {
@@ -233,7 +233,7 @@ impl Group {
     /// Runs a whole failover: kills the primary, waits for a new one, restarts the old one and waits until it
     /// is a replica. Returns the new primary's port.
     #[track_caller]
-    pub(crate) fn fail_over(&mut self) -> u16 {
+    pub fn fail_over(&mut self) -> u16 {
         let old = self.primary_port();
         self.node(old).kill();
         let new = self.wait_for_switch_from(old);

@@ -30,7 +30,7 @@ const PREFIX: &str = "vedette-test";
 
 /// The address family of a network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Family {
+pub enum Family {
     V4,
     V6,
     /// Each host has one address of each family. IPv4 comes first.
@@ -49,13 +49,13 @@ impl Family {
 }
 
 /// `HOST:PORT`, with brackets around an IPv6 address.
-pub(crate) fn with_port(host: &str, port: u16) -> String {
+pub fn with_port(host: &str, port: u16) -> String {
     if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 
 /// One host: a namespace with one interface.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Host {
+pub struct Host {
     namespace: String,
     /// Never empty.
     addresses: Vec<String>,
@@ -63,26 +63,26 @@ pub(crate) struct Host {
 
 impl Host {
     /// Its first address.
-    pub(crate) fn address(&self) -> &str {
+    pub fn address(&self) -> &str {
         &self.addresses[0]
     }
 
-    pub(crate) fn addresses(&self) -> &[String] {
+    pub fn addresses(&self) -> &[String] {
         &self.addresses
     }
 
     /// The same host with another address. The address must be in a range from [`Host::take_range`].
-    pub(crate) fn under(&self, address: &str) -> Self {
+    pub fn under(&self, address: &str) -> Self {
         Self { namespace: self.namespace.clone(), addresses: vec![address.to_owned()] }
     }
 
     /// Gives the host all addresses of a range, such as `10.100.0.0/16`.
-    pub(crate) fn take_range(&self, range: &str) {
+    pub fn take_range(&self, range: &str) {
         ip(&["-n", &self.namespace, "route", "add", "local", range, "dev", "lo"]);
     }
 
     /// The value of `bind` for a process on the host `place`, or on loopback if there is none.
-    pub(crate) fn bind(place: Option<&Self>, host: &str) -> String {
+    pub fn bind(place: Option<&Self>, host: &str) -> String {
         match place {
             Some(host) => host.address().to_owned(),
             None if host.contains(':') => "::1".to_owned(),
@@ -92,7 +92,7 @@ impl Host {
 
     /// Runs `act` on a thread inside the host. Sockets that it opens and processes that
     /// it starts belong to the host.
-    pub(crate) fn run<T: Send>(&self, act: impl FnOnce() -> T + Send) -> T {
+    pub fn run<T: Send>(&self, act: impl FnOnce() -> T + Send) -> T {
         thread::scope(|scope| {
             let inside = scope.spawn(|| {
                 self.enter();
@@ -103,20 +103,20 @@ impl Host {
     }
 
     /// Moves the calling thread into the host. It can't leave again.
-    pub(crate) fn enter(&self) {
+    pub fn enter(&self) {
         let file = File::open(Path::new(PLACE).join(&self.namespace)).unwrap();
         move_into_link_name_space(file.as_fd(), Some(LinkNameSpaceType::Network)).unwrap();
     }
 
     /// Connects to a port of this host from the host itself.
-    pub(crate) fn connect(&self, port: u16) -> io::Result<Client> {
+    pub fn connect(&self, port: u16) -> io::Result<Client> {
         self.run(|| Client::connect(self.address(), port))
     }
 }
 
 /// A command that runs `program` with `hosts` as `/etc/hosts`. If the same folder has a `resolv.conf` or an
 /// `nsswitch.conf`, they replace those in `/etc`.
-pub(crate) fn with_hosts(hosts: &Path, program: &Path) -> Command {
+pub fn with_hosts(hosts: &Path, program: &Path) -> Command {
     let script = r#"set -e; folder=$(dirname "$0"); mount --bind "$0" /etc/hosts
         for name in resolv.conf nsswitch.conf; do [ ! -e "$folder/$name" ] || mount --bind "$folder/$name" /etc/$name; done
         exec "$@""#;
@@ -128,7 +128,7 @@ pub(crate) fn with_hosts(hosts: &Path, program: &Path) -> Command {
 
 /// Hosts that a bridge connects. Dropping this value removes everything, also after a panic.
 #[derive(Debug)]
-pub(crate) struct Network {
+pub struct Network {
     switch: String,
     hosts: Vec<Host>,
     /// Packets from the first host to the second are dropped.
@@ -137,12 +137,12 @@ pub(crate) struct Network {
 
 impl Network {
     /// Creates `count` hosts that reach each other by IPv4.
-    pub(crate) fn new(count: usize) -> Self {
+    pub fn new(count: usize) -> Self {
         Self::of(Family::V4, count)
     }
 
     /// As [`Network::new`], with addresses of `family`.
-    pub(crate) fn of(family: Family, count: usize) -> Self {
+    pub fn of(family: Family, count: usize) -> Self {
         static LEFTOVERS: Once = Once::new();
         static SERIAL: AtomicUsize = AtomicUsize::new(0);
         require();
@@ -183,26 +183,26 @@ impl Network {
     }
 
     /// The host with this index, from 0.
-    pub(crate) fn host(&self, index: usize) -> &Host {
+    pub fn host(&self, index: usize) -> &Host {
         &self.hosts[index]
     }
 
-    pub(crate) fn len(&self) -> usize {
+    pub fn len(&self) -> usize {
         self.hosts.len()
     }
 
     /// The index of the host with this address.
-    pub(crate) fn index_of(&self, address: &str) -> usize {
+    pub fn index_of(&self, address: &str) -> usize {
         self.hosts.iter().position(|host| host.address() == address).expect("a host with that address")
     }
 
     /// Drops all packets from the hosts `from` to the hosts `to`.
-    pub(crate) fn cut_one_way(&self, from: &[usize], to: &[usize]) {
+    pub fn cut_one_way(&self, from: &[usize], to: &[usize]) {
         self.change(|cuts| cuts.extend(pairs(from, to)));
     }
 
     /// Drops all packets between the two sides, in both directions.
-    pub(crate) fn cut(&self, one: &[usize], other: &[usize]) {
+    pub fn cut(&self, one: &[usize], other: &[usize]) {
         self.change(|cuts| {
             cuts.extend(pairs(one, other));
             cuts.extend(pairs(other, one));
@@ -210,24 +210,24 @@ impl Network {
     }
 
     /// Separates the hosts `side` from all others.
-    pub(crate) fn split_off(&self, side: &[usize]) {
+    pub fn split_off(&self, side: &[usize]) {
         let rest: Vec<usize> = (0..self.hosts.len()).filter(|index| !side.contains(index)).collect();
         self.cut(side, &rest);
     }
 
     /// Separates the hosts `side` from all others, and ends all other partitions in the same step.
-    pub(crate) fn split_off_only(&self, side: &[usize]) {
+    pub fn split_off_only(&self, side: &[usize]) {
         let rest: Vec<usize> = (0..self.hosts.len()).filter(|index| !side.contains(index)).collect();
         self.change(|cuts| *cuts = pairs(side, &rest).into_iter().chain(pairs(&rest, side)).collect());
     }
 
     /// Ends all network partitions.
-    pub(crate) fn heal(&self) {
+    pub fn heal(&self) {
         self.change(BTreeSet::clear);
     }
 
     /// Lets the packets from the hosts `from` to the hosts `to` pass again.
-    pub(crate) fn heal_one_way(&self, from: &[usize], to: &[usize]) {
+    pub fn heal_one_way(&self, from: &[usize], to: &[usize]) {
         self.change(|cuts| {
             cuts.retain(|(sender, receiver)| !(from.contains(sender) && to.contains(receiver)));
         });

@@ -13,14 +13,14 @@ use super::Program;
 
 /// Files that replace `/etc/hosts` and `/etc/resolv.conf` for a program.
 #[derive(Debug)]
-pub(crate) struct Names {
+pub struct Names {
     dir: TempDir,
 }
 
 impl Names {
     /// The hosts file has only `localhost`; `servers` resolve all other names. Without
     /// servers, other names fail at once.
-    pub(crate) fn new(servers: &[&NameServer], options: &str) -> Self {
+    pub fn new(servers: &[&NameServer], options: &str) -> Self {
         let names = Self { dir: TempDir::with_prefix("vedette-names").unwrap() };
         names.configure(servers, &format!("options {options}"));
         names.set("");
@@ -28,7 +28,7 @@ impl Names {
     }
 
     /// Replaces the name servers and the other lines of `resolv.conf`.
-    pub(crate) fn configure(&self, servers: &[&NameServer], lines: &str) {
+    pub fn configure(&self, servers: &[&NameServer], lines: &str) {
         let mut text: String =
             servers.iter().map(|server| format!("nameserver {}\n", server.address)).collect();
         if text.is_empty() {
@@ -38,19 +38,19 @@ impl Names {
     }
 
     /// Replaces the names in the hosts file. All of them are 127.0.0.1.
-    pub(crate) fn set(&self, names: &str) {
+    pub fn set(&self, names: &str) {
         // Written in place, because a bind mount keeps showing the old file after a rename.
         fs::write(self.dir.path().join("hosts"), format!("127.0.0.1 localhost {names}\n")).unwrap();
     }
 
     /// The program under test, with these names.
-    pub(crate) fn program(&self) -> Program {
+    pub fn program(&self) -> Program {
         Program::subject().with_hosts(&self.dir.path().join("hosts"))
     }
 
     /// As [`Names::program`], with the resolver of the static program. Each use of NSS blocks for ever, because
     /// `/etc/nsswitch.conf` is a FIFO.
-    pub(crate) fn program_without_nss(&self) -> Program {
+    pub fn program_without_nss(&self) -> Program {
         let fifo = self.dir.path().join("nsswitch.conf");
         if !fifo.exists() {
             rustix::fs::mkfifoat(rustix::fs::CWD, &fifo, rustix::fs::Mode::RUSR).unwrap();
@@ -61,7 +61,7 @@ impl Names {
 
 /// A name server on its own loopback address, until it is dropped. It resolves all names to 127.0.0.1.
 #[derive(Debug)]
-pub(crate) struct NameServer {
+pub struct NameServer {
     address: String,
     ended: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
@@ -69,12 +69,12 @@ pub(crate) struct NameServer {
 
 impl NameServer {
     /// `delay` returns the time until a name is answered. `None` means that there is no answer.
-    pub(crate) fn start(delay: impl Fn(&str) -> Option<Duration> + Send + 'static) -> Self {
+    pub fn start(delay: impl Fn(&str) -> Option<Duration> + Send + 'static) -> Self {
         Self::serve(|_| true, delay)
     }
 
     /// A server that answers at once, and says of all other names that they don't exist.
-    pub(crate) fn knowing(is_known: fn(&str) -> bool) -> Self {
+    pub fn knowing(is_known: fn(&str) -> bool) -> Self {
         Self::serve(is_known, |_| Some(Duration::ZERO))
     }
 

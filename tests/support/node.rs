@@ -15,25 +15,25 @@ use super::external::{self, has_conda};
 use super::{Certs, Client, Host, Login, Port, Process, newest, poll};
 
 /// Redis 7.0, which `tests/run` puts on PATH.
-pub(crate) const REDIS: &str = "redis-server";
+pub const REDIS: &str = "redis-server";
 
 /// Valkey 8.0, which `tests/run` puts on PATH.
-pub(crate) const VALKEY: &str = "valkey-server";
+pub const VALKEY: &str = "valkey-server";
 
 /// Debian's newest Redis.
-pub(crate) fn newest_redis() -> &'static str {
+pub fn newest_redis() -> &'static str {
     static PATH: LazyLock<String> = LazyLock::new(|| newest(REDIS).display().to_string());
     &PATH
 }
 
 /// The newest Valkey.
-pub(crate) fn newest_valkey() -> &'static str {
+pub fn newest_valkey() -> &'static str {
     static PATH: LazyLock<String> = LazyLock::new(|| newest(VALKEY).display().to_string());
     &PATH
 }
 
 /// Redis 8.8: see [`external::redis_8_8`].
-pub(crate) fn redis_8_8() -> &'static str {
+pub fn redis_8_8() -> &'static str {
     static PATH: LazyLock<String> = LazyLock::new(|| external::redis_8_8(REDIS).display().to_string());
     &PATH
 }
@@ -41,7 +41,7 @@ pub(crate) fn redis_8_8() -> &'static str {
 /// The data node program for tests that don't choose one: Redis 8.8 where it can be had, Debian's newest Redis, the
 /// newest Valkey or Redis 7.0. A checksum of the test's name selects it, so all are used and a test always gets the
 /// same one.
-pub(crate) fn server_of_this_test() -> &'static str {
+pub fn server_of_this_test() -> &'static str {
     let thread = thread::current();
     let name = thread.name().unwrap_or_default();
     match name.bytes().map(u32::from).sum::<u32>() % 6 {
@@ -54,7 +54,7 @@ pub(crate) fn server_of_this_test() -> &'static str {
 
 /// A running or stopped data node with its folder.
 #[derive(Debug)]
-pub(crate) struct Node {
+pub struct Node {
     process: Option<Process>,
     program: &'static str,
     dir: TempDir,
@@ -67,18 +67,18 @@ pub(crate) struct Node {
 
 /// Settings of a [`Node`].
 #[derive(Clone, Debug)]
-pub(crate) struct NodeSpec {
-    pub(crate) program: &'static str,
+pub struct NodeSpec {
+    pub program: &'static str,
     /// The loopback address or host name that it listens on and that clients use.
-    pub(crate) host: String,
+    pub host: String,
     /// The host that it runs on instead of loopback. `host` is then the address of that host.
-    pub(crate) place: Option<Host>,
+    pub place: Option<Host>,
     /// Additional lines of redis.conf.
-    pub(crate) lines: Vec<String>,
+    pub lines: Vec<String>,
     /// The login of the test's own connections.
-    pub(crate) login: Login,
+    pub login: Login,
     /// If set, the node accepts only TLS.
-    pub(crate) certs: Option<Rc<Certs>>,
+    pub certs: Option<Rc<Certs>>,
 }
 
 impl Default for NodeSpec {
@@ -96,12 +96,12 @@ impl Default for NodeSpec {
 
 impl Node {
     /// Starts a node and waits until it answers.
-    pub(crate) fn start(spec: &NodeSpec) -> Self {
+    pub fn start(spec: &NodeSpec) -> Self {
         Self::start_at(spec, Port::reserve())
     }
 
     /// As [`Node::start`], on a port that is already reserved.
-    pub(crate) fn start_at(spec: &NodeSpec, port: Port) -> Self {
+    pub fn start_at(spec: &NodeSpec, port: Port) -> Self {
         let dir = TempDir::with_prefix("vedette-node").unwrap();
         let mut lines = vec![
             format!("bind {}", Host::bind(spec.place.as_ref(), &spec.host)),
@@ -128,7 +128,7 @@ impl Node {
     }
 
     /// Starts the process with the current configuration file and waits until it answers.
-    pub(crate) fn restart(&mut self) {
+    pub fn restart(&mut self) {
         self.launch();
         poll(&format!("node {} answers", self.port()), || match self.connect()?.command(&["PING"])? {
             reply if reply.is_error() && !reply.text().starts_with("MASTERDOWN") => {
@@ -139,7 +139,7 @@ impl Node {
     }
 
     /// Kills the process if it runs, adds lines to the configuration file, and starts the process again.
-    pub(crate) fn restart_with(&mut self, lines: &[&str]) {
+    pub fn restart_with(&mut self, lines: &[&str]) {
         self.process = None;
         let text = fs::read_to_string(self.conf()).unwrap();
         fs::write(self.conf(), format!("{text}{}\n", lines.join("\n"))).unwrap();
@@ -147,7 +147,7 @@ impl Node {
     }
 
     /// As [`Node::restart`], but doesn't wait.
-    pub(crate) fn launch(&mut self) {
+    pub fn launch(&mut self) {
         self.process = None;
         let mut command = Command::new(self.program);
         command.arg(self.conf());
@@ -155,61 +155,61 @@ impl Node {
         self.process = Some(Process::spawn_at(self.place.as_ref(), &name, command, self.dir.path()));
     }
 
-    pub(crate) fn conf(&self) -> PathBuf {
+    pub fn conf(&self) -> PathBuf {
         self.dir.path().join("redis.conf")
     }
 
-    pub(crate) fn dir(&self) -> &Path {
+    pub fn dir(&self) -> &Path {
         self.dir.path()
     }
 
-    pub(crate) const fn port(&self) -> u16 {
+    pub const fn port(&self) -> u16 {
         self.port.number()
     }
 
-    pub(crate) fn host(&self) -> &str {
+    pub fn host(&self) -> &str {
         &self.host
     }
 
     /// Whether it was started and not killed.
-    pub(crate) const fn running(&self) -> bool {
+    pub const fn running(&self) -> bool {
         self.process.is_some()
     }
 
-    pub(crate) fn process(&mut self) -> &mut Process {
+    pub fn process(&mut self) -> &mut Process {
         self.process.as_mut().expect("a running node")
     }
 
     /// Changes the login of the test's own connections.
-    pub(crate) fn set_login(&mut self, login: Login) {
+    pub fn set_login(&mut self, login: Login) {
         self.login = login;
     }
 
     /// kill -9.
-    pub(crate) fn kill(&mut self) {
+    pub fn kill(&mut self) {
         self.process().kill();
         self.process = None;
     }
 
     /// SIGSTOP: the node keeps its connections but answers nothing.
-    pub(crate) fn pause(&mut self) {
+    pub fn pause(&mut self) {
         self.process().signal(Signal::STOP);
     }
 
     /// SIGCONT.
-    pub(crate) fn resume(&mut self) {
+    pub fn resume(&mut self) {
         self.process().signal(Signal::CONT);
     }
 
     /// SHUTDOWN NOSAVE, then waits until the process has ended.
-    pub(crate) fn shut_down(&mut self) {
+    pub fn shut_down(&mut self) {
         let _ = self.connect().unwrap().command(&["SHUTDOWN", "NOSAVE"]);
         self.process().wait();
         self.process = None;
     }
 
     /// A logged-in connection.
-    pub(crate) fn connect(&self) -> io::Result<Client> {
+    pub fn connect(&self) -> io::Result<Client> {
         let client = match (&self.place, &self.certs) {
             (Some(host), Some(certs)) => {
                 let (certs, port): (&Certs, _) = (certs, self.port());
@@ -223,19 +223,19 @@ impl Node {
     }
 
     /// Sends one command on a new connection.
-    pub(crate) fn call(&self, words: &[&str]) -> super::Value {
+    pub fn call(&self, words: &[&str]) -> super::Value {
         self.connect().unwrap().call(words)
     }
 
     /// CONFIG SET, which must succeed.
     #[track_caller]
-    pub(crate) fn set(&self, option: &str, value: &str) {
+    pub fn set(&self, option: &str, value: &str) {
         assert_eq!(self.call(&["CONFIG", "SET", option, value]).text(), "OK", "{option} {value}");
     }
 
     /// Writes a key and waits until `replicas` replicas have it. (WAIT only considers
     /// writes of its own connection.)
-    pub(crate) fn write_replicated(&self, key: &str, value: &str, replicas: usize) {
+    pub fn write_replicated(&self, key: &str, value: &str, replicas: usize) {
         let mut client = self.connect().unwrap();
         assert_eq!(client.call(&["SET", key, value]).text(), "OK");
         let replicas = replicas.to_string();
@@ -243,7 +243,7 @@ impl Node {
     }
 
     /// A field of INFO. Empty if it is missing or the node doesn't answer.
-    pub(crate) fn info(&self, field: &str) -> String {
+    pub fn info(&self, field: &str) -> String {
         let Ok(reply) = self.connect().and_then(|mut client| client.command(&["INFO"])) else {
             return String::new();
         };
@@ -253,7 +253,7 @@ impl Node {
     }
 
     /// Whether the node is a replica of the node at `port` and its link is up.
-    pub(crate) fn follows(&self, port: u16) -> bool {
+    pub fn follows(&self, port: u16) -> bool {
         self.info("role") == "slave"
             && self.info("master_port") == port.to_string()
             && self.info("master_link_status") == "up"

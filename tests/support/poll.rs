@@ -5,7 +5,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 /// Time limit for a condition. It is generous, because the machine may be busy.
-pub(crate) const LIMIT: Duration = Duration::from_secs(300);
+pub const LIMIT: Duration = Duration::from_secs(300);
 
 const STEP: Duration = Duration::from_millis(100);
 
@@ -17,7 +17,7 @@ fn limit() -> Duration {
 
 /// Calls `attempt` until it returns `Ok`; panics with its last `Err` after [`LIMIT`].
 #[track_caller]
-pub(crate) fn poll<T, E: Debug>(what: &str, mut attempt: impl FnMut() -> Result<T, E>) -> T {
+pub fn poll<T, E: Debug>(what: &str, mut attempt: impl FnMut() -> Result<T, E>) -> T {
     let (start, limit) = (Instant::now(), limit());
     loop {
         match attempt() {
@@ -32,13 +32,13 @@ pub(crate) fn poll<T, E: Debug>(what: &str, mut attempt: impl FnMut() -> Result<
 
 /// Waits until `condition` holds; panics after [`LIMIT`].
 #[track_caller]
-pub(crate) fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
+pub fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
     poll(what, || if condition() { Ok(()) } else { Err("false") });
 }
 
 /// Checks `condition` during `period`; panics as soon as it doesn't hold. For events that must not happen.
 #[track_caller]
-pub(crate) fn holds_for(period: Duration, what: &str, mut condition: impl FnMut() -> bool) {
+pub fn holds_for(period: Duration, what: &str, mut condition: impl FnMut() -> bool) {
     let start = Instant::now();
     while start.elapsed() < period {
         assert!(condition(), "did not hold for {period:?}: {what}");
@@ -48,11 +48,7 @@ pub(crate) fn holds_for(period: Duration, what: &str, mut condition: impl FnMut(
 
 /// Checks `condition` until `evidence` shows that the event that must not happen had its chance.
 #[track_caller]
-pub(crate) fn holds_until(
-    what: &str,
-    mut condition: impl FnMut() -> bool,
-    mut evidence: impl FnMut() -> bool,
-) {
+pub fn holds_until(what: &str, mut condition: impl FnMut() -> bool, mut evidence: impl FnMut() -> bool) {
     eventually(&format!("the evidence for: {what}"), || {
         let is_over = evidence();
         assert!(condition(), "did not hold: {what}");
@@ -61,6 +57,6 @@ pub(crate) fn holds_until(
 }
 
 /// How often a repeatable scenario runs: once, or `VEDETTE_TEST_ROUNDS` times (`make soak` sets it).
-pub(crate) fn rounds() -> usize {
+pub fn rounds() -> usize {
     std::env::var("VEDETTE_TEST_ROUNDS").ok().and_then(|text| text.parse().ok()).unwrap_or(1)
 }

@@ -14,14 +14,14 @@ static NEXT: AtomicU16 = AtomicU16::new(0);
 /// A port that is reserved until this value is dropped. The reservation is an abstract unix socket: it ends
 /// with the process and leaves no file behind.
 #[derive(Debug)]
-pub(crate) struct Port {
+pub struct Port {
     number: u16,
     _reservation: UnixListener,
 }
 
 impl Port {
     /// Reserves a port that is free on IPv4 and IPv6.
-    pub(crate) fn reserve() -> Self {
+    pub fn reserve() -> Self {
         let offset = u16::try_from(std::process::id() * 97 % u32::from(COUNT)).unwrap();
         for _ in 0..COUNT {
             let number = FIRST + (offset + NEXT.fetch_add(1, Ordering::Relaxed) % COUNT) % COUNT;
@@ -34,7 +34,7 @@ impl Port {
         panic!("no free port between {FIRST} and {}", FIRST + COUNT);
     }
 
-    pub(crate) const fn number(&self) -> u16 {
+    pub const fn number(&self) -> u16 {
         self.number
     }
 }

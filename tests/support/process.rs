@@ -11,7 +11,7 @@ use super::{Host, eventually, poll};
 /// A running child process. Dropping it kills it and waits for its end. After a panic
 /// the end of its log is printed.
 #[derive(Debug)]
-pub(crate) struct Process {
+pub struct Process {
     child: Child,
     name: String,
     dir: PathBuf,
@@ -19,7 +19,7 @@ pub(crate) struct Process {
 
 impl Process {
     /// Starts `command`; its output goes to `out.txt` and `err.txt` in `dir`.
-    pub(crate) fn spawn(name: &str, mut command: Command, dir: &Path) -> Self {
+    pub fn spawn(name: &str, mut command: Command, dir: &Path) -> Self {
         let file = |name: &str| File::options().create(true).append(true).open(dir.join(name)).unwrap();
         command.stdin(Stdio::null()).stdout(file("out.txt")).stderr(file("err.txt"));
         let child = command.spawn().unwrap_or_else(|error| panic!("can't start {command:?}: {error}"));
@@ -27,24 +27,24 @@ impl Process {
     }
 
     /// As [`Process::spawn`], on the host `place` if there is one.
-    pub(crate) fn spawn_at(place: Option<&Host>, name: &str, command: Command, dir: &Path) -> Self {
+    pub fn spawn_at(place: Option<&Host>, name: &str, command: Command, dir: &Path) -> Self {
         match place {
             Some(host) => host.run(|| Self::spawn(name, command, dir)),
             None => Self::spawn(name, command, dir),
         }
     }
 
-    pub(crate) fn pid(&self) -> u32 {
+    pub fn pid(&self) -> u32 {
         self.child.id()
     }
 
-    pub(crate) fn signal(&self, signal: Signal) {
+    pub fn signal(&self, signal: Signal) {
         let pid = Pid::from_raw(i32::try_from(self.child.id()).unwrap()).unwrap();
         kill_process(pid, signal).unwrap_or_else(|error| panic!("can't signal {}: {error}", self.name));
     }
 
     /// Sends SIGSTOP and waits until all threads have stopped: a thread that still runs could answer.
-    pub(crate) fn pause(&self) {
+    pub fn pause(&self) {
         self.signal(Signal::STOP);
         let tasks = format!("/proc/{}/task", self.pid());
         eventually("the last thread has stopped", || {
@@ -57,35 +57,35 @@ impl Process {
     }
 
     /// The exit status, if the process has ended.
-    pub(crate) fn ended(&mut self) -> Option<ExitStatus> {
+    pub fn ended(&mut self) -> Option<ExitStatus> {
         self.child.try_wait().unwrap()
     }
 
     /// Waits until the process ends.
-    pub(crate) fn wait(&mut self) -> ExitStatus {
+    pub fn wait(&mut self) -> ExitStatus {
         let name = self.name.clone();
         poll(&format!("{name} ends"), || self.ended().ok_or("still running"))
     }
 
     /// kill -9, then waits for the end.
-    pub(crate) fn kill(&mut self) {
+    pub fn kill(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 
     /// Resident memory in kB.
-    pub(crate) fn resident_kb(&self) -> u64 {
+    pub fn resident_kb(&self) -> u64 {
         resident_kb(self.pid())
     }
 
     /// Number of open file descriptors.
-    pub(crate) fn descriptors(&self) -> usize {
+    pub fn descriptors(&self) -> usize {
         fs::read_dir(format!("/proc/{}/fd", self.pid())).unwrap().count()
     }
 }
 
 /// Resident memory of a process in kB.
-pub(crate) fn resident_kb(pid: u32) -> u64 {
+pub fn resident_kb(pid: u32) -> u64 {
     let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
     let line = status.lines().find(|line| line.starts_with("VmRSS:")).expect("a VmRSS line");
     line.split_whitespace().nth(1).unwrap().parse().unwrap()

@@ -11,7 +11,7 @@ use super::Port;
 
 /// Forwards connections from one loopback address and port to another port until it is dropped.
 #[derive(Debug)]
-pub(crate) struct PortMap {
+pub struct PortMap {
     port: Port,
     host: String,
     closed: Arc<AtomicBool>,
@@ -19,12 +19,12 @@ pub(crate) struct PortMap {
 
 impl PortMap {
     /// Listens on `host` and maps to `127.0.0.1:target`.
-    pub(crate) fn new(host: &str, target: u16) -> Self {
+    pub fn new(host: &str, target: u16) -> Self {
         Self::delayed(host, target, Duration::ZERO)
     }
 
     /// As [`PortMap::new`], and delays the bytes of each direction.
-    pub(crate) fn delayed(host: &str, target: u16, delay: Duration) -> Self {
+    pub fn delayed(host: &str, target: u16, delay: Duration) -> Self {
         let port = Port::reserve();
         let closed = Arc::new(AtomicBool::new(false));
         let listener = TcpListener::bind((host, port.number())).unwrap();
@@ -46,13 +46,13 @@ impl PortMap {
     }
 
     /// Refuses new connections. Open connections stay.
-    pub(crate) fn close(&self) {
+    pub fn close(&self) {
         self.closed.store(true, Ordering::SeqCst);
         let _ = TcpStream::connect((self.host.as_str(), self.port()));
     }
 
     /// The port that clients use.
-    pub(crate) const fn port(&self) -> u16 {
+    pub const fn port(&self) -> u16 {
         self.port.number()
     }
 }

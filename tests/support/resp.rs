@@ -11,7 +11,7 @@ use super::Certs;
 
 /// A reply of RESP2 or RESP3.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Value {
+pub enum Value {
     Simple(String),
     Error(String),
     Int(i64),
@@ -27,7 +27,7 @@ pub(crate) enum Value {
 
 impl Value {
     /// The text of a string, an error or a number. Null is empty.
-    pub(crate) fn text(&self) -> String {
+    pub fn text(&self) -> String {
         match self {
             Self::Simple(text) | Self::Error(text) | Self::Double(text) => text.clone(),
             Self::Bulk(bytes) => String::from_utf8_lossy(bytes).into_owned(),
@@ -38,7 +38,7 @@ impl Value {
     }
 
     /// The elements of an array or push.
-    pub(crate) fn items(&self) -> &[Self] {
+    pub fn items(&self) -> &[Self] {
         match self {
             Self::Array(items) | Self::Push(items) => items,
             other => panic!("the reply isn't an array: {other:?}"),
@@ -46,12 +46,12 @@ impl Value {
     }
 
     /// The texts of an array's elements.
-    pub(crate) fn texts(&self) -> Vec<String> {
+    pub fn texts(&self) -> Vec<String> {
         self.items().iter().map(Self::text).collect()
     }
 
     /// The fields of a map, or of a flat array of names and values.
-    pub(crate) fn fields(&self) -> BTreeMap<String, String> {
+    pub fn fields(&self) -> BTreeMap<String, String> {
         match self {
             Self::Map(pairs) => pairs.iter().map(|(k, v)| (k.text(), v.text())).collect(),
             Self::Array(items) => items.chunks(2).map(|pair| (pair[0].text(), pair[1].text())).collect(),
@@ -59,26 +59,26 @@ impl Value {
         }
     }
 
-    pub(crate) const fn is_error(&self) -> bool {
+    pub const fn is_error(&self) -> bool {
         matches!(self, Self::Error(_))
     }
 }
 
 /// User and password of a client.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Login {
-    pub(crate) user: Option<String>,
-    pub(crate) password: Option<String>,
+pub struct Login {
+    pub user: Option<String>,
+    pub password: Option<String>,
 }
 
 impl Login {
     /// A password of the default user.
-    pub(crate) fn password(password: &str) -> Self {
+    pub fn password(password: &str) -> Self {
         Self { user: None, password: Some(password.to_owned()) }
     }
 
     /// A user with a password.
-    pub(crate) fn user(user: &str, password: &str) -> Self {
+    pub fn user(user: &str, password: &str) -> Self {
         Self { user: Some(user.to_owned()), password: Some(password.to_owned()) }
     }
 }
@@ -86,7 +86,7 @@ impl Login {
 trait Stream: Read + Write + Send {}
 impl<T: Read + Write + Send> Stream for T {}
 
-pub(crate) struct Client {
+pub struct Client {
     stream: Box<dyn Stream>,
     buffer: Vec<u8>,
 }
@@ -95,7 +95,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Client {
     /// Connects over TCP.
-    pub(crate) fn connect(host: &str, port: u16) -> io::Result<Self> {
+    pub fn connect(host: &str, port: u16) -> io::Result<Self> {
         let stream = TcpStream::connect((host, port))?;
         stream.set_read_timeout(Some(TIMEOUT))?;
         stream.set_write_timeout(Some(TIMEOUT))?;
@@ -103,13 +103,13 @@ impl Client {
     }
 
     /// Uses an open connection. It can also be the server's side, because requests are arrays, too.
-    pub(crate) fn over(stream: TcpStream) -> io::Result<Self> {
+    pub fn over(stream: TcpStream) -> io::Result<Self> {
         stream.set_nodelay(true)?;
         Ok(Self { stream: Box::new(stream), buffer: Vec::new() })
     }
 
     /// Connects over TLS with the client certificate of `certs`.
-    pub(crate) fn connect_tls(host: &str, port: u16, certs: &Certs) -> io::Result<Self> {
+    pub fn connect_tls(host: &str, port: u16, certs: &Certs) -> io::Result<Self> {
         let stream = TcpStream::connect((host, port))?;
         stream.set_read_timeout(Some(TIMEOUT))?;
         stream.set_write_timeout(Some(TIMEOUT))?;
@@ -117,14 +117,14 @@ impl Client {
     }
 
     /// Connects to a unix socket.
-    pub(crate) fn connect_unix(path: &Path) -> io::Result<Self> {
+    pub fn connect_unix(path: &Path) -> io::Result<Self> {
         let stream = UnixStream::connect(path)?;
         stream.set_read_timeout(Some(TIMEOUT))?;
         Ok(Self { stream: Box::new(stream), buffer: Vec::new() })
     }
 
     /// Sends AUTH if there is a password. An error reply is returned as an error.
-    pub(crate) fn login(mut self, login: &Login) -> io::Result<Self> {
+    pub fn login(mut self, login: &Login) -> io::Result<Self> {
         if let Some(password) = &login.password {
             let reply = match &login.user {
                 Some(user) => self.command(&["AUTH", user, password])?,
@@ -138,26 +138,26 @@ impl Client {
     }
 
     /// Sends a command and reads the reply.
-    pub(crate) fn command(&mut self, words: &[&str]) -> io::Result<Value> {
+    pub fn command(&mut self, words: &[&str]) -> io::Result<Value> {
         self.send(words)?;
         self.read()
     }
 
     /// As [`Client::command`], but panics if the connection fails.
     #[track_caller]
-    pub(crate) fn call(&mut self, words: &[&str]) -> Value {
+    pub fn call(&mut self, words: &[&str]) -> Value {
         self.command(words).unwrap_or_else(|error| panic!("{words:?}: {error}"))
     }
 
     /// Sends a command and returns the raw bytes of the reply.
     #[track_caller]
-    pub(crate) fn raw(&mut self, words: &[&str]) -> Vec<u8> {
+    pub fn raw(&mut self, words: &[&str]) -> Vec<u8> {
         self.send(words).unwrap();
         self.read_raw().unwrap_or_else(|error| panic!("{words:?}: {error}")).1
     }
 
     /// Sends a command as a multibulk request.
-    pub(crate) fn send(&mut self, words: &[&str]) -> io::Result<()> {
+    pub fn send(&mut self, words: &[&str]) -> io::Result<()> {
         let mut bytes = format!("*{}\r\n", words.len()).into_bytes();
         for word in words {
             bytes.extend_from_slice(format!("${}\r\n{word}\r\n", word.len()).as_bytes());
@@ -166,18 +166,18 @@ impl Client {
     }
 
     /// Sends bytes as they are.
-    pub(crate) fn send_bytes(&mut self, bytes: &[u8]) -> io::Result<()> {
+    pub fn send_bytes(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.stream.write_all(bytes)?;
         self.stream.flush()
     }
 
     /// Reads one reply.
-    pub(crate) fn read(&mut self) -> io::Result<Value> {
+    pub fn read(&mut self) -> io::Result<Value> {
         self.read_raw().map(|(value, _)| value)
     }
 
     /// Reads one reply and its bytes.
-    pub(crate) fn read_raw(&mut self) -> io::Result<(Value, Vec<u8>)> {
+    pub fn read_raw(&mut self) -> io::Result<(Value, Vec<u8>)> {
         loop {
             let mut at = 0;
             if let Some(value) = parse(&self.buffer, &mut at)? {
@@ -191,7 +191,7 @@ impl Client {
     }
 
     /// Reads until the other side closes the connection. Returns all bytes.
-    pub(crate) fn read_to_close(&mut self) -> io::Result<Vec<u8>> {
+    pub fn read_to_close(&mut self) -> io::Result<Vec<u8>> {
         loop {
             match self.fill() {
                 Ok(0) => return Ok(std::mem::take(&mut self.buffer)),
@@ -223,7 +223,7 @@ fn invalid(text: String) -> io::Error {
 }
 
 /// Parses one value at `at`. None if it isn't complete yet.
-pub(crate) fn parse(bytes: &[u8], at: &mut usize) -> io::Result<Option<Value>> {
+pub fn parse(bytes: &[u8], at: &mut usize) -> io::Result<Option<Value>> {
     let Some(end) = bytes[*at..].windows(2).position(|pair| pair == b"\r\n").map(|found| *at + found) else {
         return Ok(None);
     };

@@ -15,7 +15,7 @@ use super::{Certs, Client, Host, Login, Port, Process, Value, external, newest, 
 
 /// The program that runs as a Sentinel.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Program {
+pub struct Program {
     path: PathBuf,
     identity: Option<&'static str>,
     name: &'static str,
@@ -27,29 +27,29 @@ pub(crate) struct Program {
 
 impl Program {
     /// The program under test, started under the name `redis-sentinel`.
-    pub(crate) fn subject() -> Self {
+    pub fn subject() -> Self {
         let path = std::env::var_os("VEDETTE_TEST_SENTINEL")
-            .map_or_else(|| PathBuf::from(env!("CARGO_BIN_EXE_vedette")), PathBuf::from);
+            .map_or_else(|| PathBuf::from(crate::vedette()), PathBuf::from);
         Self { path, identity: None, name: "redis-sentinel", hosts: None, variables: Vec::new() }
     }
 
     /// The program under test, at another path.
-    pub(crate) fn subject_at(path: impl Into<PathBuf>) -> Self {
+    pub fn subject_at(path: impl Into<PathBuf>) -> Self {
         Self { path: path.into(), ..Self::subject() }
     }
 
     /// The last released vedette.
-    pub(crate) fn last_release() -> Self {
+    pub fn last_release() -> Self {
         Self::subject_at(external("last-release").join("vedette"))
     }
 
     /// The program under test, which identifies itself as Debian's Redis 7.0.
-    pub(crate) fn subject_as_redis_7() -> Self {
+    pub fn subject_as_redis_7() -> Self {
         Self::subject().identified("redis-7.0")
     }
 
     /// redis-sentinel 7.0 of Debian 12, which `tests/run` puts on PATH.
-    pub(crate) fn genuine() -> Self {
+    pub fn genuine() -> Self {
         Self {
             path: on_path("redis-sentinel"),
             identity: None,
@@ -60,7 +60,7 @@ impl Program {
     }
 
     /// valkey-sentinel 8.0, which `tests/run` puts on PATH.
-    pub(crate) fn genuine_valkey() -> Self {
+    pub fn genuine_valkey() -> Self {
         Self {
             path: on_path("valkey-sentinel"),
             identity: None,
@@ -71,46 +71,46 @@ impl Program {
     }
 
     /// The newest redis-sentinel.
-    pub(crate) fn newest_redis() -> Self {
+    pub fn newest_redis() -> Self {
         Self { path: newest("redis-sentinel"), ..Self::genuine() }
     }
 
     /// redis-sentinel 8.8: see [`external::redis_8_8`].
-    pub(crate) fn redis_8_8() -> Self {
+    pub fn redis_8_8() -> Self {
         Self { path: external::redis_8_8("redis-sentinel"), ..Self::genuine() }
     }
 
     /// The newest valkey-sentinel.
-    pub(crate) fn newest_valkey() -> Self {
+    pub fn newest_valkey() -> Self {
         Self { path: newest("valkey-sentinel"), ..Self::genuine_valkey() }
     }
 
     /// Sets `VEDETTE_IDENTITY`.
-    pub(crate) fn identified(self, identity: &'static str) -> Self {
+    pub fn identified(self, identity: &'static str) -> Self {
         Self { identity: Some(identity), ..self }
     }
 
     /// Starts the program under another name.
-    pub(crate) fn named(self, name: &'static str) -> Self {
+    pub fn named(self, name: &'static str) -> Self {
         Self { name, ..self }
     }
 
     /// Replaces `/etc/hosts` with this file.
-    pub(crate) fn with_hosts(self, hosts: &Path) -> Self {
+    pub fn with_hosts(self, hosts: &Path) -> Self {
         Self { hosts: Some(hosts.to_owned()), ..self }
     }
 
     /// Sets an environment variable.
-    pub(crate) fn with_variable(mut self, name: &'static str, value: &str) -> Self {
+    pub fn with_variable(mut self, name: &'static str, value: &str) -> Self {
         self.variables.push((name, value.to_owned()));
         self
     }
 
-    pub(crate) fn path(&self) -> &Path {
+    pub fn path(&self) -> &Path {
         &self.path
     }
 
-    pub(crate) fn command(&self) -> Command {
+    pub fn command(&self) -> Command {
         let mut command = match &self.hosts {
             Some(hosts) => super::hosts::with_hosts(hosts, &self.path),
             None => {
@@ -136,18 +136,18 @@ fn on_path(name: &str) -> PathBuf {
 
 /// Settings of a [`Sentinel`].
 #[derive(Clone, Debug)]
-pub(crate) struct SentinelSpec {
-    pub(crate) program: Program,
+pub struct SentinelSpec {
+    pub program: Program,
     /// The loopback address or host name that it listens on.
-    pub(crate) host: String,
+    pub host: String,
     /// The host that it runs on instead of loopback. `host` is then the address of that host.
-    pub(crate) place: Option<Host>,
+    pub place: Option<Host>,
     /// Additional lines of the configuration file.
-    pub(crate) lines: Vec<String>,
+    pub lines: Vec<String>,
     /// The login of the test's own connections.
-    pub(crate) login: Login,
+    pub login: Login,
     /// If set, it accepts only TLS, and its own connections use TLS.
-    pub(crate) certs: Option<Rc<Certs>>,
+    pub certs: Option<Rc<Certs>>,
 }
 
 impl Default for SentinelSpec {
@@ -165,7 +165,7 @@ impl Default for SentinelSpec {
 
 /// A running or stopped Sentinel with its folder.
 #[derive(Debug)]
-pub(crate) struct Sentinel {
+pub struct Sentinel {
     process: Option<Process>,
     dir: TempDir,
     port: Port,
@@ -178,19 +178,19 @@ pub(crate) struct Sentinel {
 
 impl Sentinel {
     /// Writes the configuration file, starts the process and waits until it answers.
-    pub(crate) fn start(spec: &SentinelSpec) -> Self {
+    pub fn start(spec: &SentinelSpec) -> Self {
         let mut sentinel = Self::prepare(spec);
         sentinel.restart();
         sentinel
     }
 
     /// As [`Sentinel::start`], but doesn't start the process.
-    pub(crate) fn prepare(spec: &SentinelSpec) -> Self {
+    pub fn prepare(spec: &SentinelSpec) -> Self {
         Self::prepare_at(spec, Port::reserve())
     }
 
     /// As [`Sentinel::prepare`], on a port that is already reserved.
-    pub(crate) fn prepare_at(spec: &SentinelSpec, port: Port) -> Self {
+    pub fn prepare_at(spec: &SentinelSpec, port: Port) -> Self {
         let dir = TempDir::with_prefix("vedette-sentinel").unwrap();
         let bind = Host::bind(spec.place.as_ref(), &spec.host);
         let mut lines = vec![
@@ -217,7 +217,7 @@ impl Sentinel {
     }
 
     /// Starts the process with the current configuration file and waits until it answers.
-    pub(crate) fn restart(&mut self) {
+    pub fn restart(&mut self) {
         self.launch();
         poll(&format!("sentinel {} answers", self.port()), || {
             if let Some(status) = self.process().ended() {
@@ -231,7 +231,7 @@ impl Sentinel {
     }
 
     /// Starts the process, but doesn't wait.
-    pub(crate) fn launch(&mut self) {
+    pub fn launch(&mut self) {
         self.process = None;
         let mut command = self.program.command();
         command.arg(self.conf()).current_dir(self.dir.path());
@@ -240,14 +240,14 @@ impl Sentinel {
     }
 
     /// Ends the process with SIGTERM and starts another program with the same configuration file.
-    pub(crate) fn replace_by(&mut self, program: Program) {
+    pub fn replace_by(&mut self, program: Program) {
         self.terminate();
         self.program = program;
         self.restart();
     }
 
     /// Sends SIGTERM and waits for exit status 0.
-    pub(crate) fn terminate(&mut self) {
+    pub fn terminate(&mut self) {
         self.process().signal(Signal::TERM);
         let status = self.process().wait();
         self.process = None;
@@ -255,56 +255,56 @@ impl Sentinel {
     }
 
     /// kill -9.
-    pub(crate) fn kill(&mut self) {
+    pub fn kill(&mut self) {
         self.process().kill();
         self.process = None;
     }
 
     /// Marks the Sentinel as stopped after its process has exited by itself.
-    pub(crate) fn forget_process(&mut self) {
+    pub fn forget_process(&mut self) {
         self.process = None;
     }
 
-    pub(crate) fn process(&mut self) -> &mut Process {
+    pub fn process(&mut self) -> &mut Process {
         self.process.as_mut().expect("a running Sentinel")
     }
 
     /// Whether it was started and not stopped.
-    pub(crate) const fn running(&self) -> bool {
+    pub const fn running(&self) -> bool {
         self.process.is_some()
     }
 
-    pub(crate) const fn program(&self) -> &Program {
+    pub const fn program(&self) -> &Program {
         &self.program
     }
 
-    pub(crate) const fn port(&self) -> u16 {
+    pub const fn port(&self) -> u16 {
         self.port.number()
     }
 
-    pub(crate) fn host(&self) -> &str {
+    pub fn host(&self) -> &str {
         &self.host
     }
 
-    pub(crate) fn dir(&self) -> &Path {
+    pub fn dir(&self) -> &Path {
         self.dir.path()
     }
 
-    pub(crate) fn conf(&self) -> PathBuf {
+    pub fn conf(&self) -> PathBuf {
         self.dir.path().join("sentinel.conf")
     }
 
-    pub(crate) fn conf_text(&self) -> String {
+    pub fn conf_text(&self) -> String {
         fs::read_to_string(self.conf()).unwrap()
     }
 
-    pub(crate) fn log(&self) -> String {
+    pub fn log(&self) -> String {
         fs::read_to_string(self.dir.path().join("log.txt")).unwrap_or_default()
     }
 
     /// Waits until the log contains this text. The daemon writes its log after the event itself, so a test
     /// that has seen an effect must wait for the line.
-    pub(crate) fn wait_for_log(&self, text: &str) {
+    pub fn wait_for_log(&self, text: &str) {
         poll(&format!("the log contains '{text}'"), || {
             let log = self.log();
             if log.contains(text) { Ok(()) } else { Err(log) }
@@ -312,17 +312,17 @@ impl Sentinel {
     }
 
     /// Changes the login of the test's own connections.
-    pub(crate) fn set_login(&mut self, login: Login) {
+    pub fn set_login(&mut self, login: Login) {
         self.login = login;
     }
 
     /// A logged-in connection.
-    pub(crate) fn connect(&self) -> io::Result<Client> {
+    pub fn connect(&self) -> io::Result<Client> {
         self.connect_bare()?.login(&self.login)
     }
 
     /// A connection without AUTH.
-    pub(crate) fn connect_bare(&self) -> io::Result<Client> {
+    pub fn connect_bare(&self) -> io::Result<Client> {
         match (&self.place, &self.certs) {
             (Some(host), _) => host.connect(self.port()),
             (None, Some(certs)) => Client::connect_tls(&self.host, self.port(), certs),
@@ -332,24 +332,24 @@ impl Sentinel {
 
     /// Sends one command on a new connection.
     #[track_caller]
-    pub(crate) fn call(&self, words: &[&str]) -> Value {
+    pub fn call(&self, words: &[&str]) -> Value {
         self.connect().unwrap_or_else(|error| panic!("{words:?}: {error}")).call(words)
     }
 
     /// Sends one command, which must return OK.
     #[track_caller]
-    pub(crate) fn ok(&self, words: &[&str]) {
+    pub fn ok(&self, words: &[&str]) {
         assert_eq!(self.call(words), Value::Simple("OK".to_owned()), "{words:?}");
     }
 
     /// SENTINEL MASTER as a map.
     #[track_caller]
-    pub(crate) fn master(&self, name: &str) -> BTreeMap<String, String> {
+    pub fn master(&self, name: &str) -> BTreeMap<String, String> {
         self.call(&["SENTINEL", "MASTER", name]).fields()
     }
 
     /// A field of SENTINEL MASTER. Empty if it is missing or the Sentinel doesn't answer.
-    pub(crate) fn master_field(&self, name: &str, field: &str) -> String {
+    pub fn master_field(&self, name: &str, field: &str) -> String {
         let Ok(reply) = self.connect().and_then(|mut client| client.command(&["SENTINEL", "MASTER", name]))
         else {
             return String::new();
@@ -362,17 +362,17 @@ impl Sentinel {
 
     /// SENTINEL REPLICAS or SENTINELS as maps.
     #[track_caller]
-    pub(crate) fn rows(&self, what: &str, name: &str) -> Vec<BTreeMap<String, String>> {
+    pub fn rows(&self, what: &str, name: &str) -> Vec<BTreeMap<String, String>> {
         self.call(&["SENTINEL", what, name]).items().iter().map(Value::fields).collect()
     }
 
     /// The row of the replica at `port`, if it is known.
-    pub(crate) fn replica(&self, name: &str, port: u16) -> Option<BTreeMap<String, String>> {
+    pub fn replica(&self, name: &str, port: u16) -> Option<BTreeMap<String, String>> {
         self.rows("REPLICAS", name).into_iter().find(|row| row["port"] == port.to_string())
     }
 
     /// SENTINEL GET-MASTER-ADDR-BY-NAME. None if the Sentinel doesn't answer or knows no address.
-    pub(crate) fn address(&self, name: &str) -> Option<(String, u16)> {
+    pub fn address(&self, name: &str) -> Option<(String, u16)> {
         let words = ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", name];
         let reply = self.connect().and_then(|mut client| client.command(&words)).ok()?;
         let Value::Array(items) = reply else { return None };

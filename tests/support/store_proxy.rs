@@ -9,7 +9,7 @@ use super::Port;
 
 /// What the proxy does with requests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Fault {
+pub enum Fault {
     #[default]
     None,
     /// The server executes this many writes. The last of them gets no reply, and neither does any later request.
@@ -31,13 +31,13 @@ struct State {
 
 /// Forwards requests from a port of loopback until it is dropped.
 #[derive(Debug)]
-pub(crate) struct StoreProxy {
+pub struct StoreProxy {
     port: Port,
     state: Arc<Mutex<State>>,
 }
 
 impl StoreProxy {
-    pub(crate) fn start(target: u16) -> Self {
+    pub fn start(target: u16) -> Self {
         let (port, state) = (Port::reserve(), Arc::<Mutex<State>>::default());
         let listener = TcpListener::bind(("127.0.0.1", port.number())).unwrap();
         let shared = Arc::clone(&state);
@@ -53,17 +53,17 @@ impl StoreProxy {
         Self { port, state }
     }
 
-    pub(crate) const fn port(&self) -> u16 {
+    pub const fn port(&self) -> u16 {
         self.port.number()
     }
 
     /// Sets the fault, closes the connections that wait for a reply, and begins to count anew.
-    pub(crate) fn set(&self, fault: Fault) {
+    pub fn set(&self, fault: Fault) {
         *self.state.lock().unwrap() = State { fault, ..State::default() };
     }
 
     /// Whether a request has got no reply.
-    pub(crate) fn is_silent(&self) -> bool {
+    pub fn is_silent(&self) -> bool {
         !self.state.lock().unwrap().unanswered.is_empty()
     }
 }

@@ -12,23 +12,23 @@ use tempfile::TempDir;
 
 use super::{Certs, Port, Process, external, poll};
 
-pub(crate) const ACCESS_KEY: &str = "tester";
-pub(crate) const SECRET_KEY: &str = "secret-of-the-store";
+pub const ACCESS_KEY: &str = "tester";
+pub const SECRET_KEY: &str = "secret-of-the-store";
 /// The only bucket or container.
-pub(crate) const BUCKET: &str = "backups";
+pub const BUCKET: &str = "backups";
 
 /// Variables of the environment, with their values.
-pub(crate) type Variables = Vec<(&'static str, String)>;
+pub type Variables = Vec<(&'static str, String)>;
 
 /// A command that inherits only PATH, and so no keys, endpoints or proxies of this machine.
-pub(crate) fn isolated(program: impl AsRef<std::ffi::OsStr>) -> Command {
+pub fn isolated(program: impl AsRef<std::ffi::OsStr>) -> Command {
     let mut command = Command::new(program);
     command.env_clear().env("PATH", std::env::var_os("PATH").unwrap());
     command
 }
 
 /// The variables that lead a client to the S3 server at `endpoint`.
-pub(crate) fn s3_variables(endpoint: String) -> Variables {
+pub fn s3_variables(endpoint: String) -> Variables {
     vec![
         ("AWS_ENDPOINT_URL", endpoint),
         ("AWS_REGION", "us-east-1".to_owned()),
@@ -46,15 +46,15 @@ fn wait_for_port(process: &mut Process, port: &Port) {
 
 /// Versity's S3 gateway. It checks signatures and the sizes of parts, and keeps each object as a file.
 #[derive(Debug)]
-pub(crate) struct S3 {
-    process: Process,
-    dir: TempDir,
+pub struct S3 {
+    pub process: Process,
+    pub dir: TempDir,
     port: Port,
 }
 
 impl S3 {
     /// Starts the server. With `certs` it accepts only TLS.
-    pub(crate) fn start(certs: Option<&Certs>) -> Self {
+    pub fn start(certs: Option<&Certs>) -> Self {
         let (dir, port) = (TempDir::with_prefix("vedette-s3").unwrap(), Port::reserve());
         let [objects, attributes] = ["objects", "attributes"].map(|name| dir.path().join(name));
         fs::create_dir_all(objects.join(BUCKET)).unwrap();
@@ -73,31 +73,31 @@ impl S3 {
         Self { process, dir, port }
     }
 
-    pub(crate) const fn port(&self) -> u16 {
+    pub const fn port(&self) -> u16 {
         self.port.number()
     }
 
     /// The folder with the objects of the bucket. The parts of open uploads are in its subfolder `.sgwtmp`.
-    pub(crate) fn bucket(&self) -> PathBuf {
+    pub fn bucket(&self) -> PathBuf {
         self.dir.path().join("objects").join(BUCKET)
     }
 
     /// kill -9.
-    pub(crate) fn kill(&mut self) {
+    pub fn kill(&mut self) {
         self.process.kill();
     }
 }
 
 /// Azurite's Blob service. It checks signatures.
 #[derive(Debug)]
-pub(crate) struct Azure {
-    process: Process,
-    dir: TempDir,
+pub struct Azure {
+    pub process: Process,
+    pub dir: TempDir,
     port: Port,
 }
 
 impl Azure {
-    pub(crate) fn start() -> Self {
+    pub fn start() -> Self {
         let (dir, port) = (TempDir::with_prefix("vedette-azure").unwrap(), Port::reserve());
         let mut command = isolated(external("azurite").join("node_modules/.bin/azurite-blob"));
         command.env("AZURITE_ACCOUNTS", format!("{ACCESS_KEY}:{}", BASE64_STANDARD.encode(SECRET_KEY)));
@@ -132,7 +132,7 @@ impl Azure {
     }
 
     /// The variables that lead a client to this server.
-    pub(crate) fn variables(&self) -> Variables {
+    pub fn variables(&self) -> Variables {
         vec![
             ("AZURE_STORAGE_ENDPOINT", self.endpoint()),
             ("AZURE_STORAGE_ACCOUNT_NAME", ACCESS_KEY.to_owned()),

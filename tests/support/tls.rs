@@ -15,19 +15,19 @@ use tempfile::TempDir;
 /// `ca.crt`, `node.crt` and `node.key` in a temporary folder. The certificate is valid for localhost
 /// and both loopback addresses.
 #[derive(Debug)]
-pub(crate) struct Certs {
+pub struct Certs {
     dir: TempDir,
     authority: &'static str,
 }
 
 impl Certs {
     /// Creates an authority, and one certificate for servers and clients.
-    pub(crate) fn new() -> Self {
+    pub fn new() -> Self {
         Self::named("vedette test authority")
     }
 
     /// As [`Certs::new`]. OpenSSL can trust two such authorities at once only if their names differ.
-    pub(crate) fn named(authority: &'static str) -> Self {
+    pub fn named(authority: &'static str) -> Self {
         let certs = Self { dir: TempDir::with_prefix("vedette-certs").unwrap(), authority };
         certs.issue();
         certs
@@ -35,22 +35,22 @@ impl Certs {
 
     /// Replaces all files with those of a new authority, which doesn't trust
     /// certificates that were issued before.
-    pub(crate) fn issue(&self) {
+    pub fn issue(&self) {
         self.issue_until(4096);
     }
 
     /// As [`Certs::issue`], with a certificate that expires at the beginning of this year.
-    pub(crate) fn issue_until(&self, year: i32) {
+    pub fn issue_until(&self, year: i32) {
         self.issue_with(|params| params.not_after = rcgen::date_time_ymd(year, 1, 1));
     }
 
     /// As [`Certs::issue`], with a certificate that servers refuse from a client.
-    pub(crate) fn issue_for_servers_only(&self) {
+    pub fn issue_for_servers_only(&self) {
         self.issue_with(|params| params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth]);
     }
 
     /// As [`Certs::issue`], with a certificate for these host names.
-    pub(crate) fn issue_for(&self, names: &[&str]) {
+    pub fn issue_for(&self, names: &[&str]) {
         let names = names.iter().map(|name| rcgen::SanType::DnsName((*name).try_into().unwrap()));
         self.issue_with(|params| params.subject_alt_names = names.collect());
     }
@@ -74,16 +74,16 @@ impl Certs {
         fs::write(dir.join("node.key"), key.serialize_pem()).unwrap();
     }
 
-    pub(crate) fn ca(&self) -> PathBuf {
+    pub fn ca(&self) -> PathBuf {
         self.dir.path().join("ca.crt")
     }
 
-    pub(crate) fn dir(&self) -> &Path {
+    pub fn dir(&self) -> &Path {
         self.dir.path()
     }
 
     /// Configuration lines for data nodes and Sentinels: TLS only, also for their outgoing connections.
-    pub(crate) fn lines(&self, tls_port: u16) -> Vec<String> {
+    pub fn lines(&self, tls_port: u16) -> Vec<String> {
         let dir = self.dir.path().display();
         vec![
             "port 0".to_owned(),
@@ -96,7 +96,7 @@ impl Certs {
     }
 
     /// A TLS server session over `stream`. Clients need no certificate.
-    pub(crate) fn server(&self, stream: TcpStream) -> impl Read + Write + use<> {
+    pub fn server(&self, stream: TcpStream) -> impl Read + Write + use<> {
         let chain = vec![CertificateDer::from_pem_file(self.dir().join("node.crt")).unwrap()];
         let key = PrivateKeyDer::from_pem_file(self.dir().join("node.key")).unwrap();
         let config = ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).unwrap();
@@ -104,7 +104,7 @@ impl Certs {
     }
 
     /// A TLS client session over `stream`.
-    pub(crate) fn client(&self, stream: TcpStream) -> io::Result<impl Read + Write + Send + use<>> {
+    pub fn client(&self, stream: TcpStream) -> io::Result<impl Read + Write + Send + use<>> {
         let dir = self.dir.path();
         let mut roots = RootCertStore::empty();
         roots.add(CertificateDer::from_pem_file(dir.join("ca.crt")).unwrap()).unwrap();

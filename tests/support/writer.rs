@@ -10,7 +10,7 @@ use super::{Client, Group, Login, Value, eventually};
 
 /// Increments a counter on the primary every few milliseconds until it is dropped.
 #[derive(Debug)]
-pub(crate) struct Writer {
+pub struct Writer {
     acknowledged: Arc<AtomicU64>,
     stop: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
@@ -18,7 +18,7 @@ pub(crate) struct Writer {
 
 impl Writer {
     /// Starts to write. It asks the group's Sentinels for the primary.
-    pub(crate) fn start(group: &Group) -> Self {
+    pub fn start(group: &Group) -> Self {
         let connect = connector(group);
         let (acknowledged, stop) = (Arc::new(AtomicU64::new(0)), Arc::new(AtomicBool::new(false)));
         let (count, ended) = (Arc::clone(&acknowledged), Arc::clone(&stop));
@@ -41,13 +41,13 @@ impl Writer {
     }
 
     /// The number of acknowledged writes so far.
-    pub(crate) fn acknowledged(&self) -> u64 {
+    pub fn acknowledged(&self) -> u64 {
         self.acknowledged.load(Ordering::SeqCst)
     }
 
     /// Waits until twenty more writes are acknowledged.
     #[track_caller]
-    pub(crate) fn wait_for_writes(&self) {
+    pub fn wait_for_writes(&self) {
         let before = self.acknowledged();
         eventually("writes are acknowledged", || self.acknowledged() > before + 20);
     }

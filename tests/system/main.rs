@@ -4,12 +4,6 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stdout, clippy::print_stderr)]
 #![allow(clippy::disallowed_methods, clippy::wildcard_enum_match_arm)]
 
-#[path = "../support/kube/mod.rs"]
-#[allow(dead_code, unused_imports)]
-mod k8s;
-#[path = "../support/mod.rs"]
-mod support;
-
 mod backup;
 mod clients;
 mod databases;
@@ -21,3 +15,5 @@ mod kubernetes;
 mod real;
 mod recovery;
 mod redis_cluster;
+
+use vedette_test_support::{self as support, k8s};

@@ -1,11 +1,11 @@
 //! What the follower knows of the store: its last listing, and what it has stored since.
 
-use crate::backup::catalog::Snapshot;
-use crate::backup::stream::Position;
-use crate::backup::stream::history::Index;
-use crate::backup::stream::lineage::Document;
-use crate::backup::stream::plan::Plan;
-use crate::backup::stream::segment::Segment;
+use crate::catalog::Snapshot;
+use crate::stream::Position;
+use crate::stream::history::Index;
+use crate::stream::lineage::Document;
+use crate::stream::plan::Plan;
+use crate::stream::segment::Segment;
 use crate::types::restorable::Restorable;
 
 #[derive(Default)]

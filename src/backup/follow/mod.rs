@@ -47,7 +47,7 @@ const LAST_UPLOADS: Duration = Duration::from_secs(20);
 const MOVING: &str = "slots are moving or open; the backup goes on with a snapshot after the migration";
 const POLL_PERIOD: Duration = Duration::from_millis(20);
 
-pub(crate) struct Settings {
+pub struct Settings {
     pub(crate) source: Source,
     /// The group's folder.
     pub(crate) store: Store,
@@ -61,7 +61,7 @@ pub(crate) struct Settings {
     pub(crate) snapshot_pause: Duration,
 }
 
-pub(crate) struct Follower<'a> {
+pub struct Follower<'a> {
     settings: &'a Settings,
     screen: &'a Screen,
     /// The daemon or node that has answered last.
@@ -118,7 +118,7 @@ impl Troubles<'_> {
 }
 
 impl<'a> Follower<'a> {
-    pub(crate) fn new(settings: &'a Settings, screen: &'a Screen) -> Self {
+    pub fn new(settings: &'a Settings, screen: &'a Screen) -> Self {
         Self {
             settings,
             screen,
@@ -135,7 +135,7 @@ impl<'a> Follower<'a> {
     }
 
     /// The daemon or node that it asks now.
-    pub(crate) fn nodes(&self) -> Nodes {
+    pub fn nodes(&self) -> Nodes {
         self.nodes.borrow().clone()
     }
 
@@ -144,7 +144,7 @@ impl<'a> Follower<'a> {
     }
 
     /// Fills in what changes.
-    pub(crate) fn describe(&self, report: &mut Following) {
+    pub fn describe(&self, report: &mut Following) {
         let State { restorable, needs_snapshot } = self.stored();
         let unreachable =
             || needs_snapshot.then(|| "no stored snapshot leads to the newest writes yet".to_owned());
@@ -155,7 +155,7 @@ impl<'a> Follower<'a> {
     }
 
     /// Follows until `stop`, and then stores what it has. `taken` gets the result of each snapshot.
-    pub(crate) async fn run(
+    pub async fn run(
         &self,
         stop: &CancellationToken,
         taken: impl AsyncFn(Result<&Catalog, &Error>),

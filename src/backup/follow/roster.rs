@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::backup::Error;
-use crate::backup::fleet::{Address, Fleet, Login, Nodes};
-use crate::backup::layout::{Layout, Unsettled};
+use crate::Error;
+use crate::fleet::{Address, Fleet, Login, Nodes};
+use crate::layout::{Layout, Unsettled};
 
 /// How long another daemon or node stands in for the one that the user has named.
 const STAND_IN_FOR: Duration = Duration::from_secs(30);

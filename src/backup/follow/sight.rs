@@ -2,9 +2,9 @@
 
 use tokio::time::Instant;
 
-use crate::backup::node::Node;
-use crate::backup::stream::is_id;
-use crate::backup::stream::lineage::{Parent, Shared};
+use crate::node::Node;
+use crate::stream::is_id;
+use crate::stream::lineage::{Parent, Shared};
 
 /// One INFO has the time and the offset of the same moment.
 pub(super) const INFO: [&str; 4] = ["INFO", "server", "replication", "persistence"];

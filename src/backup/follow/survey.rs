@@ -11,11 +11,11 @@ use tokio::time::Instant;
 use super::clock::{Clock, Reading};
 use super::roster::Roster;
 use super::sight::{INFO, Sight, TOO_OLD};
-use crate::backup::fleet::{Address, explain};
-use crate::backup::node::Node;
-use crate::backup::source::Source;
-use crate::backup::stream::lineage::Lineage;
+use crate::fleet::{Address, explain};
 use crate::link::client::{self, Client};
+use crate::node::Node;
+use crate::source::Source;
+use crate::stream::lineage::Lineage;
 use crate::types::text::with_port;
 
 /// How often a node is read that is neither primary nor followed, while all is well.
@@ -212,7 +212,7 @@ impl Survey {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::backup::follow::tests::sight;
+    use crate::follow::tests::sight;
 
     #[test]
     fn a_restarted_primary_beside_another_one_needs_a_new_name() {

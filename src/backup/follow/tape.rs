@@ -7,9 +7,9 @@ use std::mem;
 use tokio::time::Instant;
 
 use super::clock::Reading;
-use crate::backup::stream::Position;
-use crate::backup::stream::lineage::{Document, Lineage};
-use crate::backup::stream::segment::{self, Header, Join, LARGEST_STREAM, Mark};
+use crate::stream::Position;
+use crate::stream::lineage::{Document, Lineage};
+use crate::stream::segment::{self, Header, Join, LARGEST_STREAM, Mark};
 
 /// Marks that wait for their bytes: those of half an hour.
 const MOST_PENDING: usize = 18_000;

@@ -3,10 +3,10 @@ use tokio::time::Instant;
 use super::clock::{Clock, Reading};
 use super::sight::{Bar, Sight};
 use super::tape::{Pending, Tape};
-use crate::backup::node::tests::node;
-use crate::backup::stream::Position;
-use crate::backup::stream::lineage::{Lineage, Parent};
-use crate::backup::stream::segment::{Join, Mark};
+use crate::node::tests::node;
+use crate::stream::Position;
+use crate::stream::lineage::{Lineage, Parent};
+use crate::stream::segment::{Join, Mark};
 
 fn id(letter: char) -> String {
     letter.to_string().repeat(40)

@@ -15,11 +15,11 @@ use super::sight::{Bar, INFO, Sight};
 use super::survey::{Survey, name};
 use super::tape::{Pending, Tape};
 use super::{Follower, Trouble};
-use crate::backup::fleet::{Address, explain};
-use crate::backup::node::Node;
-use crate::backup::stream::Position;
+use crate::fleet::{Address, explain};
 use crate::link::client;
 use crate::link::stream::Stream;
+use crate::node::Node;
+use crate::stream::Position;
 
 /// How often the nodes are read. It is also the precision of `--time`.
 const TICK: Duration = Duration::from_millis(100);

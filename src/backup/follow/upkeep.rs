@@ -7,14 +7,14 @@ use jiff::SignedDuration;
 use tokio::time::{Instant, sleep};
 
 use super::{Follower, Trouble};
-use crate::backup::catalog::{Catalog, Snapshot};
-use crate::backup::prune::{Retention, prune_with};
-use crate::backup::source::Source;
-use crate::backup::stream::history::History;
-use crate::backup::stream::plan::is_foreign;
-use crate::backup::take::{Labels, take};
-use crate::backup::{Error, format, verify};
+use crate::catalog::{Catalog, Snapshot};
+use crate::prune::{Retention, prune_with};
+use crate::source::Source;
+use crate::stream::history::History;
+use crate::stream::plan::is_foreign;
+use crate::take::{Labels, take};
 use crate::types::backup::Verdict;
+use crate::{Error, format, verify};
 
 const POLL_PERIOD: Duration = Duration::from_millis(100);
 /// The shortest and the longest time between two listings. Between these it grows up to a tenth of the window.
@@ -100,7 +100,7 @@ impl Follower<'_> {
 
     /// Whether one of the owner's snapshots that `counts` is younger than this.
     fn has_snapshot_within(&self, age: Duration, counts: impl Fn(&Snapshot) -> bool) -> bool {
-        let (age, now) = (SignedDuration::try_from(age).unwrap_or(SignedDuration::MAX), crate::backup::now());
+        let (age, now) = (SignedDuration::try_from(age).unwrap_or(SignedDuration::MAX), crate::now());
         self.ledger.borrow().snapshots.iter().any(|one| {
             let is_young = now.duration_since(one.manifest.time) < age && !one.is_from_future();
             is_young && one.manifest.owner == self.settings.owner && counts(one)

@@ -12,10 +12,10 @@ use tokio::time::sleep;
 
 use super::tape::Cut;
 use super::{Follower, Settings, Trouble};
-use crate::backup::stream::history::History;
-use crate::backup::stream::lineage::Document;
-use crate::backup::stream::segment::Segment;
-use crate::backup::{Error, format};
+use crate::stream::history::History;
+use crate::stream::lineage::Document;
+use crate::stream::segment::Segment;
+use crate::{Error, format};
 
 /// With so many bytes in the queue, the follower stops reading, and soon disconnects. It connects again below half of that.
 const MOST_QUEUED: u64 = 20 << 20;

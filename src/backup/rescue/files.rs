@@ -6,12 +6,12 @@ use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::backup::format::{self, Kind, MARKER, MARKER_TEXT, Manifest, SNAPSHOTS};
-use crate::backup::keys::Recipients;
-use crate::backup::store::check_name;
-use crate::backup::{Error, Silent, codec};
+use crate::format::{self, Kind, MARKER, MARKER_TEXT, Manifest, SNAPSHOTS};
+use crate::keys::Recipients;
 use crate::protocol::hex::hex;
+use crate::store::check_name;
 use crate::types::explanation::size;
+use crate::{Error, Silent, codec};
 
 /// Snapshots that are kept for each group.
 const KEPT: usize = 5;
@@ -168,7 +168,7 @@ impl Write for Limited<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::backup::rdb::tests::file;
+    use crate::rdb::tests::file;
 
     fn manifest(day: usize) -> Manifest {
         Manifest { name: format!("202701{day:02}T000000Z-00"), ..Manifest::default() }

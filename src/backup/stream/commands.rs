@@ -3,7 +3,7 @@
 use std::io::{self, BufRead, Read as _};
 use std::ops::Range;
 
-use crate::backup::Error;
+use crate::Error;
 
 /// Limit for one command, in bytes. A server takes 1 GiB from a client by default.
 const LARGEST_COMMAND: u64 = 4 << 30;

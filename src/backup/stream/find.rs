@@ -12,9 +12,9 @@ use super::history::{History, Timeline};
 use super::plan::Plan;
 use super::reader::{self, Headers};
 use super::segment::Join;
-use crate::backup::keys::Identities;
-use crate::backup::{Error, Screen, Work, millis};
+use crate::keys::Identities;
 use crate::protocol::glob;
+use crate::{Error, Screen, Work, millis};
 
 /// So much is read at a time, if the stream has marks.
 const STRETCH_BYTES: u64 = 32 << 20;
@@ -23,7 +23,7 @@ const STRETCH_MARKS: usize = 64;
 const LONGEST_KEY: usize = 200;
 
 #[derive(Clone, Debug)]
-pub(crate) struct Query {
+pub struct Query {
     pub(crate) command: Option<String>,
     pub(crate) key: Option<Vec<u8>>,
     pub(crate) since_ms: u64,
@@ -33,24 +33,24 @@ pub(crate) struct Query {
 
 /// One command, without its values.
 #[derive(Clone, Debug, Serialize)]
-pub(crate) struct Found {
-    pub(crate) command: String,
+pub struct Found {
+    pub command: String,
     /// The first one that matches.
-    pub(crate) key: Option<String>,
+    pub key: Option<String>,
     /// The stream names it only when it changes.
-    pub(crate) database: Option<u32>,
+    pub database: Option<u32>,
     /// The marks before and after it.
-    pub(crate) after_ms: Option<u64>,
-    pub(crate) by_ms: Option<u64>,
+    pub after_ms: Option<u64>,
+    pub by_ms: Option<u64>,
     /// Before it, or before its MULTI.
     #[serde(serialize_with = "as_text")]
-    pub(crate) position: Position,
-    pub(crate) shard: Option<usize>,
+    pub position: Position,
+    pub shard: Option<usize>,
     /// A failover has lost it.
-    pub(crate) lost: bool,
+    pub lost: bool,
     /// Its place among the others: the latest time that it can have.
     #[serde(skip)]
-    pub(super) order_ms: u64,
+    pub order_ms: u64,
 }
 
 fn as_text<S: serde::Serializer>(position: &Position, out: S) -> Result<S::Ok, S::Error> {
@@ -133,13 +133,13 @@ impl<'a> Plan<'a> {
     }
 
     /// The time of the newest snapshot or mark.
-    pub(in crate::backup) fn newest_ms(&self) -> u64 {
+    pub(crate) fn newest_ms(&self) -> u64 {
         self.bases.iter().map(|base| millis(base.manifest.time)).chain(self.times().end()).max().unwrap_or(0)
     }
 }
 
 /// Reads segments.
-pub(crate) struct Search<'a> {
+pub struct Search<'a> {
     pub(super) plan: &'a Plan<'a>,
     pub(super) history: &'a History,
     identities: &'a Arc<Identities>,
@@ -148,7 +148,7 @@ pub(crate) struct Search<'a> {
 }
 
 impl<'a> Search<'a> {
-    pub(crate) fn new(
+    pub fn new(
         history: &'a History,
         plan: &'a Plan<'a>,
         identities: &'a Arc<Identities>,
@@ -158,7 +158,7 @@ impl<'a> Search<'a> {
     }
 
     /// The newest matches, the oldest first. Only timelines that `is_wanted` are read.
-    pub(crate) async fn find(
+    pub async fn find(
         &mut self,
         query: &Query,
         is_wanted: impl Fn(&str) -> bool,

@@ -9,9 +9,9 @@ use super::is_id;
 use super::lineage::{Document, Lineage};
 use super::segment::{LARGEST_STORED, Segment};
 use super::spans::Spans;
-use crate::backup::catalog::{self, Catalog};
-use crate::backup::store::{Object, Store};
-use crate::backup::{Error, millis};
+use crate::catalog::{self, Catalog};
+use crate::store::{Object, Store};
+use crate::{Error, millis};
 
 /// The folder of the timelines.
 const STREAM: &str = "stream";
@@ -21,14 +21,14 @@ pub(super) const DAMAGED: &str = ".damaged";
 const MOST_SEGMENTS: usize = 4_000_000;
 const PARALLEL_LISTINGS: usize = 8;
 
-pub(crate) struct History {
+pub struct History {
     /// The folder of the timelines.
-    pub(in crate::backup) store: Store,
-    pub(in crate::backup) index: Index,
+    pub(crate) store: Store,
+    pub(crate) index: Index,
 }
 
 #[derive(Clone, Debug, Default)]
-pub(in crate::backup) struct Index {
+pub(crate) struct Index {
     pub(super) timelines: BTreeMap<String, Timeline>,
     pub(super) lineage: Lineage,
 }
@@ -67,7 +67,7 @@ impl Timeline {
 }
 
 impl Index {
-    pub(in crate::backup) fn add_document(&mut self, document: &Document) {
+    pub(crate) fn add_document(&mut self, document: &Document) {
         if let Some(parent) = &document.parent {
             self.lineage.add(&document.id, parent);
         }
@@ -77,36 +77,36 @@ impl Index {
     }
 
     /// Whether the store says this already, or more.
-    pub(in crate::backup) fn has_document(&self, document: &Document) -> bool {
+    pub(crate) fn has_document(&self, document: &Document) -> bool {
         let mut known = self.timelines.get(&document.id).into_iter().flat_map(|timeline| &timeline.documents);
         known.any(|known| document.parent.is_none() || known.parent == document.parent)
     }
 
     /// Whether no other owner has begun the timeline.
-    pub(in crate::backup) fn is_owned(&self, id: &str, owner: Option<&str>) -> bool {
+    pub(crate) fn is_owned(&self, id: &str, owner: Option<&str>) -> bool {
         let mut documents = self.timelines.get(id).into_iter().flat_map(|timeline| &timeline.documents);
         documents.all(|document| document.owner.as_deref() == owner)
     }
 
-    pub(in crate::backup) fn add_all(&mut self, other: Self) {
+    pub(crate) fn add_all(&mut self, other: Self) {
         for (id, timeline) in other.timelines {
             timeline.documents.iter().for_each(|document| self.add_document(document));
             timeline.segments.into_iter().for_each(|segment| self.add_segment(&id, segment));
         }
     }
 
-    pub(in crate::backup) fn add_segment(&mut self, id: &str, segment: Segment) {
+    pub(crate) fn add_segment(&mut self, id: &str, segment: Segment) {
         self.timelines.entry(id.to_owned()).or_default().add(segment);
     }
 }
 
 impl History {
     /// Reads nothing yet.
-    pub(in crate::backup) fn empty(group: &Store) -> Result<Self, Error> {
+    pub(crate) fn empty(group: &Store) -> Result<Self, Error> {
         Ok(Self { store: group.folder(STREAM)?, index: Index::default() })
     }
 
-    pub(crate) async fn read(catalog: &Catalog) -> Result<Self, Error> {
+    pub async fn read(catalog: &Catalog) -> Result<Self, Error> {
         let Self { store, mut index } = Self::empty(&catalog.group)?;
         let ids = store.folders().await?.into_iter().filter(|id| is_id(id));
         let read = stream::iter(ids)
@@ -121,7 +121,7 @@ impl History {
         Ok(Self { store, index })
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.index.timelines.is_empty()
     }
 }

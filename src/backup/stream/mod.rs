@@ -4,11 +4,11 @@
 //! the snapshot that a replay begins with.
 
 mod commands;
-pub(crate) mod find;
-pub(crate) mod history;
+pub mod find;
+pub mod history;
 pub(super) mod lineage;
 pub(crate) mod plan;
-pub(crate) mod point;
+pub mod point;
 mod reader;
 pub(super) mod replay;
 pub(super) mod retention;
@@ -22,11 +22,11 @@ use std::fmt;
 use std::str::FromStr;
 
 use super::format::Manifest;
-pub(crate) use crate::types::explanation::rfc3339 as stamp;
+pub use crate::types::explanation::rfc3339 as stamp;
 
 /// A place between two bytes of a timeline.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Position {
+pub struct Position {
     pub(super) id: String,
     pub(super) offset: u64,
 }
@@ -62,7 +62,7 @@ pub(super) fn is_id(text: &str) -> bool {
 
 /// Gives the bytes to each reader of this folder.
 #[cfg(any(test, feature = "fuzz"))]
-pub(crate) fn fuzz(bytes: &[u8]) {
+pub fn fuzz(bytes: &[u8]) {
     if let Some(named) = str::from_utf8(bytes).ok().and_then(segment::Segment::parse) {
         assert_eq!(named.name().as_bytes(), bytes);
     }

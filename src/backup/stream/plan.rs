@@ -6,12 +6,12 @@ use super::history::{History, Index, Timeline};
 use super::segment::Segment;
 use super::spans::Spans;
 use super::{Position, stamp};
-use crate::backup::catalog::Snapshot;
-use crate::backup::format::Manifest;
-use crate::backup::{Error, millis};
+use crate::catalog::Snapshot;
+use crate::format::Manifest;
 use crate::types::restorable::{Gap, Restorable};
+use crate::{Error, millis};
 
-pub(crate) struct Plan<'a> {
+pub struct Plan<'a> {
     pub(super) index: &'a Index,
     /// The offsets of each timeline that are stored, in its own folder or in that of a related one.
     pub(super) stored: BTreeMap<&'a str, Spans>,
@@ -69,20 +69,20 @@ fn slots(manifest: &Manifest) -> impl Iterator<Item = &str> {
 
 /// Whether it is a snapshot of `take` with other keys than the follower's. It never replaces one of the follower, because
 /// the keys of the stream must be enough for a restore.
-pub(in crate::backup) fn is_foreign(manifest: &Manifest, snapshots: &[Snapshot]) -> bool {
+pub(crate) fn is_foreign(manifest: &Manifest, snapshots: &[Snapshot]) -> bool {
     let mut all = snapshots.iter().map(|one| &one.manifest);
     let newest = all.rfind(|other| other.is_by_follower() && other.owner == manifest.owner);
     !manifest.is_by_follower() && newest.is_some_and(|newest| !manifest.has_keys(&newest.recipients))
 }
 
 impl History {
-    pub(crate) fn plan<'a>(&'a self, snapshots: &'a [Snapshot]) -> Plan<'a> {
+    pub fn plan<'a>(&'a self, snapshots: &'a [Snapshot]) -> Plan<'a> {
         Plan::new(&self.index, snapshots)
     }
 }
 
 impl<'a> Plan<'a> {
-    pub(in crate::backup) fn new(index: &'a Index, snapshots: &'a [Snapshot]) -> Self {
+    pub(crate) fn new(index: &'a Index, snapshots: &'a [Snapshot]) -> Self {
         let stored_of = |id: &'a String| {
             let related = index.lineage.shared(id).into_iter();
             let spans =
@@ -125,7 +125,7 @@ impl<'a> Plan<'a> {
     }
 
     /// `None` if no time can be restored.
-    pub(crate) fn restorable(&self) -> Option<Restorable> {
+    pub fn restorable(&self) -> Option<Restorable> {
         let times = self.times();
         let (from_ms, to_ms) = (times.iter().next()?.0, times.end()?);
         let gap = |((_, from_ms), (to_ms, _))| {
@@ -177,7 +177,7 @@ impl<'a> Plan<'a> {
     }
 
     /// The newest time of a segment that is damaged, or that no snapshot leads to. `owner`: only among its timelines.
-    pub(in crate::backup) fn newest_unreachable(&self, owner: Option<Option<&str>>) -> Option<u64> {
+    pub(crate) fn newest_unreachable(&self, owner: Option<Option<&str>>) -> Option<u64> {
         let timelines =
             self.index.timelines.iter().filter(|(_, one)| owner.is_none_or(|owner| one.belongs_to(owner)));
         let newest = timelines.flat_map(|(id, timeline)| {
@@ -214,7 +214,7 @@ impl<'a> Plan<'a> {
 
     /// Where a follower can continue the stream of each shard, the best place first. It is true if the stream has segments
     /// there. `wanted` are the present slots of the shards.
-    pub(in crate::backup) fn starts(&self, wanted: &[String]) -> Vec<Vec<(Position, bool)>> {
+    pub(crate) fn starts(&self, wanted: &[String]) -> Vec<Vec<(Position, bool)>> {
         let fits = |base: &&Base<'_>| slots(base.manifest).eq(wanted.iter().map(String::as_str));
         let bases: Vec<&Base<'_>> = self.bases.iter().rev().take_while(fits).collect();
         let of_shard = |shard: usize| {

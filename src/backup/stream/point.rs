@@ -7,9 +7,9 @@ use super::history::History;
 use super::plan::{Base, Part, Plan, two_groups};
 use super::replay::Replay;
 use super::{Position, stamp};
-use crate::backup::catalog::Catalog;
-use crate::backup::keys::Identities;
-use crate::backup::{Error, Screen, millis};
+use crate::catalog::Catalog;
+use crate::keys::Identities;
+use crate::{Error, Screen, millis};
 
 /// A cluster is flushed by one command for each shard. Those within this time are one mistake.
 const ONE_FLUSH_MS: u64 = 60_000;
@@ -17,7 +17,7 @@ const REPLACED: &str = "This is the state of a primary that was replaced. It can
                         and lack the first ones of the new primary.";
 
 #[derive(Clone, Debug)]
-pub(crate) enum Point {
+pub enum Point {
     Newest,
     Time(u64),
     /// Before the last use of this command.
@@ -27,17 +27,17 @@ pub(crate) enum Point {
 
 /// What will be restored.
 #[derive(Clone, Debug)]
-pub(crate) struct Chosen {
+pub struct Chosen {
     /// The index of the base.
-    pub(crate) index: usize,
+    pub index: usize,
     /// The last mark that it includes.
-    pub(crate) time_ms: Option<u64>,
+    pub time_ms: Option<u64>,
     /// `None` in a cluster.
-    pub(crate) position: Option<Position>,
+    pub position: Option<Position>,
     /// The command of [`Point::Before`].
-    pub(crate) found: Option<Found>,
+    pub found: Option<Found>,
     /// The size of the writes.
-    pub(crate) bytes: u64,
+    pub bytes: u64,
 }
 
 /// Where the replay of each part of a base ends.
@@ -51,7 +51,7 @@ struct Ends<'a> {
 
 /// Adds the writes up to the point to a snapshot of the catalog. `base` names that snapshot. `None` if the newest state is
 /// a snapshot alone.
-pub(crate) async fn choose(
+pub async fn choose(
     catalog: &mut Catalog,
     point: &Point,
     base: Option<&str>,

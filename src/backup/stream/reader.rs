@@ -9,10 +9,10 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use super::history::{fetch, locate};
 use super::plan::Piece;
 use super::segment::{Header, Segment};
-use crate::backup::keys::Identities;
-use crate::backup::pipe::{self, interrupted, pipe};
-use crate::backup::store::Store;
-use crate::backup::{Error, Screen, blocking};
+use crate::keys::Identities;
+use crate::pipe::{self, interrupted, pipe};
+use crate::store::Store;
+use crate::{Error, Screen, blocking};
 
 const PARALLEL_READS: usize = 8;
 /// Stored bytes that are held at a time. A restore shares the memory of one instance with the scratch server.

@@ -17,13 +17,13 @@ use tokio::time::{Instant, sleep, timeout};
 use super::commands::Commands;
 use super::plan::Piece;
 use super::{Position, reader};
-use crate::backup::fleet::explain;
-use crate::backup::restore::Loader;
-use crate::backup::scratch::{STALL, Scratch};
-use crate::backup::store::Store;
-use crate::backup::{Error, Screen, Work, blocking};
+use crate::fleet::explain;
 use crate::protocol::hex::hex;
 use crate::protocol::resp::encode_request;
+use crate::restore::Loader;
+use crate::scratch::{STALL, Scratch};
+use crate::store::Store;
+use crate::{Error, Screen, Work, blocking};
 
 /// A write may have used any database, and an empty one costs little.
 const DATABASES: u32 = 1024;
@@ -36,7 +36,7 @@ const FAR_FUTURE: &str = "70368744177663";
 
 /// The writes that follow one RDB file.
 #[derive(Clone)]
-pub(in crate::backup) struct Replay {
+pub struct Replay {
     /// The folder of the timelines.
     pub(super) store: Store,
     pub(super) start: Position,
@@ -44,7 +44,7 @@ pub(in crate::backup) struct Replay {
     /// If not, the pieces may end inside a command or a transaction, which is then left out.
     pub(super) is_exact: bool,
     /// The options that select the same data again.
-    pub(in crate::backup) options: String,
+    pub(crate) options: String,
 }
 
 impl std::fmt::Debug for Replay {
@@ -59,7 +59,7 @@ impl Replay {
     }
 
     /// Returns a primary with the data. Its `node` is from before the promotion, and also counts keys that have expired.
-    pub(in crate::backup) async fn run(
+    pub(crate) async fn run(
         &self,
         loader: &Loader,
         (program, rdb, databases): (&Path, File, u32),

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use super::history::{DAMAGED, History, Timeline};
 use super::plan::{Base, Plan};
 use super::segment::Segment;
-use crate::backup::{Error, millis};
+use crate::{Error, millis};
 
 /// Daily snapshots are never exactly a day apart.
 const ALMOST_A_DAY_MS: u64 = 22 * 3_600_000;
 
 /// What can be deleted of one timeline.
-pub(in crate::backup) struct Surplus {
+pub(crate) struct Surplus {
     pub(super) id: String,
     /// The oldest first.
     pub(super) segments: Vec<Segment>,
@@ -20,7 +20,7 @@ pub(in crate::backup) struct Surplus {
 }
 
 impl Surplus {
-    pub(in crate::backup) const fn len(&self) -> usize {
+    pub(crate) const fn len(&self) -> usize {
         self.segments.len()
     }
 }
@@ -38,7 +38,7 @@ fn dated(timeline: &Timeline) -> impl Iterator<Item = (Segment, u64)> {
 impl<'a> Plan<'a> {
     /// Where a window begins. It ends at the newest stored time, so neither a wrong clock nor a follower that has stopped
     /// empties the store.
-    pub(in crate::backup) fn cutoff(&self, window_ms: u64, now_ms: u64) -> u64 {
+    pub(crate) fn cutoff(&self, window_ms: u64, now_ms: u64) -> u64 {
         self.times().end().unwrap_or(now_ms).min(now_ms).saturating_sub(window_ms)
     }
 
@@ -75,7 +75,7 @@ impl<'a> Plan<'a> {
     }
 
     /// Those, and about one later snapshot for each day. Without these the window could never let go of the oldest.
-    pub(in crate::backup) fn needed_snapshots(&self, cutoff: u64) -> BTreeSet<String> {
+    pub(crate) fn needed_snapshots(&self, cutoff: u64) -> BTreeSet<String> {
         let mut names = BTreeSet::new();
         for bases in self.sets() {
             let mut needed = self.needed(&bases, cutoff);
@@ -92,7 +92,7 @@ impl<'a> Plan<'a> {
     }
 
     /// The oldest timeline first.
-    pub(in crate::backup) fn surplus(&self, cutoff: u64, owner: Option<&str>) -> Vec<Surplus> {
+    pub(crate) fn surplus(&self, cutoff: u64, owner: Option<&str>) -> Vec<Surplus> {
         let (needed, mut all) = (self.sets().map(|bases| self.needed(&bases, cutoff)).concat(), Vec::new());
         let mut timelines: Vec<_> =
             self.index.timelines.iter().filter(|(_, one)| one.belongs_to(owner)).collect();
@@ -119,7 +119,7 @@ impl<'a> Plan<'a> {
 }
 
 impl History {
-    pub(in crate::backup) async fn delete(&self, surplus: &Surplus) -> Result<(), Error> {
+    pub(crate) async fn delete(&self, surplus: &Surplus) -> Result<(), Error> {
         let (folder, timeline) = (self.store.folder(&surplus.id)?, &self.index.timelines[&surplus.id]);
         for segment in &surplus.segments {
             folder.delete(&segment.name()).await?;

@@ -6,25 +6,25 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use crate::backup::Error;
-use crate::backup::codec::{LEVEL, WINDOW_LOG};
-use crate::backup::keys::{Identities, Recipients};
+use crate::Error;
+use crate::codec::{LEVEL, WINDOW_LOG};
+use crate::keys::{Identities, Recipients};
 use crate::protocol::hex::hex;
 
 /// Limits for a segment in the store, and for its part of the stream, in bytes.
 pub(super) const LARGEST_STORED: u64 = 16 << 20;
-pub(in crate::backup) const LARGEST_STREAM: u64 = 64 << 20;
+pub(crate) const LARGEST_STREAM: u64 = 64 << 20;
 /// Bytes that are unpacked at a time.
 const CHUNK: u64 = 128 << 10;
 /// Begins a frame that zstd skips.
 const SKIPPABLE: [u8; 4] = 0x184D_2A50_u32.to_le_bytes();
 
 /// A time in milliseconds since 1970, and the offset at that time.
-pub(in crate::backup) type Mark = (u64, u64);
+pub(crate) type Mark = (u64, u64);
 
 /// How a segment joins the previous one. `verify` uses this to distinguish a lost object from a follower's downtime.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::backup) enum Join {
+pub(crate) enum Join {
     /// It begins at a snapshot.
     First,
     /// Its bytes continue the earlier ones, but its marks begin after a pause.
@@ -35,9 +35,9 @@ pub(in crate::backup) enum Join {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::backup) struct Segment {
-    pub(in crate::backup) start: u64,
-    pub(in crate::backup) end: u64,
+pub(crate) struct Segment {
+    pub(crate) start: u64,
+    pub(crate) end: u64,
     /// The offset of the first mark. It may be in an earlier segment.
     pub(super) low: u64,
     /// The times of the first and the last mark. 0 without marks.
@@ -50,13 +50,13 @@ pub(in crate::backup) struct Segment {
 
 /// The first frame of a segment.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::backup) struct Header {
-    pub(in crate::backup) id: String,
-    pub(in crate::backup) start: u64,
-    pub(in crate::backup) end: u64,
+pub(crate) struct Header {
+    pub(crate) id: String,
+    pub(crate) start: u64,
+    pub(crate) end: u64,
     /// The slots of the shard at all its marks. `None` outside a cluster.
-    pub(in crate::backup) slots: Option<String>,
-    pub(in crate::backup) marks: Vec<Mark>,
+    pub(crate) slots: Option<String>,
+    pub(crate) marks: Vec<Mark>,
 }
 
 impl Segment {
@@ -77,7 +77,7 @@ impl Segment {
         (format!("{start:020}-{end:020}-{low:020}-{from_ms:013}-{to_ms:013}-"), format!("{join}.zst{age}"))
     }
 
-    pub(in crate::backup) fn name(&self) -> String {
+    pub(crate) fn name(&self) -> String {
         let (numbers, ending) = self.parts();
         format!("{numbers}{}{ending}", hex(&self.hash))
     }
@@ -115,7 +115,7 @@ impl Segment {
     }
 
     /// The object for a header and the compressed stream.
-    pub(in crate::backup) fn pack(
+    pub(crate) fn pack(
         header: &Header,
         join: Join,
         compressed: &[u8],
@@ -196,7 +196,7 @@ impl Segment {
 }
 
 /// Compresses the stream of one segment while it arrives.
-pub(in crate::backup) fn encoder() -> io::Result<zstd::Encoder<'static, Vec<u8>>> {
+pub(crate) fn encoder() -> io::Result<zstd::Encoder<'static, Vec<u8>>> {
     let mut encoder = zstd::Encoder::new(Vec::new(), LEVEL)?;
     encoder.include_checksum(true)?;
     Ok(encoder)

@@ -17,12 +17,12 @@ use super::reader::feed;
 use super::segment::{Header, Join, Segment, encoder};
 use super::spans::Spans;
 use super::{Position, replay};
-use crate::backup::cloud::Allowed;
-use crate::backup::keys::tests::pair;
-use crate::backup::keys::{Identities, Recipients};
-use crate::backup::store::{Location, Store};
-use crate::backup::{Error, Screen, Silent, pipe};
+use crate::cloud::Allowed;
+use crate::keys::tests::pair;
+use crate::keys::{Identities, Recipients};
 use crate::protocol::resp::encode_request;
+use crate::store::{Location, Store};
+use crate::{Error, Screen, Silent, pipe};
 
 /// The offset at which the streams of these tests begin.
 const START: u64 = 1000;

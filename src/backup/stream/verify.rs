@@ -7,7 +7,7 @@ use super::plan::Plan;
 use super::segment::{Join, Segment};
 use super::spans::Spans;
 use super::stamp;
-use crate::backup::{Error, Screen, Work};
+use crate::{Error, Screen, Work};
 
 const PARALLEL_READS: usize = 8;
 /// Most problems that are named.
@@ -79,7 +79,7 @@ impl<'a> Plan<'a> {
 
 impl History {
     /// What the listing shows to be wrong.
-    pub(crate) fn problems(&self, plan: &Plan<'_>) -> Vec<String> {
+    pub fn problems(&self, plan: &Plan<'_>) -> Vec<String> {
         let unreadable = self.index.timelines.values().filter_map(|timeline| timeline.unreadable.clone());
         abridged(unreadable.chain(self.defects(plan).into_iter().map(|(_, why)| why)).collect())
     }
@@ -119,7 +119,7 @@ impl History {
 
     /// Reads all segments back. Returns their number, and what is damaged. That is also recorded in the store, so that
     /// `list` and the follower know it.
-    pub(crate) async fn verify(&self, screen: &Screen) -> Result<(u64, Vec<String>), Error> {
+    pub async fn verify(&self, screen: &Screen) -> Result<(u64, Vec<String>), Error> {
         let all = self.index.timelines.iter().flat_map(|(id, timeline)| {
             let marked = timeline.damaged.iter().map(move |segment| (id, segment, true));
             timeline.segments.iter().map(move |segment| (id, segment, false)).chain(marked)

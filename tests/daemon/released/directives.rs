@@ -98,7 +98,8 @@ fn vedette_forms(name: &str, words: &Items) -> Vec<String> {
 #[test]
 fn directives_of_redis_conf_still_exist() {
     let mut items = Items::new();
-    for name in names("", &candidates("directives-general", &["src/config"])) {
+    for name in names("", &candidates("directives-general", &["src/vedette/config", "src/io/files/value.rs"]))
+    {
         items.insert(name.to_owned());
         if let Some(Kind::Choice(choices)) = table::find(name).map(|spec| spec.kind) {
             items.extend(choices.iter().map(|choice| format!("{name} {choice}")));
@@ -109,7 +110,10 @@ fn directives_of_redis_conf_still_exist() {
 
 #[test]
 fn sentinel_and_vedette_directives_still_exist() {
-    let words = candidates("directives", &["src/config", "src/protocol/identity.rs"]);
+    let words = candidates(
+        "directives",
+        &["src/vedette/config", "src/io/files/value.rs", "src/core/protocol/identity.rs"],
+    );
     let mut items: Items = names("sentinel ", &words).iter().map(|name| format!("sentinel {name}")).collect();
     for name in names("vedette ", &words) {
         items.insert(format!("vedette {name}"));

@@ -27,7 +27,7 @@ fn commands_and_their_options_still_exist() {
     let monitor = Monitor::start();
     let (daemon, mut items) = (&monitor.daemon, Items::new());
     let mut client = daemon.connect().unwrap();
-    let words = candidates("resp", &["src/protocol/commands", "src/engine/commands/set.rs"]);
+    let words = candidates("resp", &["src/core/protocol/commands", "src/engine/engine/commands/set.rs"]);
 
     // COMMAND DOCS describes the commands that only vedette has if the request names them.
     let request: Vec<&str> =

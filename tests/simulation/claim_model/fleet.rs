@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use stateright::{Model, Property};
-use vedette::engine::leases::failover::{
+use vedette_core::types::ids::{ClaimId, GroupName, RunId};
+use vedette_core::types::time::Time;
+use vedette_engine::engine::leases::failover::{
     Config, FailoverMachine, Fence, Gathered, Input, Output, Rules, Written, handle,
 };
-use vedette::types::ids::{ClaimId, GroupName, RunId};
-use vedette::types::time::Time;
 
 use super::world::{INVARIANTS, World};
 

@@ -11,7 +11,7 @@ mod world;
 
 use fleet::{Budget, Fleet};
 use stateright::{Checker, HasDiscoveries, Model};
-use vedette::engine::leases::failover::{Rule, Rules};
+use vedette_engine::engine::leases::failover::{Rule, Rules};
 use world::{INVARIANTS, Invariant};
 
 fn name(invariant: Invariant) -> &'static str {

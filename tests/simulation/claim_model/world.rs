@@ -3,10 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use vedette::engine::leases::failover::{
+use vedette_core::types::ids::{CallNo, ClaimId, GroupName, PodUid, RunId, Version};
+use vedette_engine::engine::leases::failover::{
     Command, GroupLease, Instance, Listed, NodeStatus, Outcome, Primary, Rest, Role, Service, Shown, Written,
 };
-use vedette::types::ids::{CallNo, ClaimId, GroupName, PodUid, RunId, Version};
 
 /// The committed epoch at the start.
 pub(crate) const EPOCH: u64 = 7;

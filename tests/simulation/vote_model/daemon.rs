@@ -1,8 +1,8 @@
 //! The votes of one daemon: the real functions, with a disk that is slow and may fail.
 
-use vedette::engine::state::ballot::{self, Ballot};
-use vedette::engine::state::saves::Saves;
-use vedette::types::ids::SaveNo;
+use vedette_core::types::ids::SaveNo;
+use vedette_engine::engine::state::ballot::{self, Ballot};
+use vedette_engine::engine::state::saves::Saves;
 
 use super::network::{Id, Network, name};
 use super::vote::Bug;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use vedette::engine::state::ballot::Ballot;
+use vedette_engine::engine::state::ballot::Ballot;
 
 /// Index of a daemon.
 pub(crate) type Id = usize;

@@ -1,7 +1,7 @@
 //! Daemons differ only in their ids: of all states that are equal except for the ids, only one is checked.
 
 use stateright::Representative;
-use vedette::engine::state::ballot::Ballot;
+use vedette_engine::engine::state::ballot::Ballot;
 
 use super::daemon::{Daemon, Waiting};
 use super::network::{Id, Network, name};

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use stateright::{Model, Property};
-use vedette::engine::state::ballot;
+use vedette_engine::engine::state::ballot;
 
 use super::daemon::Daemon;
 use super::network::{Id, Network};

@@ -17,7 +17,7 @@ use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 
 use self::node::FakeGroup;
-pub(crate) use self::node::{FakeRole, State};
+pub use self::node::{FakeRole, State};
 use super::{Host, Port};
 
 /// The first byte of loopback addresses.
@@ -32,8 +32,8 @@ const HOSTS: usize = 250;
 
 /// Groups of fake data nodes, which run until this value is dropped.
 #[derive(Debug)]
-pub(crate) struct FakeNodes {
-    port: Port,
+pub struct FakeNodes {
+    _port: Port,
     groups: Vec<Arc<FakeGroup>>,
     stop: Option<oneshot::Sender<()>>,
     thread: Option<JoinHandle<()>>,
@@ -41,12 +41,12 @@ pub(crate) struct FakeNodes {
 
 impl FakeNodes {
     /// Starts groups of one primary and `replicas` replicas each. Returns when all nodes listen.
-    pub(crate) fn start(groups: usize, replicas: usize) -> Self {
+    pub fn start(groups: usize, replicas: usize) -> Self {
         Self::at(LOOPBACK, groups, replicas)
     }
 
     /// As [`FakeNodes::start`], on `host` and outside loopback, because a Pod can't have a loopback address.
-    pub(crate) fn start_on(host: &Host, groups: usize, replicas: usize) -> Self {
+    pub fn start_on(host: &Host, groups: usize, replicas: usize) -> Self {
         host.take_range(RANGE.1);
         host.run(|| Self::at(RANGE.0, groups, replicas))
     }
@@ -78,30 +78,30 @@ impl FakeNodes {
             runtime.shutdown_timeout(Duration::ZERO);
         });
         listening.recv().unwrap();
-        Self { port, groups, stop: Some(stop), thread: Some(thread) }
+        Self { _port: port, groups, stop: Some(stop), thread: Some(thread) }
     }
 
-    pub(crate) const fn len(&self) -> usize {
+    pub const fn len(&self) -> usize {
         self.groups.len()
     }
 
-    pub(crate) fn name(group: usize) -> String {
+    pub fn name(group: usize) -> String {
         format!("group-{group:04}")
     }
 
     /// The address of a node. Node 0 was started as the primary.
-    pub(crate) fn address(&self, group: usize, node: usize) -> SocketAddrV4 {
+    pub fn address(&self, group: usize, node: usize) -> SocketAddrV4 {
         self.groups[group].address(node)
     }
 
     /// The role that a node reports.
-    pub(crate) fn role(&self, group: usize, node: usize) -> FakeRole {
+    pub fn role(&self, group: usize, node: usize) -> FakeRole {
         self.groups[group].role(node)
     }
 
     /// Lines of a Sentinel's file for all groups. `of_each` has the settings of each group, for example
     /// `down-after-milliseconds 1000`.
-    pub(crate) fn lines(&self, quorum: usize, of_each: &[&str]) -> Vec<String> {
+    pub fn lines(&self, quorum: usize, of_each: &[&str]) -> Vec<String> {
         let mut lines = Vec::new();
         for group in 0..self.groups.len() {
             let (name, address) = (Self::name(group), self.address(group, 0));
@@ -116,12 +116,12 @@ impl FakeNodes {
 
     /// Changes the state of a node's process. A change from [`State::Down`] to [`State::Up`] is
     /// a restart, with a new run id.
-    pub(crate) fn put(&self, group: usize, node: usize, state: State) {
+    pub fn put(&self, group: usize, node: usize, state: State) {
         self.groups[group].put(node, state);
     }
 
     /// The number of open connections to all nodes.
-    pub(crate) fn connections(&self) -> usize {
+    pub fn connections(&self) -> usize {
         self.groups.iter().map(|group| group.connections()).sum()
     }
 }

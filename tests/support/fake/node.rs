@@ -12,7 +12,7 @@ use super::lock;
 
 /// The replication role of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum FakeRole {
+pub enum FakeRole {
     Primary,
     /// A replica of the node at this address.
     Replica(SocketAddrV4),
@@ -20,7 +20,7 @@ pub(crate) enum FakeRole {
 
 /// The state of a node's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum State {
+pub enum State {
     /// It answers.
     Up,
     /// Stopped as by SIGSTOP: connections stay open, nothing is answered.

@@ -1,4 +1,4 @@
-# Generated from src/operator/types/: VEDETTE_GENERATE=1 make unit TESTS=operator::types
+# Generated from src/operator/operator/types/: VEDETTE_GENERATE=1 make unit CRATE=operator TESTS=operator::types
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:

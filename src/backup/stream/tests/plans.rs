@@ -12,9 +12,9 @@ use super::super::lineage::{Document, Parent};
 use super::super::plan::Plan;
 use super::super::segment::{Join, Mark, Segment};
 use super::super::spans::Spans;
-use crate::backup::catalog::Snapshot;
-use crate::backup::format::Manifest;
-use crate::backup::millis;
+use crate::catalog::Snapshot;
+use crate::format::Manifest;
+use crate::millis;
 
 const BY_FOLLOWER: &str = "vedette backup follow";
 const BY_TAKE: &str = "vedette backup take";

@@ -1,0 +1,20 @@
+//! The protocol between Redis servers and their clients, without IO.
+
+#[cfg(feature = "daemon")]
+#[doc(hidden)]
+pub mod cluster;
+pub mod commands;
+pub mod glob;
+pub mod hello;
+#[doc(hidden)]
+pub mod hex;
+pub mod history;
+pub mod identity;
+#[doc(hidden)]
+pub mod info;
+#[doc(hidden)]
+pub mod instance_flags;
+pub mod resp;
+pub mod role;
+#[doc(hidden)]
+pub mod signature;

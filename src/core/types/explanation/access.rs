@@ -1,0 +1,52 @@
+//! How a user reaches the data nodes and the daemons of a group.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+/// How the data nodes and the daemons are reached. It contains no secret.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
+#[serde(default)]
+pub struct Access {
+    /// Whether the daemon sends the data nodes a password.
+    #[doc(hidden)]
+    pub node_password: bool,
+    /// Whether it reads this password from a file.
+    #[doc(hidden)]
+    pub password_file: bool,
+    /// Its user on the data nodes. Absent for the default user.
+    #[doc(hidden)]
+    pub node_user: Option<String>,
+    /// Whether the daemons ask for a password.
+    #[doc(hidden)]
+    pub daemon_password: bool,
+    /// With TLS: the files on the daemon's host, by the options of redis-cli that take them.
+    #[doc(hidden)]
+    pub tls: Option<BTreeMap<String, String>>,
+    /// Absent unless the daemons are coordinated by Kubernetes Leases.
+    #[doc(hidden)]
+    pub kubernetes: Option<KubernetesNames>,
+}
+
+/// The names of a group's objects on Kubernetes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
+#[serde(default)]
+#[doc(hidden)]
+pub struct KubernetesNames {
+    #[doc(hidden)]
+    pub namespace: String,
+    /// The Service whose annotations are the group's options. Absent for a group from the configuration file.
+    #[doc(hidden)]
+    pub service: Option<String>,
+    /// The Pods of the data nodes, by `host:port`.
+    #[doc(hidden)]
+    pub pods: BTreeMap<String, String>,
+    /// The Pods of the group that have no address.
+    #[doc(hidden)]
+    pub pending_pods: Vec<String>,
+    /// How many members the fleet should have.
+    #[doc(hidden)]
+    pub fleet_size: usize,
+}

@@ -1,0 +1,114 @@
+//! Atomic slot migration, in the commands of Redis 8.4 and of Valkey 9.
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::report::value;
+use super::{Clients, POLL, ask, client, identify, keys, with_ranges};
+use crate::link::client::{Client, Error};
+use crate::protocol::cluster::Slots;
+use crate::protocol::resp::Reply;
+use crate::redis_cluster::{Dialect, Migration, Peer, Progress};
+use crate::types::text::cut;
+
+/// Most bytes of a server's reason for a failure.
+const MAX_WORDS: usize = 300;
+/// Fields that are above 0 during an atomic migration: of CLUSTER INFO in Redis, and of INFO in Valkey.
+#[doc(hidden)]
+pub const MIGRATION_COUNTERS: [&str; 4] = [
+    "cluster_slot_migration_active_tasks",
+    "cluster_slot_migration_active_trim_running",
+    "mem_cluster_slot_import",
+    "mem_cluster_slot_export",
+];
+
+/// The migrations that a primary remembers, the newest first. `now` is the time of its own clock.
+pub(super) async fn list(client: &mut Client, kind: Dialect, now: Duration) -> Result<Vec<Migration>, Error> {
+    match kind {
+        Dialect::Valkey => {
+            let reply = ask(client, &["CLUSTER", "GETSLOTMIGRATIONS"]).await?;
+            Ok(reply.elements().unwrap_or_default().iter().map(|job| of_valkey(job, now)).collect())
+        }
+        Dialect::Redis => {
+            let reply = ask(client, &["CLUSTER", "MIGRATION", "STATUS", "ALL"]).await?;
+            // A failed task may be active or archived. The active ones are listed first.
+            let state = ask(client, &["CLUSTER", "INFO"]).await?;
+            let active =
+                value(&state, "cluster_slot_migration_active_tasks").and_then(|text| text.parse().ok());
+            let tasks = reply.elements().unwrap_or_default().iter().enumerate();
+            Ok(tasks.map(|(index, task)| of_redis(task, index < active.unwrap_or(0), now)).collect())
+        }
+    }
+}
+
+fn text(row: &Reply, name: &str) -> String {
+    cut(row.field(name).unwrap_or_default().trim(), MAX_WORDS).to_owned()
+}
+
+fn number(row: &Reply, name: &str) -> u64 {
+    let pair = row.elements().unwrap_or_default().chunks_exact(2).find(|pair| pair[0].text() == Some(name));
+    if let Some([_, Reply::Int(number)]) = pair { u64::try_from(*number).unwrap_or(0) } else { 0 }
+}
+
+fn of_valkey(job: &Reply, now: Duration) -> Migration {
+    let progress = match job.field("state") {
+        Some("success" | "cancelled") => Progress::Ended,
+        Some("failed") => {
+            Progress::Failed(now.saturating_sub(Duration::from_secs(number(job, "last_update_time"))))
+        }
+        _ => Progress::Runs,
+    };
+    Migration {
+        source: text(job, "source_node"),
+        target: text(job, "target_node"),
+        progress,
+        error: text(job, "message"),
+    }
+}
+
+fn of_redis(task: &Reply, is_active: bool, now: Duration) -> Migration {
+    let (error, retries) = (text(task, "last_error"), number(task, "retries"));
+    let is_import = task.field("operation") == Some("import");
+    let progress = match task.field("state") {
+        Some("completed" | "canceled") => Progress::Ended,
+        Some("failed") if is_active && is_import => Progress::Retries(retries + 1),
+        Some("failed") => {
+            let end = number(task, "end_time").max(number(task, "start_time"));
+            Progress::Failed(now.saturating_sub(Duration::from_millis(end)))
+        }
+        _ => Progress::Runs,
+    };
+    Migration { source: text(task, "source"), target: text(task, "dest"), progress, error }
+}
+
+pub(super) async fn migrate(
+    clients: &mut Clients,
+    [source, target]: [&Peer; 2],
+    slots: &Slots,
+    kind: Dialect,
+    waits: bool,
+) -> Result<String, String> {
+    identify(clients, target).await?;
+    let (leader, before, after): (_, &[&str], &[&str]) = match kind {
+        Dialect::Redis => (target, &["MIGRATION", "IMPORT"], &[]),
+        Dialect::Valkey => (source, &["MIGRATESLOTS", "SLOTSRANGE"], &["NODE", &target.id]),
+    };
+    match with_ranges(clients, leader, before, slots, after).await {
+        // Valkey refuses if a loaded module doesn't declare that it supports atomic migration.
+        Err(error) if error.contains("module") => {
+            let slots: Vec<u16> = slots.iter().rev().collect();
+            return keys::move_slots(clients, [source, target], &slots, false).await;
+        }
+        other => other?,
+    };
+    for _ in 0..if waits { POLL.1 } else { 0 } {
+        sleep(POLL.0).await;
+        // The next report shows how it has ended.
+        let migrations = list(client(clients, leader)?, kind, Duration::ZERO).await.unwrap_or_default();
+        if !migrations.iter().any(|migration| migration.progress == Progress::Runs) {
+            break;
+        }
+    }
+    Ok(format!("began the migration of {} slots from {} to {}", slots.len(), source.name, target.name))
+}

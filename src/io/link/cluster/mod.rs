@@ -1,0 +1,176 @@
+//! Asks the instances of a Redis Cluster, and sends them the commands that `redis_cluster` has decided.
+
+mod functions;
+mod keys;
+mod migrations;
+mod report;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+#[doc(hidden)]
+pub use self::keys::BUDGET;
+#[doc(hidden)]
+pub use self::migrations::MIGRATION_COUNTERS;
+#[doc(hidden)]
+pub use self::report::report;
+use super::client::{Client, Error};
+use crate::protocol::cluster::{Node, Nodes, Slots};
+use crate::protocol::resp::Reply;
+use crate::redis_cluster::{Action, Command, Manner, Peer};
+
+/// The time between two questions whether a failover or a migration has ended, and their number.
+const POLL: (Duration, usize) = (Duration::from_millis(25), 120);
+
+type Clients = BTreeMap<String, Client>;
+
+/// Sends one command, if its instances still are what the decision has seen. `clients` has the instances by name.
+/// Returns what was done, or the instance, the request and its reply. It takes a few seconds at most, unless a single
+/// key needs longer to move.
+#[doc(hidden)]
+pub async fn carry_out(command: &Command, clients: &mut Clients) -> Result<String, String> {
+    let to = &command.to;
+    let name = &to.name;
+    match &command.expects {
+        Some((primary, slots)) => {
+            let me = own_line(clients, to).await?;
+            if me.primary != *primary || me.slots != *slots {
+                return Err(format!("the role or the slots of {name} have changed since its report"));
+            }
+        }
+        None => identify(clients, to).await?,
+    }
+    match &command.action {
+        Action::SetEpoch(epoch) => {
+            cluster(clients, to, &["SET-CONFIG-EPOCH", &epoch.to_string()]).await?;
+            Ok(format!("{name} has the epoch {epoch}"))
+        }
+        Action::Claim { slots, release } => {
+            if !release.is_empty() {
+                with_ranges(clients, to, &["DELSLOTSRANGE"], release, &[]).await?;
+            }
+            with_ranges(clients, to, &["ADDSLOTSRANGE"], slots, &[]).await?;
+            Ok(format!("{name} has taken {} slots", slots.len()))
+        }
+        Action::BumpEpoch => {
+            cluster(clients, to, &["BUMPEPOCH"]).await?;
+            Ok(format!("{name} has the highest epoch that it knows"))
+        }
+        Action::Meet(other) => {
+            identify(clients, other).await?;
+            let (port, bus_port) = (other.port.to_string(), other.bus_port.to_string());
+            cluster(clients, to, &["MEET", &other.ip, &port, &bus_port]).await?;
+            Ok(format!("{name} meets {} at {}", other.name, other.ip))
+        }
+        Action::Forget(ids) => {
+            for id in ids {
+                match cluster(clients, to, &["FORGET", id]).await {
+                    // Newer servers pass the command on by gossip.
+                    Err(error) if !error.contains("Unknown node") => return Err(error),
+                    Ok(_) | Err(_) => {}
+                }
+            }
+            Ok(format!("{name} has forgotten {}", ids.join(", ")))
+        }
+        Action::Reset => {
+            cluster(clients, to, &["RESET", "HARD"]).await?;
+            Ok(format!("{name} was reset, and has a new node id"))
+        }
+        Action::Replicate(primary) => {
+            if !own_line(clients, primary).await?.is_primary {
+                return Err(format!("{} is no longer a primary", primary.name));
+            }
+            cluster(clients, to, &["REPLICATE", &primary.id]).await?;
+            Ok(format!("{name} replicates {}", primary.name))
+        }
+        Action::Promote(manner) => promote(clients, to, *manner).await,
+        Action::Close(slot) => {
+            cluster(clients, to, &["SETSLOT", &slot.to_string(), "STABLE"]).await?;
+            Ok(format!("{name} has closed slot {slot}"))
+        }
+        Action::Move { target, slots, corrects_owner } => {
+            Box::pin(functions::copy_to_new_shard(clients, [to, target])).await?;
+            keys::move_slots(clients, [to, target], slots, *corrects_owner).await
+        }
+        Action::Migrate { target, slots, kind, waits } => {
+            Box::pin(functions::copy_to_new_shard(clients, [to, target])).await?;
+            migrations::migrate(clients, [to, target], slots, *kind, *waits).await
+        }
+        Action::CancelImport => {
+            cluster(clients, to, &["MIGRATION", "CANCEL", "ALL"]).await?;
+            Ok(format!("{name} has cancelled its import"))
+        }
+    }
+}
+
+/// Waits for the result, because a second CLUSTER FAILOVER would begin the first anew.
+async fn promote(clients: &mut Clients, replica: &Peer, manner: Manner) -> Result<String, String> {
+    let words: &[&str] = match manner {
+        Manner::Planned => &["FAILOVER"],
+        Manner::Force => &["FAILOVER", "FORCE"],
+        Manner::Takeover => &["FAILOVER", "TAKEOVER"],
+    };
+    cluster(clients, replica, words).await?;
+    let request = words.join(" ");
+    for _ in 0..POLL.1 {
+        if own_line(clients, replica).await?.is_primary {
+            return Ok(format!("{} is a primary after CLUSTER {request}", replica.name));
+        }
+        sleep(POLL.0).await;
+    }
+    // No error: the commands after this one may be what the election lacks.
+    Ok(format!("{} has accepted CLUSTER {request}, and is still a replica", replica.name))
+}
+
+fn client<'c>(clients: &'c mut Clients, peer: &Peer) -> Result<&'c mut Client, String> {
+    clients.get_mut(&peer.name).ok_or_else(|| format!("there is no connection to {}", peer.name))
+}
+
+/// The future of a request holds a read buffer. Many of them in one function would overflow the stack of a build
+/// without optimisation.
+async fn ask(client: &mut Client, words: &[&str]) -> Result<Reply, Error> {
+    Box::pin(client.ask(words)).await
+}
+
+/// Sends CLUSTER with these words.
+async fn cluster(clients: &mut Clients, peer: &Peer, words: &[&str]) -> Result<Reply, String> {
+    let request = [&["CLUSTER"], words].concat();
+    let reply = ask(client(clients, peer)?, &request).await;
+    reply.map_err(|error| format!("{}: {}: {error}", peer.name, request[..request.len().min(6)].join(" ")))
+}
+
+/// Sends CLUSTER with the first and the last slot of each range between two lists of words.
+async fn with_ranges(
+    clients: &mut Clients,
+    peer: &Peer,
+    before: &[&str],
+    slots: &Slots,
+    after: &[&str],
+) -> Result<Reply, String> {
+    let bounds: Vec<String> =
+        slots.ranges().flat_map(<[u16; 2]>::from).map(|slot| slot.to_string()).collect();
+    let bounds: Vec<&str> = bounds.iter().map(String::as_str).collect();
+    cluster(clients, peer, &[before, &bounds, after].concat()).await
+}
+
+fn check_id(peer: &Peer, id: Option<&str>) -> Result<(), String> {
+    if id == Some(&peer.id) {
+        return Ok(());
+    }
+    Err(format!("another node than {} answers at the address of {}", peer.id, peer.name))
+}
+
+async fn identify(clients: &mut Clients, peer: &Peer) -> Result<(), String> {
+    check_id(peer, cluster(clients, peer, &["MYID"]).await?.text())
+}
+
+/// What an instance says about itself in CLUSTER NODES.
+async fn own_line(clients: &mut Clients, peer: &Peer) -> Result<Node, String> {
+    let reply = cluster(clients, peer, &["NODES"]).await?;
+    let line = reply.text().unwrap_or_default().lines().find(|line| line.contains(" myself,"));
+    let nodes = Nodes::parse(line.unwrap_or_default()).map_err(|error| format!("{}: {error}", peer.name))?;
+    let me = nodes.0.into_iter().next().unwrap_or_default();
+    check_id(peer, Some(&me.id)).map(|()| me)
+}

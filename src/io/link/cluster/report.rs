@@ -1,0 +1,102 @@
+//! Asks one instance for its state.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::{ask, migrations};
+use crate::link::client::{Client, Error};
+use crate::protocol::cluster::{Nodes, Slots};
+use crate::protocol::info::{Info, fields};
+use crate::protocol::resp::Reply;
+use crate::redis_cluster::{Dialect, Link, Memory, Report};
+
+/// For more slots than this, a second connection with a pipeline is faster than single requests.
+const FEW_SLOTS: usize = 16;
+/// Timeout for each read and write of that connection.
+const LIMIT: Duration = Duration::from_secs(2);
+
+/// An instance that loads its data has no report: its number of keys means nothing yet.
+#[doc(hidden)]
+pub async fn report(client: &mut Client) -> Result<Report, Error> {
+    let reply = ask(client, &["INFO"]).await?;
+    let text = if let Reply::Bulk(text) = &reply { &text[..] } else { &[] };
+    let info = Info::parse(text).filter(|info| info.role.is_some());
+    let info = info.ok_or_else(|| Error::Refused("its reply to INFO has no role".to_owned()))?;
+    if info.loading {
+        return Err(Error::Refused("it loads its data".to_owned()));
+    }
+    let values: BTreeMap<&str, &str> = fields(text).collect();
+    let number = |name| values.get(name).and_then(|value| value.parse::<u64>().ok()).unwrap_or(0);
+    let others =
+        ["used_memory_startup", "mem_replication_backlog", "mem_clients_normal", "mem_cluster_links"];
+    let used = info.memory.counted();
+    let data = used.saturating_sub(others.into_iter().map(number).sum());
+    let mut report = Report {
+        keys: info.keys,
+        link: info.primary.map(|(ip, port)| Link {
+            ip: ip.to_owned(),
+            port,
+            is_up: info.link_up,
+            was_up: !info.was_never_linked(),
+        }),
+        offset: info.offset(),
+        history: info.replication_id.to_owned(),
+        previous_history: info.previous_id.to_owned(),
+        memory: Memory { limit: info.memory.limit, used, data },
+        atomic: atomic(info.version, values.get("valkey_version").copied()),
+        ..Report::default()
+    };
+    // Before the nodes: the slots of a migration that is listed as ended must show at their new owner.
+    if let Some(kind) = report.atomic.filter(|_| report.link.is_none()) {
+        let now = Duration::from_micros(number("server_time_usec"));
+        report.migrations = migrations::list(client, kind, now).await?;
+    }
+    let nodes = ask(client, &["CLUSTER", "NODES"]).await?;
+    report.nodes = Nodes::parse(nodes.text().unwrap_or_default())
+        .map_err(|error| Error::Refused(format!("its reply to CLUSTER NODES can't be read: {error}")))?;
+    if report.nodes.myself().is_none() {
+        return Err(Error::Refused("its reply to CLUSTER NODES has no line with 'myself'".to_owned()));
+    }
+    let state = ask(client, &["CLUSTER", "INFO"]).await?;
+    report.is_ok = value(&state, "cluster_state") == Some("ok");
+    report.current_epoch =
+        value(&state, "cluster_current_epoch").and_then(|text| text.parse().ok()).unwrap_or(0);
+    report.strays = with_keys(client, &report.slots_to_search()).await?;
+    Ok(report)
+}
+
+/// A field of CLUSTER INFO.
+pub(super) fn value<'r>(reply: &'r Reply, name: &str) -> Option<&'r str> {
+    fields(reply.text()?.as_bytes()).find(|(key, _)| *key == name).map(|(_, value)| value)
+}
+
+fn atomic(redis: Option<(u32, u32)>, valkey: Option<&str>) -> Option<Dialect> {
+    match valkey {
+        Some(version) => (version.split('.').next()?.parse::<u32>().ok()? >= 9).then_some(Dialect::Valkey),
+        None => (redis? >= (8, 4)).then_some(Dialect::Redis),
+    }
+}
+
+/// Those of `slots` in which the instance has keys.
+async fn with_keys(client: &mut Client, slots: &Slots) -> Result<Slots, Error> {
+    let mut replies = Vec::new();
+    if slots.len() <= FEW_SLOTS {
+        for slot in slots.iter() {
+            replies.push(ask(client, &["CLUSTER", "COUNTKEYSINSLOT", &slot.to_string()]).await?);
+        }
+    } else {
+        let mut wire = Box::pin(client.wire(LIMIT)).await?;
+        slots
+            .iter()
+            .for_each(|slot| wire.queue(&[b"CLUSTER", b"COUNTKEYSINSLOT", slot.to_string().as_bytes()]));
+        wire.flush().await?;
+        for _ in 0..slots.len() {
+            let reply = wire.reply().await?;
+            if let Reply::Error(text) = reply {
+                return Err(Error::Refused(text.into_owned()));
+            }
+            replies.push(reply);
+        }
+    }
+    Ok(slots.iter().zip(replies).filter(|(_, count)| *count != Reply::Int(0)).map(|(slot, _)| slot).collect())
+}
