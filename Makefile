@@ -129,7 +129,7 @@ conformance: build ## run Redis's own Sentinel tests, without and with TLS; REPE
 fuzz: ## fuzz the parsers of requests, replies, INFO, hellos, configurations, nodes.conf and segments, FUZZ_SECONDS for each
 	FUZZ_SECONDS=$(FUZZ_SECONDS) tests/fuzz/run $(FUZZ_TARGETS)
 
-soak: ## run the tests many times over, about eight hours: docs/simulation.md; PARTS="fleets" runs one part
+soak: ## run the tests many times over, about eight hours: docs/internals/simulation.md; PARTS="fleets" runs one part
 	tests/soak $(PARTS)
 
 bench: ## check that a slow disk and many subscribers delay no PING and no query

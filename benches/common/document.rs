@@ -5,7 +5,7 @@ use std::path::Path;
 use std::thread;
 
 /// Its path in the repository.
-const PAGE: &str = "docs/benchmarks.md";
+const PAGE: &str = "docs/internals/benchmarks.md";
 /// The line after each table.
 const END: &str = "<!-- end of the table -->\n";
 

@@ -15,7 +15,7 @@ pub(crate) struct Bench {
     pub(crate) chapters: &'static [Chapter],
     /// The daemons in the order of the columns.
     pub(crate) kinds: &'static [Kind],
-    /// The line before its table in docs/benchmarks.md, which `--docs` replaces.
+    /// The line before its table in docs/internals/benchmarks.md, which `--docs` replaces.
     pub(crate) mark: &'static str,
     /// Text below the table.
     pub(crate) remark: &'static str,

@@ -1,6 +1,6 @@
 //! Measures the console: how fast its page is with 1,000 groups, and what it costs the daemon.
 //!
-//! Run it with `make bench-console`. docs/benchmarks.md has the results and the limits.
+//! Run it with `make bench-console`. docs/internals/benchmarks.md has the results and the limits.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stdout, clippy::print_stderr)]
 #![allow(clippy::disallowed_methods, clippy::wildcard_enum_match_arm)]

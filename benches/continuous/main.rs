@@ -1,4 +1,4 @@
-//! Measures `vedette backup follow` and the restore to a point. docs/benchmarks.md describes the method.
+//! Measures `vedette backup follow` and the restore to a point. docs/internals/benchmarks.md describes the method.
 //!
 //! Run it with `make bench-continuous OPTIONS=--help`, on an idle machine. `VEDETTE_BENCH_PROGRAM` names a program that is
 //! built already. All files are in `TMPDIR`.

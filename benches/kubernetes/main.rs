@@ -6,7 +6,7 @@
 //! - `--rows kill,rest` measures only these rows or chapters; `--list` prints their names
 //! - `--rounds N` changes the number of rounds (10)
 //! - `--only vedette` measures only vedette
-//! - `--docs` replaces the table in docs/benchmarks.md
+//! - `--docs` replaces the table in docs/internals/benchmarks.md
 //!
 //! The API server, etcd (which syncs to the disk) and the controllers for EndpointSlices and StatefulSets are
 //! real. Pods are processes in network namespaces, run by a simulated kubelet. There is no kube-proxy:

@@ -1,5 +1,5 @@
 //! Cuts, kills and freezes real servers while clients write, and counts the lost writes with redis-sentinel, vedette and
-//! strict vedette. docs/benchmarks.md describes the method.
+//! strict vedette. docs/internals/benchmarks.md describes the method.
 //!
 //! Run it with `make bench-partitions OPTIONS=--help`. `VEDETTE_BENCH_PROGRAM` names a program that is built already.
 

@@ -23,7 +23,7 @@ const STEADY: Duration = Duration::from_secs(3);
 /// A server's log rounds its times down to this.
 const LOG_PRECISION: SignedDuration = SignedDuration::from_millis(1);
 
-/// docs/benchmarks.md defines them.
+/// docs/internals/benchmarks.md defines them.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Counts {
     pub(crate) acknowledged: usize,

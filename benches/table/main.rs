@@ -7,7 +7,7 @@
 //! - `--rounds N` changes the number of rounds (10), `--cuts N` that of the row `cut` (50)
 //! - `--busy N` changes the number of threads that spin in the rows for a busy machine (one for each core)
 //! - `--only vedette` measures only vedette
-//! - `--docs` replaces the table in docs/benchmarks.md
+//! - `--docs` replaces the table in docs/internals/benchmarks.md
 //!
 //! `VEDETTE_BENCH_BEFORE=PATH` adds a column for an earlier build of vedette.
 //!

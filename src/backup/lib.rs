@@ -1,4 +1,4 @@
-//! Backups: snapshots of a group in a folder or an object storage. `docs/backup-format.md` describes the objects.
+//! Backups: snapshots of a group in a folder or an object storage. `docs/reference/formats.md` describes the objects.
 //!
 //! A snapshot streams from a server ([`source`]) through a thread that compresses and encrypts it ([`codec`]) into the
 //! [`store`], and the same way back. No step holds more than a few megabytes. A continuous backup adds the writes

@@ -136,11 +136,20 @@ fn pages() -> Vec<String> {
     pages
 }
 
-/// The names of the pages in docs/.
+/// The files in a folder and its subfolders that have this extension.
+fn files(folder: &Path, extension: &str) -> Vec<PathBuf> {
+    let entries = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let all = entries.flat_map(|entry| if entry.is_dir() { files(&entry, extension) } else { vec![entry] });
+    all.filter(|file| file.extension().is_some_and(|found| found == extension)).collect()
+}
+
+/// The paths of the pages below docs/.
 fn docs() -> Vec<String> {
-    let files = fs::read_dir(path("docs")).unwrap().map(|entry| entry.unwrap().path());
-    let pages = files.filter(|file| file.extension().is_some_and(|extension| extension == "md"));
-    pages.map(|page| page.file_name().unwrap().to_string_lossy().into_owned()).collect()
+    let folder = path("docs");
+    files(&folder, "md")
+        .iter()
+        .map(|page| page.strip_prefix(&folder).unwrap().display().to_string())
+        .collect()
 }
 
 /// The names after `vedette` in the first column of a page's tables.
@@ -162,10 +171,10 @@ fn is_directive(name: &str) -> bool {
 
 #[test]
 fn the_documented_directives_and_commands_are_those_that_exist() {
-    let directives = documented("docs/configuration.md");
+    let directives = documented("docs/reference/configuration.md");
     assert_eq!(directives.len(), 30, "{directives:?}");
     assert!(directives.iter().all(|name| is_directive(name)), "{directives:?}");
-    assert_eq!(documented("docs/commands.md"), commands());
+    assert_eq!(documented("docs/reference/commands.md"), commands());
 }
 
 #[test]
@@ -197,7 +206,7 @@ fn the_documented_events_are_those_that_exist() {
         let text = fs::read_to_string(file).unwrap();
         written.extend(text.split('"').filter(is_reason).map(str::to_owned));
     }
-    let page = read("docs/kubernetes-reference.md");
+    let page = read("docs/reference/kubernetes.md");
     let (_, section) = page.split_once("\n## Events\n").unwrap();
     let rows = section.lines().take_while(|line| !line.starts_with("## "));
     let reasons = rows.filter_map(|row| row.split('|').nth(1)).flat_map(quoted);
@@ -211,7 +220,7 @@ fn figures(row: &str) -> Vec<&str> {
 
 #[test]
 fn the_readme_has_the_figures_of_the_benchmarks() {
-    let (readme, benchmarks) = (read("README.md"), read("docs/benchmarks.md"));
+    let (readme, benchmarks) = (read("README.md"), read("docs/internals/benchmarks.md"));
     let (_, table) = readme.split_once(" ---: |\n").unwrap();
     let rows: Vec<&str> = table.lines().take_while(|line| line.starts_with('|')).collect();
     assert_eq!(rows.len(), 7);
@@ -224,14 +233,14 @@ fn the_readme_has_the_figures_of_the_benchmarks() {
         };
         assert!(
             benchmarks.lines().any(is_measured),
-            "docs/benchmarks.md lacks the figures of this README row: {row}"
+            "docs/internals/benchmarks.md lacks the figures of this README row: {row}"
         );
     }
 }
 
 #[test]
 fn the_documented_metrics_are_those_that_exist() {
-    let page = read("docs/metrics.md");
+    let page = read("docs/reference/metrics.md");
     let documented: BTreeSet<String> = quoted(&page).filter(is_metric).map(str::to_owned).collect();
     assert_eq!(documented, shown_metrics());
 }
@@ -249,7 +258,7 @@ fn keys(value: &serde_json::Value, found: &mut BTreeSet<String>) {
 fn the_documented_fields_of_the_state_are_those_that_exist() {
     let mut shown = BTreeSet::new();
     keys(&serde_json::to_value(engine().view(Time::ZERO)).unwrap(), &mut shown);
-    let page = read("docs/state.md");
+    let page = read("docs/reference/api.md");
     let rows = page.lines().filter_map(|line| line.strip_prefix("| `")?.split_once('`'));
     assert_eq!(rows.map(|(field, _)| field.to_owned()).collect::<BTreeSet<String>>(), shown);
 }
@@ -322,7 +331,7 @@ fn each_alert_fires_only_for_its_own_fault() {
 fn the_minimal_acl_rules_match_in_docs_sample_and_tests() {
     let rights = "allchannels -@all +multi +slaveof +ping +exec +subscribe +config|rewrite +role +publish +info \
                   +client|setname +client|kill +script|kill +client|pause +client|unpause +failover";
-    for file in ["docs/configuration.md", "config/acl.conf"] {
+    for file in ["docs/reference/configuration.md", "config/acl.conf"] {
         assert!(read(file).lines().any(|line| line.ends_with(rights)), "{file}");
     }
     // The rights that the tests on real data nodes use: a Rust string over several lines.

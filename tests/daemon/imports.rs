@@ -1,4 +1,4 @@
-//! Checks every import in `src/` against the layers of folders and of engine parts in `docs/architecture.md`.
+//! Checks every import in `src/` against the layers of folders and of engine parts in `docs/internals/architecture.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -206,7 +206,7 @@ fn sources_import_only_what_the_order_allows() {
     let imports = imports(&files);
     assert!(imports.values().map(BTreeSet::len).sum::<usize>() > 1000, "too few imports were found");
     let found = violations(&imports);
-    assert!(found.is_empty(), "see docs/architecture.md:\n{}", found.join("\n"));
+    assert!(found.is_empty(), "see docs/internals/architecture.md:\n{}", found.join("\n"));
 }
 
 #[test]

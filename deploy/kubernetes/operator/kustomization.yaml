@@ -1,4 +1,4 @@
-# The operator, with permission for all namespaces: docs/kubernetes-operator.md
+# The operator, with permission for all namespaces: docs/operator/start.md
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: vedette-operator

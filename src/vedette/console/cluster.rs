@@ -133,7 +133,7 @@ fn examine(group: &str, data: &[&str], daemons: &[&str], objects: &Objects) -> V
         }),
         without_hook.and_then(|pod| {
             let why = format!("{} has no preStop hook that runs 'vedette leave'.", name(pod));
-            let remedy = "Add the hook: docs/kubernetes.md shows it.";
+            let remedy = "Add the hook: docs/statefulset/install.md shows it.";
             advice("kubernetes-leave", "Deleting the primary's Pod causes an outage", why, remedy)
         }),
     ]

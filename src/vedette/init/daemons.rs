@@ -189,7 +189,7 @@ async fn copy_settings(
         }
         notes.push(format!(
             "{daemon} is a redis-sentinel or valkey-sentinel. The new daemon votes together with it. To replace a \
-             Sentinel instead, start vedette with that Sentinel's file: see docs/migrate.md."
+             Sentinel instead, start vedette with that Sentinel's file: see docs/machines/migrate.md."
         ));
     }
     Ok(())

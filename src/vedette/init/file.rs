@@ -31,7 +31,7 @@ pub(super) fn check_ports(args: &InitArgs) -> Result<(), Error> {
         #[expect(clippy::disallowed_methods, reason = "this is an address, not a name")]
         TcpListener::bind(address).map_err(|error| {
             Error(format!(
-                "the daemon couldn't listen on {address}: {error}. If a Sentinel runs there, see docs/migrate.md. \
+                "the daemon couldn't listen on {address}: {error}. If a Sentinel runs there, see docs/machines/migrate.md. \
                  Otherwise choose another one with {option}"
             ))
         })?;

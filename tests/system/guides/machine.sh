@@ -205,6 +205,7 @@ ready() {
 
 # ---- The guide
 
-source "$SOURCE/tests/system/guides/$(basename "$GUIDE" .md).sh"
+script=${GUIDE#docs/}
+source "$SOURCE/tests/system/guides/${script%.md}.sh"
 left=$(ls -v "$blocks")
 [ -z "$left" ] || { echo "No test runs the blocks in these lines of $GUIDE:" $left; exit 1; }

@@ -15,8 +15,12 @@ use crate::k8s::ControlPlane;
 use crate::support::{Network, external};
 
 /// Commands for people who change vedette. They build, test or measure for minutes or hours.
-const FOR_DEVELOPERS: [&str; 4] =
-    ["CONTRIBUTING.md", "docs/architecture.md", "docs/benchmarks.md", "docs/simulation.md"];
+const FOR_DEVELOPERS: [&str; 4] = [
+    "CONTRIBUTING.md",
+    "docs/internals/architecture.md",
+    "docs/internals/benchmarks.md",
+    "docs/internals/simulation.md",
+];
 
 /// `make packaging` and the test `kubernetes::chart` run the commands of this page in fresh systems.
 const PACKAGES: &str = "docs/packages.md";
@@ -69,29 +73,29 @@ guides! {
     readme: "README.md",
     security: "SECURITY.md",
     alerts: "docs/alerts.md",
-    backup_format: "docs/backup-format.md",
+    backup_format: "docs/reference/formats.md",
     backups: "docs/backups.md",
-    cluster: "docs/cluster.md",
-    console: "docs/console.md",
-    continuous_backup: "docs/continuous-backup.md",
-    install: "docs/install.md",
-    kubernetes: "docs/kubernetes.md",
-    kubernetes_migration: "docs/kubernetes-migration.md",
-    kubernetes_operator: "docs/kubernetes-operator.md",
-    kubernetes_operator_problems: "docs/kubernetes-operator-problems.md",
-    kubernetes_operator_security: "docs/kubernetes-operator-security.md",
-    kubernetes_operator_takeover: "docs/kubernetes-operator-takeover.md",
+    cluster: "docs/operator/cluster.md",
+    console: "docs/incidents.md",
+    continuous_backup: "docs/restore.md",
+    install: "docs/machines/install.md",
+    kubernetes: "docs/statefulset/install.md",
+    kubernetes_migration: "docs/statefulset/migrate.md",
+    kubernetes_operator: "docs/operator/start.md",
+    kubernetes_operator_problems: "docs/operator/problems.md",
+    kubernetes_operator_security: "docs/operator/access.md",
+    kubernetes_operator_takeover: "docs/operator/move-in.md",
     kubernetes_outside: "docs/kubernetes-outside.md",
-    kubernetes_passwords: "docs/kubernetes-passwords.md",
+    kubernetes_passwords: "docs/statefulset/access.md",
     maintenance: "docs/maintenance.md",
-    manager: "docs/manager.md",
-    migrate: "docs/migrate.md",
+    manager: "docs/operator/manager.md",
+    migrate: "docs/machines/migrate.md",
     nat_and_docker: "docs/nat-and-docker.md",
-    operations: "docs/operations.md",
-    operator_backups: "docs/operator-backups.md",
+    operations: "docs/machines/operate.md",
+    operator_backups: "docs/operator/backups.md",
     operator_published_pods: "docs/operator-published-pods.md",
-    operator_requests: "docs/operator-requests.md",
-    state: "docs/state.md",
+    operator_requests: "docs/operator/change.md",
+    state: "docs/reference/api.md",
     strict: "docs/strict.md",
 }
 
@@ -99,7 +103,16 @@ guides! {
 fn every_page_with_commands_is_tested() {
     let source = Path::new(env!("CARGO_MANIFEST_DIR"));
     let known: BTreeSet<&str> = GUIDES.iter().chain(&FOR_DEVELOPERS).copied().chain([PACKAGES]).collect();
-    let names = ["", "docs/"].map(|folder| {
+    let folders = [
+        "",
+        "docs/",
+        "docs/internals/",
+        "docs/machines/",
+        "docs/operator/",
+        "docs/reference/",
+        "docs/statefulset/",
+    ];
+    let names = folders.map(|folder| {
         let files = fs::read_dir(source.join(folder)).unwrap();
         files.map(move |file| format!("{folder}{}", file.unwrap().file_name().to_string_lossy()))
     });

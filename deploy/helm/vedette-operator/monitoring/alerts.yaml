@@ -1,4 +1,4 @@
-# Alert rules for the instances of RedisGroups. docs/kubernetes-operator-problems.md says what to do about each. The
+# Alert rules for the instances of RedisGroups. docs/operator/problems.md says what to do about each. The
 # group "redis" also works with redis_exporter. Rules for the vedettes are in deploy/alerts.yml.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

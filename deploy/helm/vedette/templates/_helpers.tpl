@@ -33,7 +33,7 @@ labelSelector:
 
 {{/* redis.conf of the sample Redis. */}}
 {{- define "vedette.redis-conf" -}}
-# The NetworkPolicy limits who can connect. To use a password, follow docs/kubernetes-passwords.md: vedette
+# The NetworkPolicy limits who can connect. To use a password, follow docs/statefulset/access.md: vedette
 # and the probes need it, too.
 protected-mode no
 dir /data

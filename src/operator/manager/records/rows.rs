@@ -1,4 +1,4 @@
-//! The rows of the tables. Each field is a column; docs/manager-records.md describes them. Times are in milliseconds
+//! The rows of the tables. Each field is a column; docs/reference/records.md describes them. Times are in milliseconds
 //! since 1970.
 
 use serde::de::DeserializeOwned;

@@ -164,8 +164,8 @@ mod tests {
         assert_eq!(BTreeSet::from_iter(text.lines()).len(), text.lines().count(), "{text}");
 
         let page = concat!(
-            include_str!("../../../../docs/metrics.md"),
-            include_str!("../../../../docs/kubernetes-operator-problems.md")
+            include_str!("../../../../docs/reference/metrics.md"),
+            include_str!("../../../../docs/operator/problems.md")
         );
         for name in text.lines().filter_map(|line| line.strip_prefix("# HELP ")?.split(' ').next()) {
             assert!(page.contains(&format!("| `{name}` |")), "{name} is not explained");

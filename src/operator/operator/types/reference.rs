@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::definition::{NOT_ALLOWED, backup_definition, definition, shipped};
 
-const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/kubernetes-operator-reference.md");
+const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/resources.md");
 const SPEC: &str = "/spec/versions/0/schema/openAPIV3Schema/properties/spec";
 const STATUS: &str = "/spec/versions/0/schema/openAPIV3Schema/properties/status";
 
@@ -55,7 +55,7 @@ fn messages<'s>(schema: &'s Value, found: &mut Vec<&'s str>) {
 fn page(definition: &Value) -> String {
     let mut page = String::from(
         "# Fields of a RedisGroup\n\n\
-         `kubectl explain redisgroup.spec --recursive` shows the same text. The [guide](kubernetes-operator.md) shows \
+         `kubectl explain redisgroup.spec --recursive` shows the same text. The [guide](../operator/start.md) shows \
          how to use\nthe fields. This page is generated from the definition.\n\n\
          ## spec\n\n| field | type | meaning |\n| --- | --- | --- |\n",
     );

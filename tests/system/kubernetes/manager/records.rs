@@ -12,7 +12,7 @@ use crate::k8s::Shared;
 use crate::k8s::manager::Manager;
 use crate::support::{Port, Process, eventually, poll};
 
-const GUIDE: &str = include_str!("../../../../docs/manager-records.md");
+const GUIDE: &str = include_str!("../../../../docs/reference/records.md");
 const ODD: &str = "\0🦀 '); DROP TABLE vedette_action; -- \\ $1 ?";
 
 struct Scene<'c> {

@@ -66,7 +66,7 @@ pub(super) fn everything_goes_with_the_group(site: &Site) {
 fn alert_rules_use_metrics_that_exist(site: &Site) {
     let rules = manifests::read("deploy/helm/vedette-operator/monitoring/alerts.yaml").remove(0);
     let rules = rules["spec"]["groups"][0]["rules"].as_array().unwrap().clone();
-    let (metrics, guide) = (site.metrics(), include_str!("../../../../docs/kubernetes-operator-problems.md"));
+    let (metrics, guide) = (site.metrics(), include_str!("../../../../docs/operator/problems.md"));
     for rule in rules {
         let query = rule["expr"].as_str().unwrap();
         let words = query.split(|letter: char| !(letter.is_ascii_alphanumeric() || letter == '_'));
