@@ -71,7 +71,7 @@ impl Fleet {
         if kind == Kind::Vedette {
             world = world.start_members();
         } else {
-            let primary = world.give_roles(None);
+            let primary = give_roles(&world, None);
             sentinels =
                 (0..world.members.len()).map(|number| genuine(&world, kind, number, &primary)).collect();
         }
@@ -161,7 +161,7 @@ impl Fleet {
         if self.world.role(primary)? != "master" {
             return Err(format!("{primary} isn't a primary"));
         }
-        self.world.give_roles(Some(primary));
+        give_roles(&self.world, Some(primary));
         for sentinel in &self.sentinels {
             let rows = sentinel.rows("REPLICAS", GROUP);
             let known = |row: &std::collections::BTreeMap<String, String>| {
@@ -193,38 +193,35 @@ fn genuine(world: &World, kind: Kind, number: usize, primary: &str) -> Sentinel 
     })
 }
 
-impl World {
-    /// Makes `primary`, or the first Pod, the primary and all others its replicas, because no other component
-    /// does it for these daemons. Returns the primary's Pod.
-    fn give_roles(&self, primary: Option<&str>) -> String {
-        let pods = poll("three Pods run", || {
-            let pods = self.pods();
-            let answer = |(pod, ..): &(String, String, String)| self.role(pod).is_ok();
-            if pods.len() == 3 && pods.iter().all(answer) { Ok(pods) } else { Err(pods) }
-        });
-        let (primary, _, address) =
-            pods.iter().find(|(pod, ..)| primary.is_none_or(|primary| primary == pod)).expect("that Pod");
-        let command = |pod: &str, host: &str, port: &str| {
-            let reply =
-                self.kubelet.connect(pod).and_then(|mut node| node.command(&["REPLICAOF", host, port]));
-            assert!(matches!(reply, Ok(Value::Simple(_))), "{reply:?}");
-        };
-        if self.role(primary).as_deref() != Ok("master") {
-            command(primary, "NO", "ONE");
-        }
-        let port = PORT.to_string();
-        for (pod, ..) in pods.iter().filter(|(pod, ..)| pod != primary) {
-            let follows = |role: &str| role.starts_with(&format!("slave of {address} "));
-            if !self.role(pod).is_ok_and(|role| follows(&role)) {
-                command(pod, address, &port);
-            }
-        }
-        for (pod, ..) in pods.iter().filter(|(pod, ..)| pod != primary) {
-            poll("the replica is connected", || match self.role(pod) {
-                Ok(role) if role == format!("slave of {address} connected") => Ok(()),
-                other => Err(other),
-            });
-        }
-        primary.clone()
+/// Makes `primary`, or the first Pod, the primary and all others its replicas, because no other component
+/// does it for these daemons. Returns the primary's Pod.
+fn give_roles(world: &World, primary: Option<&str>) -> String {
+    let pods = poll("three Pods run", || {
+        let pods = world.pods();
+        let answer = |(pod, ..): &(String, String, String)| world.role(pod).is_ok();
+        if pods.len() == 3 && pods.iter().all(answer) { Ok(pods) } else { Err(pods) }
+    });
+    let (primary, _, address) =
+        pods.iter().find(|(pod, ..)| primary.is_none_or(|primary| primary == pod)).expect("that Pod");
+    let command = |pod: &str, host: &str, port: &str| {
+        let reply = world.kubelet.connect(pod).and_then(|mut node| node.command(&["REPLICAOF", host, port]));
+        assert!(matches!(reply, Ok(Value::Simple(_))), "{reply:?}");
+    };
+    if world.role(primary).as_deref() != Ok("master") {
+        command(primary, "NO", "ONE");
     }
+    let port = PORT.to_string();
+    for (pod, ..) in pods.iter().filter(|(pod, ..)| pod != primary) {
+        let follows = |role: &str| role.starts_with(&format!("slave of {address} "));
+        if !world.role(pod).is_ok_and(|role| follows(&role)) {
+            command(pod, address, &port);
+        }
+    }
+    for (pod, ..) in pods.iter().filter(|(pod, ..)| pod != primary) {
+        poll("the replica is connected", || match world.role(pod) {
+            Ok(role) if role == format!("slave of {address} connected") => Ok(()),
+            other => Err(other),
+        });
+    }
+    primary.clone()
 }

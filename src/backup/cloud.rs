@@ -21,9 +21,9 @@ const READ_TIMEOUT: Duration = Duration::from_secs(60);
 /// What the user has allowed.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Allowed {
-    pub(crate) http: bool,
+    pub http: bool,
     /// Asking the cloud's metadata address for keys.
-    pub(crate) instance_credentials: bool,
+    pub instance_credentials: bool,
 }
 
 /// A client of one bucket. It opens no connection yet.

@@ -28,11 +28,11 @@ const CORE_TYPES: [&str; 7] = ["none", "string", "list", "set", "zset", "hash", 
 
 /// What is copied, and where to.
 pub struct Request {
-    pub(crate) nodes: Nodes,
-    pub(crate) login: Login,
+    pub nodes: Nodes,
+    pub login: Login,
     /// `None`: all keys, and the functions.
-    pub(crate) pattern: Option<Vec<u8>>,
-    pub(crate) replace: bool,
+    pub pattern: Option<Vec<u8>>,
+    pub replace: bool,
 }
 
 /// What the user is asked about.
@@ -52,13 +52,13 @@ pub struct Plan {
 /// What the primary has confirmed.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
 pub struct Copied {
-    pub(crate) keys: u64,
+    pub keys: u64,
     /// Keys that kept their present value.
-    pub(crate) existed: u64,
+    pub existed: u64,
     /// With a pattern, only those that expired during the command.
-    pub(crate) expired: u64,
+    pub expired: u64,
     /// Libraries of functions.
-    pub(crate) functions: u64,
+    pub functions: u64,
 }
 
 /// A snapshot, and primaries that can take it.

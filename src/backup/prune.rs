@@ -13,13 +13,13 @@ use super::{Error, format, millis};
 #[derive(Clone, Copy, Debug)]
 pub struct Retention<'a> {
     /// The number of snapshots of `take`. `None`: all.
-    pub(crate) keep: Option<usize>,
+    pub keep: Option<usize>,
     /// The time that stays restorable. `None`: all segments, and all snapshots of a follower.
-    pub(crate) window: Option<Duration>,
+    pub window: Option<Duration>,
     /// Snapshots of other owners are neither counted nor deleted.
-    pub(crate) owner: Option<&'a str>,
+    pub owner: Option<&'a str>,
     /// The snapshot that was just taken. Others look newer if a clock is wrong.
-    pub(crate) taken: Option<&'a str>,
+    pub taken: Option<&'a str>,
 }
 
 #[derive(Debug, Serialize)]

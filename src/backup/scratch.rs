@@ -36,9 +36,9 @@ const DEFAULT_DATABASES: u32 = 16;
 #[derive(Clone, Debug, Default)]
 pub struct Program {
     /// A path, or a name on the PATH.
-    pub(crate) given: Option<PathBuf>,
+    pub given: Option<PathBuf>,
     /// Directives, such as `--loadmodule FILE`.
-    pub(crate) arguments: Vec<OsString>,
+    pub arguments: Vec<OsString>,
 }
 
 pub(crate) struct Scratch {

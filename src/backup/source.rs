@@ -27,11 +27,11 @@ const ATTEMPTS: [Duration; 3] = [Duration::ZERO, Duration::from_secs(2), Duratio
 
 /// Where a snapshot may come from.
 pub struct Source {
-    pub(crate) nodes: Nodes,
-    pub(crate) login: Login,
-    pub(crate) only_replicas: bool,
+    pub nodes: Nodes,
+    pub login: Login,
+    pub only_replicas: bool,
     /// Limit for all attempts together.
-    pub(crate) timeout: Duration,
+    pub timeout: Duration,
 }
 
 /// Where and when a snapshot was begun.

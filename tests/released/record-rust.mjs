@@ -16,6 +16,13 @@ const PUBLIC_PATHS = [
   [/^tokio_util::(\w+)(?:::\w+)*(::\w+)$/, "tokio_util::$1$2"],
   [/^k8s_openapi::v1_\d+(.*)::\w+(::\w+)$/, "k8s_openapi$1$2"],
   [/^prometheus::\w+::(Generic\w+|Atomic\w+|MetricVec)$/, "prometheus::core::$1"],
+  [/^kube_core::params(::\w+)$/, "kube::api$1"],
+  [/^(serde|kube)_\w+(::de::DeserializeOwned|::config::\w+)$/, "$1$2"],
+  [/^rustls_pki_types(?:::\w+)*(::\w+)$/, "rustls::pki_types$1"],
+  [/^rustls::crypto::signer(::\w+)$/, "rustls::sign$1"],
+  [/^rustls::verify(::Client\w+)$/, "rustls::server::danger$1"],
+  [/^rustls::verify(::Server\w+)$/, "rustls::client::danger$1"],
+  [/^(?:redis_protocol|rustls::crypto)::.*/, "$&"],
   [/^(serde|clap|kube)_(?:core|builder|client)(?:::\w+)*(::\w+)$/, "$1$2"],
   [/^(\w+)(?:::\w+)*(::\w+)$/, "$1$2"],
 ];
@@ -71,7 +78,8 @@ function named(scope, { id, args }) {
   const { args: given = [], constraints = [] } = args?.angle_bracketed ?? {};
   const all = [
     ...given.map((one) => one.lifetime ?? one.const?.expr ?? type(scope, one.type)),
-    ...constraints.map((one) => `${one.name} = ${type(scope, one.binding.equality.type)}`),
+    ...constraints.map(({ name: part, binding }) =>
+      binding.equality ? `${part} = ${type(scope, binding.equality.type)}` : `${part}: ${bounds(scope, binding.constraint)}`),
   ];
   return all.length ? `${name}<${all.join(", ")}>` : name;
 }
@@ -165,6 +173,8 @@ function implementations(crate, ids) {
 
 /** @type {(crate: Json, path: string, trait: Json) => string[]} Calls, and an implementation of the required items. */
 function traitUses(crate, path, trait) {
+  // A library's own implementation for all types leaves none to callers.
+  if (trait.implementations.some((id) => crate.index[id]?.inner.impl.for.generic)) return [];
   const items = trait.items.map((id) => crate.index[id]).filter((one) => !isHidden(one));
   const scope = { crate, self: "Self" };
   const define = ({ name, inner }) => {
@@ -175,8 +185,11 @@ function traitUses(crate, path, trait) {
     const taken = inputs.map(([input, one]) => `${input === "self" ? input : "_"}: ${type(scope, one)}`);
     return `fn ${name}${declared}(${taken.join(", ")}) -> ${type(scope, output)}${where} { any() }`;
   };
+  const own = { name: "T", kind: { type: { bounds: [] } } };
+  const { declared } = generics(scope, trait.generics, { params: [own], where_predicates: [] });
+  const full = path + generics(scope, trait.generics).names;
   const implement = (list) =>
-    `{ struct Own<T>(T); impl<T: ${path}> ${path} for Own<T> where Self: ${bounds(scope, trait.bounds)} { ${list.map(define).join(" ")} } }`;
+    `{ struct Own<T>(T); impl${declared} ${full} for Own<T> where T: ${full}, Self: ${bounds(scope, trait.bounds)} { ${list.map(define).join(" ")} } }`;
   return [...new Set([implement(items.filter((one) => !one.inner.function?.has_body)), implement(items)])];
 }
 

@@ -48,17 +48,17 @@ const MOVING: &str = "slots are moving or open; the backup goes on with a snapsh
 const POLL_PERIOD: Duration = Duration::from_millis(20);
 
 pub struct Settings {
-    pub(crate) source: Source,
+    pub source: Source,
     /// The group's folder.
-    pub(crate) store: Store,
+    pub store: Store,
     /// Its name at the daemons.
-    pub(crate) group: String,
-    pub(crate) owner: Option<String>,
-    pub(crate) recipients: Recipients,
-    pub(crate) interval: Duration,
-    pub(crate) window: Duration,
-    pub(crate) snapshot_every: Duration,
-    pub(crate) snapshot_pause: Duration,
+    pub group: String,
+    pub owner: Option<String>,
+    pub recipients: Recipients,
+    pub interval: Duration,
+    pub window: Duration,
+    pub snapshot_every: Duration,
+    pub snapshot_pause: Duration,
 }
 
 pub struct Follower<'a> {

@@ -24,11 +24,11 @@ const LONGEST_KEY: usize = 200;
 
 #[derive(Clone, Debug)]
 pub struct Query {
-    pub(crate) command: Option<String>,
-    pub(crate) key: Option<Vec<u8>>,
-    pub(crate) since_ms: u64,
-    pub(crate) until_ms: u64,
-    pub(crate) limit: usize,
+    pub command: Option<String>,
+    pub key: Option<Vec<u8>>,
+    pub since_ms: u64,
+    pub until_ms: u64,
+    pub limit: usize,
 }
 
 /// One command, without its values.

@@ -12,11 +12,14 @@ use super::ids::GroupName;
 #[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
 pub struct MisreadNumber {
     /// The directive, or `port` or `quorum`.
-    pub(crate) setting: String,
+    #[doc(hidden)]
+    pub setting: String,
     /// The value in the file.
-    pub(crate) typed: String,
+    #[doc(hidden)]
+    pub typed: String,
     /// The number that the daemon read.
-    pub(crate) read: i64,
+    #[doc(hidden)]
+    pub read: i64,
 }
 
 impl MisreadNumber {
