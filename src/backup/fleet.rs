@@ -9,9 +9,8 @@ use rustls::ClientConfig;
 
 use super::node::Node;
 use super::{Error, Progress};
-use crate::link::client::{self, Client};
+use crate::link::client::{self, Client, Refusal};
 use crate::protocol::resp::Reply;
-use crate::types::maintenance::is_unknown_subcommand;
 use crate::types::text::with_port;
 
 /// Timeout for connecting and logging in, and for a short reply.
@@ -63,27 +62,19 @@ impl From<NoInfo> for Error {
 
 /// The error for a request that a server has refused or not answered.
 pub(super) fn explain(server: &str, command: &str, error: &client::Error) -> Error {
-    let text = error.to_string();
-    let hints = [
-        ("CertificateRequired", "--cert and --key name a client certificate"),
-        ("reset by peer", "if it uses TLS, add --cacert"),
-        (
-            "the TLS handshake",
-            "check --cacert; --tls node or --tls vedettes limits TLS to one kind of server",
-        ),
-        ("NOAUTH", "give the password in --node-pass-file, --sentinel-pass-file or REDISCLI_AUTH"),
-    ];
-    let hint = hints
-        .iter()
-        .find(|(sign, _)| text.contains(sign))
-        .map(|(_, hint)| format!(" ({hint})"))
-        .unwrap_or_default();
-    if matches!(error, client::Error::Silent(_)) || text.starts_with("the TLS") {
-        return Error::NoAnswer(format!("{server} doesn't answer: {text}{hint}"));
-    }
-    let is_login = ["NOAUTH", "WRONGPASS", "NOPERM"].iter().any(|word| text.starts_with(word));
-    let text = format!("{server} refuses {command}: {text}{hint}");
-    if is_login { Error::NoAnswer(text) } else { Error::Failed(text) }
+    let kind = error.refusal();
+    let scope = if kind == Some(Refusal::Tls) {
+        "; --tls node or --tls vedettes limits TLS to one kind of server"
+    } else {
+        ""
+    };
+    let hint = error.hint("--node-pass-file, --sentinel-pass-file");
+    let hint = hint.map(|hint| format!(" ({hint}{scope})")).unwrap_or_default();
+    let Some(kind) = kind.filter(|kind| *kind != Refusal::Tls) else {
+        return Error::NoAnswer(format!("{server} doesn't answer: {error}{hint}"));
+    };
+    let text = format!("{server} refuses {command}: {error}{hint}");
+    if kind.is_about_login() { Error::NoAnswer(text) } else { Error::Failed(text) }
 }
 
 /// One daemon: a vedette or a Sentinel.
@@ -138,7 +129,7 @@ impl Fleet {
 
     async fn ask(&self, subcommand: &str, group: &str) -> Result<Reply, Error> {
         self.login.client(&self.at).ask(&["SENTINEL", subcommand, group]).await.map_err(|error| {
-            let is_unknown = error.to_string().to_ascii_lowercase().starts_with("err unknown command");
+            let is_unknown = error.refusal() == Some(Refusal::UnknownCommand);
             let hint = if is_unknown { NO_DAEMON } else { "" };
             explain(&self.name(), &format!("SENTINEL {subcommand}"), &error).map(|text| text + hint)
         })
@@ -165,7 +156,7 @@ impl Fleet {
         let send = async |at: Address| {
             let daemon = Self { at, login: self.login.clone() };
             match daemon.login.client(&daemon.at).ask(&["SENTINEL", "BACKUP-REPORT", group, report]).await {
-                Err(client::Error::Refused(text)) if is_unknown_subcommand(&text) => None,
+                Err(client::Error::Refused(Refusal::UnknownSubcommand, _)) => None,
                 answer => answer.err().map(|error| explain(&daemon.name(), "SENTINEL BACKUP-REPORT", &error)),
             }
         };

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 use super::fleet::{Address, Login, MOST_MEMBERS, explain};
 use super::node::Node;
 use super::{Error, Progress, Work};
-use crate::link::client::{self, Client};
+use crate::link::client::{self, Client, Refusal};
 use crate::link::cluster::MIGRATION_COUNTERS;
 use crate::protocol::cluster::{self, Nodes, Slots, ports_to_try};
 use crate::protocol::resp::Reply;
@@ -280,7 +280,7 @@ async fn view(client: &mut Client, name: &str) -> Result<Nodes, Unsettled> {
 async fn ask(client: &mut Client, name: &str, words: &[&str]) -> Result<Reply, Unsettled> {
     client.ask(words).await.map_err(|error| {
         let explained = explain(name, &words.join(" "), &error);
-        if error.to_string().starts_with("NOPERM") {
+        if error.refusal() == Some(Refusal::MissingRight) {
             let rights = " (in a cluster the user also needs +cluster|nodes +cluster|info)";
             Unsettled::ForGood(explained.map(|text| text + rights))
         } else {
@@ -302,14 +302,14 @@ async fn migrations(client: &mut Client, node: &Node, has_counters: bool) -> Res
     };
     let explained = explain(&node.address, &words.join(" "), &error);
     match error {
-        client::Error::Refused(text) if text.starts_with("NOPERM") && !has_counters => {
+        client::Error::Refused(Refusal::MissingRight, _) if !has_counters => {
             Err(Unsettled::ForGood(explained))
         }
         // An older server has no such migrations.
-        client::Error::Refused(text) if text.starts_with("NOPERM") || text.starts_with("ERR") => {
+        client::Error::Refused(kind, text) if kind == Refusal::MissingRight || text.starts_with("ERR") => {
             Ok(Reply::Nil)
         }
-        client::Error::Refused(_) | client::Error::Silent(_) => Err(Unsettled::Absent(explained)),
+        client::Error::Refused(..) | client::Error::Silent(_) => Err(Unsettled::Absent(explained)),
     }
 }
 

@@ -31,7 +31,7 @@ impl Peer {
     }
 
     pub(super) fn refused(&self, command: &[u8], text: &str) -> Error {
-        let refusal = client::Error::Refused(text.to_owned());
+        let refusal = client::Error::of_reply(text.to_owned());
         explain(&self.name, &String::from_utf8_lossy(command), &refusal)
     }
 

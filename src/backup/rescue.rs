@@ -15,7 +15,7 @@ use super::format::{self, Manifest};
 use super::node::Node;
 use super::pipe::pipe;
 use super::{Error, blocking};
-use crate::link::client::{self, Client};
+use crate::link::client::{self, Client, Refusal};
 use crate::link::snapshot::{NO_PORT, Snapshot};
 use crate::link::wire::Wire;
 use crate::protocol::resp::Reply;
@@ -99,7 +99,7 @@ async fn begin(request: &Request, client: &Client) -> Result<(Node, Snapshot), E
     let attempt = async || {
         let (wire, node) = examine(request, client).await?;
         if !node.is_primary() {
-            return Err(client::Error::Refused("it is no primary any more".to_owned()));
+            return Err(client::Error::other("it is no primary any more".to_owned()));
         }
         let snapshot =
             Snapshot::request_uncounted(wire, node.text("valkey_version"), node.parsed().version).await?;
@@ -114,8 +114,9 @@ async fn begin(request: &Request, client: &Client) -> Result<(Node, Snapshot), E
     }
     result.map_err(|error| match error {
         client::Error::Silent(error) => Error::NoAnswer(format!("the server doesn't answer: {error}")),
-        client::Error::Refused(text) => {
-            let rights = if text.starts_with("NOPERM") { " (the user needs +psync +replconf)" } else { "" };
+        client::Error::Refused(kind, text) => {
+            let rights =
+                if kind == Refusal::MissingRight { " (the user needs +psync +replconf)" } else { "" };
             Error::Failed(format!("the server sends none: {}{rights}", text.trim_end_matches('.')))
         }
     })
@@ -133,7 +134,7 @@ async fn examine(request: &Request, client: &Client) -> Result<(Wire, Node), cli
     }
     let reply = wire.ask(&[request.info.as_bytes()]).await?;
     if let Reply::Error(text) = reply {
-        return Err(client::Error::Refused(text.into_owned()));
+        return Err(client::Error::of_reply(text.into_owned()));
     }
     Ok((wire, Node::new(&request.node, &reply)))
 }

@@ -197,7 +197,7 @@ async fn loaded(client: &mut Client, program: &Path) -> Result<Node, Error> {
                 }
                 "it loads no more".to_owned()
             }
-            Err(error @ crate::link::client::Error::Refused(_)) => {
+            Err(error @ crate::link::client::Error::Refused(..)) => {
                 return Err(super::fleet::explain(&program.display().to_string(), "INFO", &error));
             }
             Err(error) => error.to_string(),

@@ -14,7 +14,7 @@ use super::format::Server;
 use super::node::{Node, Unfit};
 use super::pipe::{Reader, Sender, pipe};
 use super::{Error, Progress, Work};
-use crate::link::client::{self, Client};
+use crate::link::client::{self, Client, Refusal};
 use crate::link::snapshot::Snapshot;
 use crate::types::explanation::span;
 
@@ -168,14 +168,14 @@ impl Miss {
     }
 
     fn refused(node: &Node, error: client::Error) -> Self {
-        let text = match &error {
+        let kind = match &error {
             client::Error::Silent(error) => return Self::broken(node, error),
-            client::Error::Refused(text) => text,
+            client::Error::Refused(kind, _) => *kind,
         };
         let refusal = explain(&node.address, "to send a snapshot", &error);
-        if text.starts_with("NOPERM") {
+        if kind == Refusal::MissingRight {
             Self::ForGood(refusal.map(|text| text + " (the user needs +psync +replconf +info +ping)"))
-        } else if text.to_ascii_lowercase().starts_with("err unknown command") {
+        } else if kind == Refusal::UnknownCommand {
             Self::ForGood(
                 refusal.map(|text| {
                     text + " (PSYNC and REPLCONF are renamed, or the provider has turned them off)"

@@ -9,6 +9,7 @@ use super::copy::Copied;
 use super::node::Node;
 use super::peer::{Peer, number};
 use super::targets::Target;
+use crate::link::client::Refusal;
 use crate::link::wire::Side;
 use crate::protocol::cluster::{Slots, slot_of};
 use crate::protocol::hex::hex;
@@ -52,7 +53,9 @@ impl Transfer<'_> {
                 self.to.name
             ))),
             // A user may have rights only for the keys that are to be copied.
-            text if text == "OK" || (text.starts_with("NOPERM") && text.contains("key")) => Ok(()),
+            text if text == "OK" || (Refusal::of(text) == Refusal::MissingRight && text.contains("key")) => {
+                Ok(())
+            }
             text => Err(self.to.refused(b"RESTORE", text)),
         }
     }

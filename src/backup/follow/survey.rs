@@ -117,7 +117,7 @@ impl Survey {
                     Ok(reply) => Sight::new(&Node::new(&name, &reply), only_replicas, Instant::now())
                         .map_err(|why| format!("{name} {why}")),
                     // It takes only one section.
-                    Err(client::Error::Refused(text)) if text.contains("syntax") => {
+                    Err(client::Error::Refused(_, text)) if text.contains("syntax") => {
                         Err(format!("{name} {TOO_OLD}"))
                     }
                     Err(error) => Err(explain(&name, "INFO", &error).to_string()),

@@ -341,7 +341,7 @@ impl<'a> Track<'a> {
                 if !sight
                     .is_ok_and(|sight| sight.bar.is_none() && sight.id == from.id && sight.holds(from.offset))
                 {
-                    return Err(client::Error::Refused("it has changed meanwhile".to_owned()));
+                    return Err(client::Error::other("it has changed meanwhile".to_owned()));
                 }
                 Stream::request(wire, &from.id, from.offset).await
             };

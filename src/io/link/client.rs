@@ -29,9 +29,104 @@ pub enum Error {
     /// No reply arrived.
     #[error("{0}")]
     Silent(#[from] io::Error),
-    /// The reply is an error, or the TLS handshake failed.
-    #[error("{0}")]
-    Refused(String),
+    /// The server is there, but the request failed. Code decides by the kind, and people read the text.
+    #[error("{1}")]
+    Refused(Refusal, String),
+}
+
+/// The kind of an [`Error::Refused`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Refusal {
+    /// The TLS handshake failed.
+    Tls,
+    /// The server requires a login, and got none.
+    NoLogin,
+    /// The user or the password is wrong.
+    WrongLogin,
+    /// The user may not use this command, key or channel.
+    MissingRight,
+    /// The server accepts only clients on its own machine.
+    ProtectedMode,
+    /// The server loads its data.
+    Loading,
+    UnknownCommand,
+    UnknownSubcommand,
+    /// Another error reply, or a reply that can't be used.
+    Other,
+}
+
+impl Refusal {
+    /// The kind of an error reply. Only its start counts, because the rest may repeat arguments.
+    pub fn of(reply: &str) -> Self {
+        let starts = [
+            ("noauth", Self::NoLogin),
+            ("wrongpass", Self::WrongLogin),
+            // Before Redis 6.
+            ("err invalid password", Self::WrongLogin),
+            ("noperm", Self::MissingRight),
+            ("denied", Self::ProtectedMode),
+            ("loading", Self::Loading),
+            ("err unknown command", Self::UnknownCommand),
+            ("err unknown subcommand", Self::UnknownSubcommand),
+            ("err unknown sentinel subcommand", Self::UnknownSubcommand),
+        ];
+        let reply = reply.to_ascii_lowercase();
+        starts.into_iter().find(|(start, _)| reply.starts_with(start)).map_or(Self::Other, |(_, kind)| kind)
+    }
+
+    /// Whether another user or password could help.
+    pub const fn is_about_login(self) -> bool {
+        matches!(self, Self::NoLogin | Self::WrongLogin | Self::MissingRight)
+    }
+
+    /// Whether the server lacks the command or its subcommand.
+    pub const fn is_unknown(self) -> bool {
+        matches!(self, Self::UnknownCommand | Self::UnknownSubcommand)
+    }
+}
+
+impl Error {
+    /// The error for a server's error reply.
+    pub fn of_reply(text: String) -> Self {
+        Self::Refused(Refusal::of(&text), text)
+    }
+
+    /// The error for a reply that can't be used.
+    pub const fn other(why: String) -> Self {
+        Self::Refused(Refusal::Other, why)
+    }
+
+    /// `None` if no reply arrived.
+    pub const fn refusal(&self) -> Option<Refusal> {
+        match self {
+            Self::Silent(_) => None,
+            Self::Refused(kind, _) => Some(*kind),
+        }
+    }
+
+    /// What the user of a command can do. `pass_options` names the command's options for this server's password.
+    pub fn hint(&self, pass_options: &str) -> Option<String> {
+        let hint = match self {
+            Self::Silent(error) if requires_certificate(error) => {
+                "--cert and --key name a client certificate"
+            }
+            Self::Silent(error) if error.kind() == io::ErrorKind::ConnectionReset => {
+                "if it uses TLS, add --cacert"
+            }
+            Self::Refused(Refusal::Tls, _) => "check --cacert",
+            Self::Refused(Refusal::NoLogin, _) => {
+                &format!("give the password in {pass_options} or REDISCLI_AUTH")
+            }
+            Self::Silent(_) | Self::Refused(..) => return None,
+        };
+        Some(hint.to_owned())
+    }
+}
+
+/// With TLS 1.3 this alert arrives after the handshake, in place of the first reply.
+fn requires_certificate(error: &io::Error) -> bool {
+    let cause = error.get_ref().and_then(|inner| inner.downcast_ref());
+    matches!(cause, Some(rustls::Error::AlertReceived(rustls::AlertDescription::CertificateRequired)))
 }
 
 /// A client with one connection. The first request opens it, and the next one after an error opens it again.
@@ -113,7 +208,7 @@ impl Client {
     /// for the reply to the next request.
     async fn ask_over(&mut self, mut connection: Connection, words: &[Bytes]) -> Result<Reply, Error> {
         let answer = within(self.limit, connection.ask(words)).await;
-        if matches!(answer, Ok(_) | Err(Error::Refused(_))) {
+        if matches!(answer, Ok(_) | Err(Error::Refused(..))) {
             self.connection = Some(connection);
         }
         answer
@@ -140,7 +235,7 @@ impl Client {
                 Err(error)
                     if [io::ErrorKind::InvalidData, io::ErrorKind::UnexpectedEof].contains(&error.kind()) =>
                 {
-                    return Err(Error::Refused(format!("the TLS handshake failed: {error}")));
+                    return Err(Error::Refused(Refusal::Tls, format!("the TLS handshake failed: {error}")));
                 }
                 Err(error) => last = error,
             }
@@ -157,14 +252,18 @@ impl Client {
             match connection.ask(&login.into_iter().flatten().collect::<Vec<_>>()).await {
                 Ok(_) => return Ok(()),
                 // No password is set on the server yet.
-                Err(Error::Refused(text)) if text.contains("without any password configured") => {
+                Err(Error::Refused(_, text)) if text.contains("without any password configured") => {
                     return Ok(());
                 }
-                Err(Error::Refused(text)) => refusal.get_or_insert(text),
+                // The server's text repeats the arguments, and so the password.
+                Err(Error::Refused(Refusal::UnknownCommand, _)) => {
+                    return Err(Error::of_reply("ERR unknown command 'AUTH'".to_owned()));
+                }
+                Err(error @ Error::Refused(..)) => refusal.get_or_insert(error),
                 Err(error) => return Err(error),
             };
         }
-        refusal.map_or(Ok(()), |text| Err(Error::Refused(text)))
+        refusal.map_or(Ok(()), Err)
     }
 }
 
@@ -174,7 +273,7 @@ impl Connection {
         encode_request(words, &mut out);
         poll_fn(|cx| self.stream.poll_write_all(cx, &mut out)).await?;
         let reply = self.receive().await?;
-        if let Reply::Error(text) = reply { Err(Error::Refused(text.into_owned())) } else { Ok(reply) }
+        if let Reply::Error(text) = reply { Err(Error::of_reply(text.into_owned())) } else { Ok(reply) }
     }
 
     async fn receive(&mut self) -> io::Result<Reply> {
@@ -227,9 +326,56 @@ mod tests {
         };
         let ask = async {
             let refused = client.ask(&["PING"]).await;
-            assert!(matches!(refused, Err(Error::Refused(text)) if text == "ERR 1"));
+            assert!(matches!(refused, Err(Error::Refused(_, text)) if text == "ERR 1"));
             assert_eq!(client.ask(&["PING"]).await.unwrap(), Reply::Simple("2".into()));
         };
         tokio::join!(serve, ask);
+    }
+
+    #[test]
+    fn the_start_of_a_reply_decides_its_kind() {
+        for (reply, kind) in [
+            ("NOAUTH Authentication required.", Refusal::NoLogin),
+            ("WRONGPASS x", Refusal::WrongLogin),
+            ("ERR invalid password", Refusal::WrongLogin),
+            ("NOPERM x", Refusal::MissingRight),
+            ("DENIED x", Refusal::ProtectedMode),
+            ("LOADING x", Refusal::Loading),
+            ("ERR unknown command 'subcommand'", Refusal::UnknownCommand),
+            ("ERR unknown subcommand 'x'", Refusal::UnknownSubcommand),
+            ("ERR Unknown sentinel subcommand 'x'", Refusal::UnknownSubcommand),
+            ("ERR no group 'NOAUTH unknown command TLS handshake'", Refusal::Other),
+        ] {
+            assert_eq!(Refusal::of(reply), kind, "{reply}");
+        }
+    }
+
+    #[test]
+    fn a_hint_names_the_option_that_helps() {
+        let alert = rustls::Error::AlertReceived(rustls::AlertDescription::CertificateRequired);
+        for (error, option) in [
+            (Error::from(io::Error::new(io::ErrorKind::InvalidData, alert)), "--cert"),
+            (io::Error::from(io::ErrorKind::ConnectionReset).into(), "add --cacert"),
+            (Error::Refused(Refusal::Tls, String::new()), "check --cacert"),
+            (Error::of_reply("NOAUTH".to_owned()), "--file"),
+        ] {
+            assert!(error.hint("--file").unwrap().contains(option), "{option}");
+        }
+        assert_eq!(Error::other("NOAUTH".to_owned()).hint("--file"), None);
+    }
+
+    #[tokio::test]
+    async fn the_error_for_a_renamed_auth_has_no_password() {
+        let server = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut client =
+            Client::new("127.0.0.1", server.local_addr().unwrap().port(), Duration::from_secs(9));
+        client.passwords.push("secret".into());
+        let serve = async {
+            let (mut stream, _) = server.accept().await.unwrap();
+            stream.write_all(b"-ERR unknown command 'AUTH', with args: 'secret'\r\n").await.unwrap();
+            stream
+        };
+        let (_stream, answer) = tokio::join!(serve, client.ask(&["PING"]));
+        assert_eq!(answer.unwrap_err().to_string(), "ERR unknown command 'AUTH'");
     }
 }

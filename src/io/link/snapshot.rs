@@ -69,14 +69,14 @@ impl Snapshot {
         let port: &[&[u8]] = &[b"REPLCONF", b"listening-port", NO_PORT.as_bytes()];
         for words in [port, capabilities] {
             if let Reply::Error(text) = wire.ask(words).await? {
-                return Err(Error::Refused(text.into_owned()));
+                return Err(Error::of_reply(text.into_owned()));
             }
         }
         // A server that doesn't know one of these options sends the same snapshot without it.
         if let Reply::Error(text) = wire.ask(&[b"REPLCONF", b"rdb-only", b"1"]).await?
             && needs_rdb_only
         {
-            return Err(Error::Refused(format!(
+            return Err(Error::of_reply(format!(
                 "{text} (without rdb-only, the connection would count for min-replicas-to-write)"
             )));
         }
@@ -87,7 +87,7 @@ impl Snapshot {
         wire.flush().await?;
         let line = wire.line().await?;
         if let Some(text) = line.strip_prefix('-') {
-            return Err(Error::Refused(text.to_owned()));
+            return Err(Error::of_reply(text.to_owned()));
         }
         let ["+FULLRESYNC", id, offset] = line.split(' ').collect::<Vec<_>>()[..] else {
             return Err(unexpected(&line).into());

@@ -42,14 +42,14 @@ impl Stream {
         let port: &[&[u8]] = &[b"REPLCONF", b"listening-port", NO_PORT.as_bytes()];
         for words in [port, &[b"REPLCONF", b"capa", b"eof", b"capa", b"psync2"]] {
             if let Reply::Error(text) = wire.ask(words).await? {
-                return Err(Error::Refused(text.into_owned()));
+                return Err(Error::of_reply(text.into_owned()));
             }
         }
         wire.queue(&[b"PSYNC", id.as_bytes(), offset.saturating_add(1).to_string().as_bytes()]);
         wire.flush().await?;
         let line = timeout_at(Instant::now() + REPLY_LIMIT, wire.line()).await.map_err(io::Error::from)??;
         if let Some(text) = line.strip_prefix('-') {
-            return Err(Error::Refused(text.to_owned()));
+            return Err(Error::of_reply(text.to_owned()));
         }
         // With another id the server has been promoted meanwhile, and its bytes belong to that id.
         if line.strip_prefix("+CONTINUE ") != Some(id) {

@@ -233,7 +233,7 @@ impl Handover {
             let reply = match self.node.ask(&["INFO"]).await {
                 Ok(reply) => reply,
                 Err(Error::Silent(error)) => return Outcome::Silent(error),
-                Err(Error::Refused(text)) => return Outcome::Refused("the data node", text),
+                Err(Error::Refused(_, text)) => return Outcome::Refused("the data node", text),
             };
             let own = reply.text().and_then(Info::parse).unwrap_or_default();
             let is_primary = own.role == Some(Role::Primary);
@@ -275,7 +275,7 @@ impl Handover {
                         return match error {
                             _ if !is_primary => Outcome::HandedOver,
                             Error::Silent(error) => Outcome::NoVedette(error),
-                            Error::Refused(text) => Outcome::Refused("the vedettes", text),
+                            Error::Refused(_, text) => Outcome::Refused("the vedettes", text),
                         };
                     }
                 }
@@ -327,10 +327,10 @@ impl Handover {
         match self.fleet.ask(&["SENTINEL", "FAILOVER", &self.group]).await {
             Ok(reply) => Ok(reply.text().unwrap_or_default().to_owned()),
             Err(Error::Silent(error)) => Ok(error.to_string()),
-            Err(Error::Refused(text)) if TEMPORARY_ERRORS.iter().any(|code| text.starts_with(code)) => {
+            Err(Error::Refused(_, text)) if TEMPORARY_ERRORS.iter().any(|code| text.starts_with(code)) => {
                 Ok(text)
             }
-            Err(Error::Refused(text)) => Err(text),
+            Err(Error::Refused(_, text)) => Err(text),
         }
     }
 }

@@ -98,7 +98,7 @@ async fn check(mut node: Client, mut fleet: Client, group: &str) -> Readiness {
     let reply = match within(TIMEOUT, ask_node(&mut node)).await {
         Ok(reply) => reply,
         Err(Error::Silent(error)) => return Readiness::Silent(error),
-        Err(Error::Refused(text)) => return Readiness::Refused("the data node", text),
+        Err(Error::Refused(_, text)) => return Readiness::Refused("the data node", text),
     };
     let info = reply.text().and_then(Info::parse).unwrap_or_default();
     if let Some(readiness) = judge(&info) {
@@ -112,10 +112,10 @@ async fn check(mut node: Client, mut fleet: Client, group: &str) -> Readiness {
     let reply = match within(TIMEOUT, fleet.ask(&["SENTINEL", "MASTER", group])).await {
         Ok(reply) => reply,
         Err(Error::Silent(error)) => return Readiness::NoPrimary(format!("no vedette answers: {error}")),
-        Err(Error::Refused(text)) if text.starts_with("ERR No such master") => {
+        Err(Error::Refused(_, text)) if text.starts_with("ERR No such master") => {
             return Readiness::NoPrimary(format!("the vedettes do not know the group '{group}'"));
         }
-        Err(Error::Refused(text)) => return Readiness::Refused("the vedettes", text),
+        Err(Error::Refused(_, text)) => return Readiness::Refused("the vedettes", text),
     };
     let field = |name| reply.field(name).unwrap_or_default();
     let works = !is_unreachable(field("flags"))
@@ -130,7 +130,7 @@ async fn check(mut node: Client, mut fleet: Client, group: &str) -> Readiness {
 
 async fn ask_node(node: &mut Client) -> Result<Reply, Error> {
     match node.ask(&["PING"]).await {
-        Err(Error::Refused(text)) if ACCEPTED_ERRORS.iter().any(|code| text.starts_with(code)) => {}
+        Err(Error::Refused(_, text)) if ACCEPTED_ERRORS.iter().any(|code| text.starts_with(code)) => {}
         answer => drop(answer?),
     }
     node.ask(&["INFO"]).await

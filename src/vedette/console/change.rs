@@ -15,10 +15,10 @@ use super::table::{Terminal, printable};
 use super::{Exit, Failure};
 use crate::agent::options::address;
 use crate::files::{self, LARGEST_SECRET};
-use crate::link::client::{Client, Error};
+use crate::link::client::{Client, Error, Refusal};
 use crate::protocol::resp::Reply;
 use crate::types::explanation::Facts;
-use crate::types::maintenance::{SET_ONCE, is_unknown_subcommand};
+use crate::types::maintenance::SET_ONCE;
 use crate::types::text::with_port;
 
 /// What each daemon is sent.
@@ -220,7 +220,7 @@ async fn check(connect: &ConnectArgs, at: &str, change: &Change<'_>) -> Result<b
 async fn check_set(client: &mut Client, change: &Change<'_>) -> Result<bool, Error> {
     match client.ask(&["SENTINEL", "CHECK-SET", change.group, change.subject]).await {
         Ok(reply) => Ok(reply.text() == Some(SET_ONCE)),
-        Err(Error::Refused(text)) if is_unknown_subcommand(&text) => Ok(false),
+        Err(Error::Refused(Refusal::UnknownSubcommand, _)) => Ok(false),
         Err(error) => Err(error),
     }
 }
@@ -257,7 +257,7 @@ async fn send(connect: &ConnectArgs, at: &str, change: &Change<'_>) -> Result<()
     let connect = ConnectArgs { at: Some(address(at)?), ..connect.clone() };
     let mut client = connect.patient_client().map_err(|error| error.to_string())?;
     match execute(&mut client, change).await {
-        Err(Error::Refused(text))
+        Err(Error::Refused(_, text))
             if change.subject == "remove" && Reply::NO_SUCH_GROUP.text() == Some(&text) =>
         {
             Ok(())
@@ -271,9 +271,10 @@ async fn execute(client: &mut Client, change: &Change<'_>) -> Result<(), Error> 
     for words in &change.commands {
         match client.ask(words).await {
             Ok(reply) if reply.text() == Some("OK") => {}
-            Ok(_) => return Err(Error::Refused("its reply is not OK".to_owned())),
+            Ok(_) => return Err(Error::other("its reply is not OK".to_owned())),
             // Unlike vedette, a genuine Sentinel refuses a repeated MONITOR.
-            Err(Error::Refused(text)) if text.contains("Duplicate") && is_monitored(client, words).await => {}
+            Err(Error::Refused(_, text))
+                if text.contains("Duplicate") && is_monitored(client, words).await => {}
             Err(error) => return Err(error),
         }
     }
@@ -293,7 +294,7 @@ impl Change<'_> {
     fn reason(&self, error: &Error) -> String {
         match error {
             Error::Silent(error) => format!("it does not answer: {error}"),
-            Error::Refused(text) => {
+            Error::Refused(_, text) => {
                 let text = text.trim_start_matches("ERR ").trim_end_matches('.');
                 let secret = self.secret.filter(|secret| !secret.is_empty());
                 secret.map_or_else(|| text.to_owned(), |secret| text.replace(secret, "******"))

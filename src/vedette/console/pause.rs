@@ -5,9 +5,9 @@ use super::change_args::{PauseArgs, ResumeArgs};
 use super::source::Source;
 use super::table::Terminal;
 use super::{Exit, Failure};
-use crate::link::client::Error;
+use crate::link::client::{Error, Refusal};
 use crate::types::explanation::span;
-use crate::types::maintenance::{DEFAULT_PAUSE, Missed, is_unknown_subcommand};
+use crate::types::maintenance::{DEFAULT_PAUSE, Missed};
 
 pub(super) async fn pause(args: &PauseArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let mut source = Source::new(&args.connect)?;
@@ -40,10 +40,10 @@ pub(super) async fn resume(args: &ResumeArgs, terminal: &mut Terminal) -> Result
 async fn send(connect: &ConnectArgs, at: &str, words: &[&str]) -> Result<Vec<Missed>, Failure> {
     match connect.patient_client()?.ask(words).await {
         Ok(reply) => Ok(Missed::list(&reply)),
-        Err(Error::Refused(text)) if is_unknown_subcommand(&text) => Err(Failure::Refused(format!(
+        Err(Error::Refused(Refusal::UnknownSubcommand, _)) => Err(Failure::Refused(format!(
             "{at} is a genuine Sentinel or an older vedette, and has no pause. Nothing was changed"
         ))),
-        Err(Error::Refused(text)) => {
+        Err(Error::Refused(_, text)) => {
             Err(Failure::Refused(format!("{at} refuses: {}", text.trim_start_matches("ERR "))))
         }
         Err(Error::Silent(error)) => {

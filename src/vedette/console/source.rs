@@ -2,7 +2,7 @@
 
 use super::args::ConnectArgs;
 use super::{Failure, sentinel};
-use crate::link::client::{Client, Error};
+use crate::link::client::{Client, Error, Refusal};
 use crate::protocol::resp::Reply;
 use crate::types::explanation::{Access, Explanation, GroupDetails};
 use crate::types::history::FailoverRecord;
@@ -36,13 +36,10 @@ impl Source {
     pub(super) async fn ask(&mut self, words: &[&str]) -> Result<Result<Reply, String>, Failure> {
         match self.client.ask(words).await {
             Ok(reply) => Ok(Ok(reply)),
-            Err(Error::Refused(text))
-                if ["NOAUTH", "WRONGPASS", "NOPERM"].iter().any(|word| text.starts_with(word))
-                    || text.contains("TLS handshake") =>
-            {
+            Err(Error::Refused(kind, text)) if kind.is_about_login() || kind == Refusal::Tls => {
                 Err(Failure::NoAnswer(format!("{} refuses: {text}", self.at)))
             }
-            Err(Error::Refused(text)) => Ok(Err(text)),
+            Err(Error::Refused(_, text)) => Ok(Err(text)),
             Err(Error::Silent(error)) => {
                 Err(Failure::NoAnswer(format!("no daemon answers at {}: {error}", self.at)))
             }
@@ -135,6 +132,5 @@ impl Source {
 
 /// Whether an error says that the command doesn't exist. The servers have several texts for it.
 pub(super) fn is_unknown_command(text: &str) -> bool {
-    let text = text.to_ascii_lowercase();
-    text.contains("unknown") && (text.contains("subcommand") || text.contains("command"))
+    Refusal::of(text).is_unknown()
 }

@@ -115,7 +115,7 @@ impl Error {
         let name = name.to_owned();
         match error {
             client::Error::Silent(source) => Self::Connection { name, source },
-            client::Error::Refused(reply) => Self::Reply { name, command: command.to_owned(), reply },
+            client::Error::Refused(_, reply) => Self::Reply { name, command: command.to_owned(), reply },
         }
     }
 }

@@ -13,7 +13,7 @@ use rustls::ClientConfig;
 
 use super::{Error, InitArgs};
 use crate::agent::options::passwords;
-use crate::link::client::{self, Client};
+use crate::link::client::{self, Client, Refusal};
 use crate::link::tls::{TlsFiles, client_config};
 use crate::protocol::info::fields;
 use crate::protocol::resp::Reply;
@@ -150,20 +150,20 @@ impl Connector {
     /// Logs in to a data node, and reads its INFO. A password is only sent if the node or `--user` requires one.
     pub(super) async fn node(&self, place: &Place) -> Result<Node, Error> {
         let without = self.user.is_none().then_some(None);
-        let mut refusal = String::new();
+        let mut refusal = None;
         for password in without.into_iter().chain(self.node_passwords.iter().map(Some)) {
             let mut client = self.client(place);
             client.user.clone_from(&self.user);
             client.passwords.extend(password.cloned());
             match client.ask(&["INFO"]).await {
                 Ok(reply) => return node(place, client, &reply),
-                Err(client::Error::Refused(text)) if is_about_login(&text) => refusal = text,
+                Err(client::Error::Refused(kind, _)) if kind.is_about_login() => refusal = Some(kind),
                 Err(error) => return Err(self.failure(place, &error)),
             }
         }
         Err(Error(if self.node_passwords.is_empty() {
             format!("{place} requires a password: add --pass-file FILE, or set REDISCLI_AUTH")
-        } else if refusal.starts_with("NOPERM") {
+        } else if refusal == Some(Refusal::MissingRight) {
             format!(
                 "{place} doesn't allow this user to run INFO. config/acl.conf lists the rights that it needs"
             )
@@ -175,17 +175,16 @@ impl Connector {
     /// Says what to do about an error other than a refused login.
     pub(super) fn failure(&self, place: &Place, error: &client::Error) -> Error {
         Error(match error {
-            client::Error::Refused(text) if text.starts_with("DENIED") => format!(
+            client::Error::Refused(Refusal::ProtectedMode, _) => format!(
                 "{place} is in protected mode, and accepts only clients on its own machine. Give it a password, or \
                  set 'protected-mode no'"
             ),
-            // A server repeats the arguments of a command that it doesn't know, such as a renamed AUTH.
-            client::Error::Refused(text) if text.contains("unknown command") => {
+            client::Error::Refused(Refusal::UnknownCommand, _) => {
                 format!(
                     "{place} doesn't know AUTH or INFO. With renamed commands, start from config/sentinel.conf"
                 )
             }
-            client::Error::Refused(text) => format!("{place} refuses: {}", cut(text, LONGEST_REPLY)),
+            client::Error::Refused(_, text) => format!("{place} refuses: {}", cut(text, LONGEST_REPLY)),
             client::Error::Silent(error) => {
                 let closed = [ErrorKind::ConnectionReset, ErrorKind::UnexpectedEof].contains(&error.kind());
                 let hint = match (self.tls.is_some(), closed) {
@@ -199,11 +198,6 @@ impl Connector {
             }
         })
     }
-}
-
-/// Whether an error reply refuses the password, or a request without one.
-pub(super) fn is_about_login(text: &str) -> bool {
-    ["NOAUTH", "WRONGPASS", "NOPERM", "ERR invalid password"].iter().any(|start| text.starts_with(start))
 }
 
 fn node(place: &Place, client: Client, reply: &Reply) -> Result<Node, Error> {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::time::timeout;
 
-use super::connect::{Connector, Node, Place, is_about_login};
+use super::connect::{Connector, Node, Place};
 use super::primary::Primary;
 use super::{Error, InitArgs, args};
 use crate::link::client::{self, Client};
@@ -180,7 +180,7 @@ async fn copy_settings(
             ));
         }
     }
-    if matches!(explained, Err(client::Error::Refused(text)) if text.to_lowercase().contains("unknown")) {
+    if matches!(explained, Err(client::Error::Refused(kind, _)) if kind.is_unknown()) {
         if fleet.strict > 0 {
             return Err(Error(format!(
                 "{daemon} is a redis-sentinel or valkey-sentinel, which has no strict mode. Replace it first, or leave \
@@ -210,7 +210,7 @@ async fn log_in(daemon: &Place, connector: &Connector) -> Result<Client, Error> 
         (Ok(_), Some(_)) => {
             return Err(Error(format!("{daemon} requires no password: leave out --sentinel-pass-file")));
         }
-        (Err(client::Error::Refused(text)), password) if is_about_login(&text) => password,
+        (Err(client::Error::Refused(kind, _)), password) if kind.is_about_login() => password,
         (Err(error), _) => return Err(connector.failure(daemon, &error)),
     };
     let missing = || Error(format!("{daemon} requires a password: add --sentinel-pass-file FILE"));
@@ -218,7 +218,7 @@ async fn log_in(daemon: &Place, connector: &Connector) -> Result<Client, Error> 
     client.passwords.push(password.clone().ok_or_else(missing)?);
     match client.ask(&["PING"]).await {
         Ok(_) => Ok(client),
-        Err(client::Error::Refused(_)) => {
+        Err(client::Error::Refused(..)) => {
             Err(Error(format!("{daemon} refuses the password in --sentinel-pass-file")))
         }
         Err(error) => Err(connector.failure(daemon, &error)),

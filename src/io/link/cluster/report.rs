@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::{ask, migrations};
-use crate::link::client::{Client, Error};
+use crate::link::client::{Client, Error, Refusal};
 use crate::protocol::cluster::{Nodes, Slots};
 use crate::protocol::info::{Info, fields};
 use crate::protocol::resp::Reply;
@@ -21,9 +21,9 @@ pub async fn report(client: &mut Client) -> Result<Report, Error> {
     let reply = ask(client, &["INFO"]).await?;
     let text = if let Reply::Bulk(text) = &reply { &text[..] } else { &[] };
     let info = Info::parse(text).filter(|info| info.role.is_some());
-    let info = info.ok_or_else(|| Error::Refused("its reply to INFO has no role".to_owned()))?;
+    let info = info.ok_or_else(|| Error::other("its reply to INFO has no role".to_owned()))?;
     if info.loading {
-        return Err(Error::Refused("it loads its data".to_owned()));
+        return Err(Error::Refused(Refusal::Loading, "it loads its data".to_owned()));
     }
     let values: BTreeMap<&str, &str> = fields(text).collect();
     let number = |name| values.get(name).and_then(|value| value.parse::<u64>().ok()).unwrap_or(0);
@@ -53,9 +53,9 @@ pub async fn report(client: &mut Client) -> Result<Report, Error> {
     }
     let nodes = ask(client, &["CLUSTER", "NODES"]).await?;
     report.nodes = Nodes::parse(nodes.text().unwrap_or_default())
-        .map_err(|error| Error::Refused(format!("its reply to CLUSTER NODES can't be read: {error}")))?;
+        .map_err(|error| Error::other(format!("its reply to CLUSTER NODES can't be read: {error}")))?;
     if report.nodes.myself().is_none() {
-        return Err(Error::Refused("its reply to CLUSTER NODES has no line with 'myself'".to_owned()));
+        return Err(Error::other("its reply to CLUSTER NODES has no line with 'myself'".to_owned()));
     }
     let state = ask(client, &["CLUSTER", "INFO"]).await?;
     report.is_ok = value(&state, "cluster_state") == Some("ok");
@@ -93,7 +93,7 @@ async fn with_keys(client: &mut Client, slots: &Slots) -> Result<Slots, Error> {
         for _ in 0..slots.len() {
             let reply = wire.reply().await?;
             if let Reply::Error(text) = reply {
-                return Err(Error::Refused(text.into_owned()));
+                return Err(Error::of_reply(text.into_owned()));
             }
             replies.push(reply);
         }

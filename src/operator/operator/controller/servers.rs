@@ -53,7 +53,7 @@ impl Connections {
 fn failure(error: Error) -> Failure {
     match error {
         Error::Silent(error) => Failure::Silent(error.to_string()),
-        Error::Refused(text) => Failure::Refused(text),
+        Error::Refused(_, text) => Failure::Refused(text),
     }
 }
 
@@ -84,7 +84,7 @@ async fn ask_one(inquiry: &Inquiry) -> (Client, Answer) {
                 Error::Silent(error) => {
                     [ErrorKind::BrokenPipe, ErrorKind::ConnectionReset].contains(&error.kind())
                 }
-                Error::Refused(text) => text.contains("max number of clients"),
+                Error::Refused(_, text) => text.contains("max number of clients"),
             };
             Answer { failure: Some(failure(error)), closes_connections, ..Answer::default() }
         }
@@ -103,7 +103,7 @@ async fn report(client: &mut Client, inquiry: &Inquiry) -> Result<Report, Error>
     let mut settings = BTreeMap::new();
     for name in &inquiry.directives {
         match setting(client, name).await {
-            Err(Error::Refused(_)) if inquiry.user.is_none() => {}
+            Err(Error::Refused(..)) if inquiry.user.is_none() => {}
             reply => settings.extend(reply?.map(|value| (name.clone(), value))),
         }
     }
@@ -114,7 +114,7 @@ async fn report(client: &mut Client, inquiry: &Inquiry) -> Result<Report, Error>
     if inquiry.is_cluster {
         // A server that loads its data refuses the question.
         report.cluster = match cluster::report(client).await {
-            Err(Error::Refused(_)) if report.is_loading => None,
+            Err(Error::Refused(..)) if report.is_loading => None,
             own => Some(Arc::new(own?)),
         };
     }
@@ -166,7 +166,7 @@ async fn tell(
             }
             (Ok(_), Command::Follow(..)) => changed.push("the source of replication".to_owned()),
             (Ok(_), Command::SetUser(..) | Command::DeleteUser(_)) => {}
-            (Err(Error::Refused(text)), _) => drop(answer.errors.insert(command.subject(), text)),
+            (Err(Error::Refused(_, text)), _) => drop(answer.errors.insert(command.subject(), text)),
             (Err(error), _) => return Err(error),
         }
     }
@@ -190,7 +190,7 @@ async fn connect_with_tls(client: &mut Client, certificates: &Certificates) -> R
                 client.tls = Some(config);
                 client.ask(&["PING"]).await.map(drop)
             }
-            Err(error) => Err(Error::Refused(format!("the Secret of spec.tls: {error}"))),
+            Err(error) => Err(Error::other(format!("the Secret of spec.tls: {error}"))),
         };
         // A replica without a primary replies with an error, but keeps the connection.
         if client.certificate().is_some() {

@@ -14,7 +14,7 @@ use super::peers::client_at;
 use super::{is_majority, label, number, text, view};
 use crate::agent::block_on;
 use crate::agent::leave::{LeaveArgs, Log, Outcome, wait_until_stoppable};
-use crate::link::client::{Client, Error};
+use crate::link::client::{Client, Error, Refusal};
 use crate::protocol::cluster::{Node, Nodes};
 use crate::protocol::info::Info;
 
@@ -41,10 +41,10 @@ pub fn leave_cluster(args: &LeaveArgs) -> Result<String, String> {
         let result = match hand_over(&mut client, end, &mut log).await {
             Ok(result) => result,
             Err(Error::Silent(error)) => return Ok(Outcome::Silent(error).to_string()),
-            Err(Error::Refused(text)) if text.starts_with("LOADING") => {
+            Err(Error::Refused(Refusal::Loading, _)) => {
                 Ok("the data node loads its data: nothing to hand over".to_owned())
             }
-            Err(Error::Refused(text)) => return Err(Outcome::Refused("the data node", text).to_string()),
+            Err(Error::Refused(_, text)) => return Err(Outcome::Refused("the data node", text).to_string()),
         };
         wait_until_stoppable(&mut client, end, &mut log).await;
         result
@@ -134,7 +134,7 @@ async fn hand_over(
                 *requests.entry(replica.id.clone()).or_default() += 1;
                 let reply = text(&mut other, &["CLUSTER", "FAILOVER"]).await;
                 // A request without a reply may have arrived.
-                let is_refused = matches!(reply, Err(Error::Refused(_)));
+                let is_refused = matches!(reply, Err(Error::Refused(..)));
                 next_request =
                     Instant::now() + if is_refused { REQUEST_INTERVAL / 10 } else { REQUEST_INTERVAL };
                 let reply = reply.unwrap_or_else(|error| error.to_string());
@@ -230,7 +230,7 @@ enum State {
 }
 
 async fn ask_replica(own: &Client, node: &Node, port: u16) -> Result<State, Error> {
-    let ip = node.ip.parse().map_err(|_| Error::Refused("its address is unknown".to_owned()))?;
+    let ip = node.ip.parse().map_err(|_| Error::other("its address is unknown".to_owned()))?;
     let mut client = client_at(own, SocketAddr::new(ip, port));
     let info = text(&mut client, &["INFO"]).await?;
     let info = Info::parse(&info).unwrap_or_default();

@@ -23,12 +23,12 @@ use crate::protocol::info::fields;
 async fn text(client: &mut Client, words: &[&str]) -> Result<String, Error> {
     let reply = client.ask(words).await?;
     let text = reply.text().map(str::to_owned);
-    text.ok_or_else(|| Error::Refused(format!("the reply to {} is not text", words.join(" "))))
+    text.ok_or_else(|| Error::other(format!("the reply to {} is not text", words.join(" "))))
 }
 
 /// What a server says about itself, and about all nodes.
 async fn view(client: &mut Client) -> Result<(Node, Nodes), Error> {
-    let unreadable = |why: String| Error::Refused(format!("the reply to CLUSTER NODES can't be read: {why}"));
+    let unreadable = |why: String| Error::other(format!("the reply to CLUSTER NODES can't be read: {why}"));
     let nodes = Nodes::parse(&text(client, &["CLUSTER", "NODES"]).await?);
     let nodes = nodes.map_err(|error| unreadable(error.to_string()))?;
     let own =

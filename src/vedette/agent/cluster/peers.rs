@@ -96,7 +96,7 @@ impl Peers {
             survey.has_dns && self.name_of(node).is_some() && !survey.resolved.contains_key(&node.id);
         match self.likely_address(node, survey).and_then(|address| survey.replies.get(&address)) {
             Some(Err(Error::Silent(error))) => has_no_name || error.kind() == ErrorKind::ConnectionRefused,
-            Some(Err(Error::Refused(_))) => false,
+            Some(Err(Error::Refused(..))) => false,
             Some(Ok(id)) => has_no_name && *id != node.id,
             None => has_no_name,
         }

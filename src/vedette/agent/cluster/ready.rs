@@ -19,7 +19,7 @@ pub fn ready_in_cluster(args: &ReadyArgs) -> Result<String, String> {
     match block_on(within(TIMEOUT, check(&mut client))).map_err(|error| error.to_string())? {
         Ok(result) => result,
         Err(Error::Silent(error)) => Err(Readiness::Silent(error).to_string()),
-        Err(Error::Refused(text)) => Err(Readiness::Refused("the data node", text).to_string()),
+        Err(Error::Refused(_, text)) => Err(Readiness::Refused("the data node", text).to_string()),
     }
 }
 

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 
 use super::peers::{Peers, client_at};
 use super::{label, log, text, view};
-use crate::link::client::Error;
+use crate::link::client::{Error, Refusal};
 use crate::protocol::cluster::Node;
 use crate::protocol::info::Info;
 
@@ -50,7 +50,7 @@ pub(super) async fn run(mut peers: Peers, server: u32) {
             Ok(None) => return,
             Ok(Some(missing)) => missing,
             Err(error) => {
-                if error.to_string().starts_with("LOADING") && start.elapsed() < LOADING_LIMIT {
+                if error.refusal() == Some(Refusal::Loading) && start.elapsed() < LOADING_LIMIT {
                     loaded_at = Instant::now();
                 }
                 format!("the own server: {error}")

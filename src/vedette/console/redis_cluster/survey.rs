@@ -8,7 +8,7 @@ use futures_util::{StreamExt as _, stream};
 use crate::console::Failure;
 use crate::console::args::ConnectArgs;
 use crate::dns;
-use crate::link::client::{Client, Error, within};
+use crate::link::client::{Client, Error, Refusal, within};
 use crate::protocol::cluster::{Node, Nodes, ports_to_try};
 use crate::protocol::info::Info;
 use crate::types::text::with_port;
@@ -71,12 +71,12 @@ impl Survey {
         let mut survey = Self { entry_port: first.1, ..Self::default() };
         match ask(&template, &first).await {
             Ok((nodes, answer)) => survey.add(nodes, answer),
-            Err(Error::Refused(text))
-                if text.contains("support disabled") || text.contains("unknown command") =>
+            Err(Error::Refused(kind, text))
+                if text.contains("support disabled") || kind == Refusal::UnknownCommand =>
             {
                 return Ok(None);
             }
-            Err(Error::Refused(text)) => {
+            Err(Error::Refused(_, text)) => {
                 return Err(Failure::NoAnswer(format!("{} refuses: {text}", shown(&first))));
             }
             Err(Error::Silent(error)) => {
@@ -203,7 +203,7 @@ async fn ask(template: &Client, address: &Address) -> Result<(Nodes, Answer), Er
     client.user.clone_from(&template.user);
     client.passwords.clone_from(&template.passwords);
     client.tls.clone_from(&template.tls);
-    let unreadable = |why: String| Error::Refused(format!("the reply to CLUSTER NODES can't be read: {why}"));
+    let unreadable = |why: String| Error::other(format!("the reply to CLUSTER NODES can't be read: {why}"));
     let nodes = client.ask(&["CLUSTER", "NODES"]).await?;
     let nodes =
         Nodes::parse(nodes.text().unwrap_or_default()).map_err(|error| unreadable(error.to_string()))?;

@@ -96,7 +96,7 @@ impl Hashes {
             let Some(server) = self.at(&address).cloned() else { break };
             let error = match self.write_to(&server, key, fields, is_asking).await {
                 Ok(outcome) => return outcome,
-                Err(Error::Refused(text)) if text.starts_with("MOVED ") || text.starts_with("ASK ") => {
+                Err(Error::Refused(_, text)) if text.starts_with("MOVED ") || text.starts_with("ASK ") => {
                     is_asking = text.starts_with("ASK ");
                     match self.redirection(&server, key, is_asking).await {
                         Ok(next) => {
@@ -128,7 +128,7 @@ impl Hashes {
     async fn redirection(&mut self, server: &Server, key: &str, is_asking: bool) -> Result<String, Error> {
         let reply = self.client(server).await?.ask(&["CLUSTER", "NODES"]).await?;
         let nodes = Nodes::parse(reply.text().unwrap_or_default())
-            .map_err(|error| Error::Refused(error.to_string()))?;
+            .map_err(|error| Error::other(error.to_string()))?;
         let slot = slot_of(key.as_bytes());
         let target = if is_asking {
             nodes.myself().and_then(|own| nodes.get(own.migrating.get(&slot)?))
@@ -172,7 +172,7 @@ impl Hashes {
         match reply.text() {
             Some("done") => Ok(Ok(())),
             Some("taken") => Ok(Err(Failure::Taken)),
-            other => Err(Error::Refused(format!("unexpected reply '{}'", other.unwrap_or_default()))),
+            other => Err(Error::other(format!("unexpected reply '{}'", other.unwrap_or_default()))),
         }
     }
 }
