@@ -1,5 +1,8 @@
 //! The reply of a data node to INFO.
 
+mod details;
+
+pub use self::details::{Details, Mode};
 use super::history::{History, repl_id};
 use super::role::Role;
 
