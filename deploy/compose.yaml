@@ -1,4 +1,4 @@
-# Three Redis servers and three daemons on one Docker host. docs/nat-and-docker.md explains how to use them.
+# Three Redis servers and three daemons on one Docker host. docs/machines/install.md explains how to use them.
 #
 #   docker build -f deploy/Containerfile -t vedette .
 #   docker compose -f deploy/compose.yaml up -d

@@ -1,5 +1,7 @@
 //! Checks the documents against the program: metrics, fields, ACL rules, configuration samples, links.
 
+mod generated;
+
 use std::collections::BTreeSet;
 use std::fs;
 use std::io;
@@ -17,6 +19,7 @@ use vedette::types::Machine;
 use vedette::types::action::{Level, Observation};
 use vedette::types::ids::GroupName;
 use vedette::types::lease::Purpose;
+use vedette::types::restorable::{Following, Gap, Restorable};
 use vedette::types::settings::{GroupSettings, HostPort, Node, Settings};
 use vedette::types::time::Time;
 
@@ -42,14 +45,15 @@ fn engine() -> Engine {
     Engine::new(settings, node, 7, Level::Notice, Time::ZERO)
 }
 
-/// The metrics of a daemon with one group, without the suffixes of histograms.
-fn shown_metrics() -> BTreeSet<String> {
+/// What a daemon with one group and its backups serves at `/metrics`.
+fn exposition() -> String {
     let engine = engine();
     let metrics = Metrics::new(prometheus::Registry::new()).unwrap();
     let _cluster = metrics.cluster().unwrap();
     metrics.core.event("+sdown");
     metrics.core.observe(&Observation::Right { group: "m".into(), right: "client|pause", missing: true });
     metrics.core.observe(&Observation::Claim { kind: Purpose::Failover, resumed: true });
+    report_backups(&metrics);
     let snapshot = Snapshot {
         view: engine.view(Time::ZERO),
         simulate_failure_flags: 0,
@@ -57,7 +61,25 @@ fn shown_metrics() -> BTreeSet<String> {
         ready: true,
         history_waiting: 0,
     };
-    let text = metrics.exposition().text(&snapshot, true).unwrap();
+    metrics.exposition().text(&snapshot, true).unwrap()
+}
+
+/// Gives each metric of backups a value.
+fn report_backups(metrics: &Metrics) {
+    let snapshot = serde_json::json!({
+        "name": "", "taken_ms": 1, "keys": 1, "bytes": 1, "stored_bytes": 1, "server": "", "encrypted": false,
+        "age_ms": 1, "store": "", "stored_as": "", "previous_keys": 1,
+    });
+    metrics.backups.set_snapshot("m", &serde_json::from_value(snapshot).unwrap());
+    metrics.backups.set_runs("m", serde_json::from_value("take".into()).unwrap(), 1, Some(1), Some(1));
+    let gaps = vec![Gap { from_ms: 1, to_ms: 2, has_writes: false }];
+    let restorable = Some(Restorable { gaps, ..Restorable::default() });
+    metrics.followers.set(&Following { restorable, ..Following::default() }, Some(1), 1, 1);
+}
+
+/// The names in [`exposition`], without the suffixes of histograms.
+fn shown_metrics() -> BTreeSet<String> {
+    let text = exposition();
     let types = text.lines().filter_map(|line| line.strip_prefix("# TYPE "));
     // The system test `backup_reports` compares this list with a daemon's metrics.
     let backups = crate::support::documents::BACKUP_METRICS;
@@ -179,7 +201,8 @@ fn the_documented_directives_and_commands_are_those_that_exist() {
 
 #[test]
 fn all_pages_name_directives_and_commands_that_exist() {
-    let commands = commands();
+    let mut commands = commands();
+    commands.insert("help".to_owned());
     for page in pages() {
         let text = read(&page);
         let names =
@@ -223,7 +246,7 @@ fn the_readme_has_the_figures_of_the_benchmarks() {
     let (readme, benchmarks) = (read("README.md"), read("docs/internals/benchmarks.md"));
     let (_, table) = readme.split_once(" ---: |\n").unwrap();
     let rows: Vec<&str> = table.lines().take_while(|line| line.starts_with('|')).collect();
-    assert_eq!(rows.len(), 7);
+    assert_eq!(rows.len(), 5);
     for row in rows {
         let shown = figures(row);
         let is_measured = |line: &str| {
@@ -236,12 +259,21 @@ fn the_readme_has_the_figures_of_the_benchmarks() {
             "docs/internals/benchmarks.md lacks the figures of this README row: {row}"
         );
     }
+    let [sentinel, default, strict] = ["redis-sentinel", "vedette", "strict"].map(|daemon| {
+        let (_, row) = benchmarks.split_once(&format!("| isolated-with-replica (5) | {daemon} |")).unwrap();
+        row.split('|').nth(4).unwrap().trim()
+    });
+    let lost =
+        format!("lost {sentinel} such writes, vedette {default}, and vedette in strict mode {strict}.");
+    assert!(readme.contains(&lost), "the README must say: {lost}");
 }
 
 #[test]
 fn the_documented_metrics_are_those_that_exist() {
     let page = read("docs/reference/metrics.md");
-    let documented: BTreeSet<String> = quoted(&page).filter(is_metric).map(str::to_owned).collect();
+    // The tests of the operator check the last section.
+    let (page, _) = page.split_once("\n## Metrics of the operator\n").unwrap();
+    let documented: BTreeSet<String> = quoted(page).filter(is_metric).map(str::to_owned).collect();
     assert_eq!(documented, shown_metrics());
 }
 
@@ -259,7 +291,9 @@ fn the_documented_fields_of_the_state_are_those_that_exist() {
     let mut shown = BTreeSet::new();
     keys(&serde_json::to_value(engine().view(Time::ZERO)).unwrap(), &mut shown);
     let page = read("docs/reference/api.md");
-    let rows = page.lines().filter_map(|line| line.strip_prefix("| `")?.split_once('`'));
+    let (_, section) = page.split_once("\n## The state as JSON\n").unwrap();
+    let lines = section.lines().take_while(|line| !line.starts_with("## "));
+    let rows = lines.filter_map(|line| line.strip_prefix("| `")?.split_once('`'));
     assert_eq!(rows.map(|(field, _)| field.to_owned()).collect::<BTreeSet<String>>(), shown);
 }
 
@@ -342,7 +376,7 @@ fn the_minimal_acl_rules_match_in_docs_sample_and_tests() {
 
 #[test]
 fn the_nat_page_shows_the_samples() {
-    let page = read("docs/nat-and-docker.md");
+    let page = read("docs/reference/configuration.md");
     for file in ["config/nat-node.conf", "config/nat-sentinel.conf"] {
         let sample = read(file);
         let lines: Vec<&str> =
@@ -394,4 +428,33 @@ fn the_index_links_to_every_page() {
     for page in docs().iter().filter(|page| *page != "README.md") {
         assert!(linked.contains(page.as_str()), "docs/README.md has no link to {page}");
     }
+}
+
+#[test]
+fn messages_and_samples_name_pages_that_exist() {
+    let kinds =
+        [("src", "rs"), ("config", "conf"), ("deploy", "conf"), ("deploy", "yaml"), ("deploy", "txt")];
+    for file in kinds.into_iter().flat_map(|(folder, extension)| files(&path(folder), extension)) {
+        let text = fs::read_to_string(&file).unwrap();
+        let names = text.split("docs/").skip(1).filter_map(|rest| rest.split(' ').next()?.split_once(".md"));
+        for (name, _) in names {
+            assert!(path(&format!("docs/{name}.md")).exists(), "{}: docs/{name}.md", file.display());
+        }
+    }
+}
+
+#[test]
+fn the_documented_variables_are_those_that_exist() {
+    let only_for_developers = ["GENERATE", "SIM_", "SOURCE_URL", "TEST_"];
+    let mut used = BTreeSet::new();
+    for file in files(&path("src"), "rs") {
+        let text = fs::read_to_string(file).unwrap();
+        let names = text.split('"').filter_map(|word| word.strip_prefix("VEDETTE_"));
+        let names = names.filter(|name| name.bytes().all(|byte| byte.is_ascii_uppercase() || byte == b'_'));
+        used.extend(names.map(str::to_owned));
+    }
+    used.retain(|name| !only_for_developers.iter().any(|prefix| name.starts_with(prefix)));
+    let page = read("docs/reference/commands.md");
+    let documented = quoted(&page).filter_map(|word| word.strip_prefix("VEDETTE_"));
+    assert_eq!(documented.map(str::to_owned).collect::<BTreeSet<_>>(), used);
 }

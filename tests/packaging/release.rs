@@ -145,7 +145,7 @@ fn a_tag_publishes_the_charts_and_the_image_that_they_name() {
         format!("runbook_url: https://git.example/{OWNER}/vedette/blob/v{VERSION}/docs/alerts.md#");
     assert!(runner.run("cat dist/*-alerts.yml").contains(&runbooks));
     let owner = OWNER.to_lowercase();
-    let charts = printed("docs/packages.md", "helm pull");
+    let charts = printed("docs/reference/charts.md", "helm pull");
     runner.run(&charts.replace("OWNER", &owner));
     let image = format!("ghcr.io/{owner}/vedette:{VERSION}");
     for chart in ["vedette", "vedette-operator"] {

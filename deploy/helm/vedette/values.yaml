@@ -35,7 +35,7 @@ service:
   annotations: {}
 
 # A second port, 26380, for Sentinel clients outside the cluster. It answers with the addresses in the
-# annotations vedette.dev/outside. docs/kubernetes-outside.md has the steps.
+# annotations vedette.dev/outside. docs/statefulset/access.md has the steps.
 outside:
   enabled: false
   # Type of the Service: NodePort or LoadBalancer.

@@ -1,4 +1,4 @@
-//! The table of past failovers, in SQLite, PostgreSQL, MySQL or MariaDB. docs/history.md describes it for people.
+//! The table of past failovers, in SQLite, PostgreSQL, MySQL or MariaDB. docs/reference/formats.md describes it for people.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Checks the promises of docs/policy.md: everything that a release offered still exists, and everything that a
+//! Checks the promises of docs/reference/compatibility.md: everything that a release offered still exists, and everything that a
 //! release stored still opens. tests/released/README.md describes the recorded files.
 
 mod command_line;

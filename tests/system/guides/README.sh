@@ -1,13 +1,8 @@
+# follows: README.md
+
 run 'make demo'
 grep ' 0 lost' "$printed"
 
-fleet redis-sentinel
-run 'make install'
-ready
-run ckquorum
-grep 'OK 3 usable' "$printed"
-
-operator
-echo '10.0.0.1 cache.default.svc' >>/etc/hosts
+operator_with_pods
 run 'kind create cluster'
-grep OK "$printed"
+grep -x value "$printed"

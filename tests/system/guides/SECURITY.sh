@@ -1,3 +1,5 @@
+# follows: SECURITY.md
+
 make install
 mkdir /etc/vedette
 run openssl

@@ -1,4 +1,12 @@
 # shellcheck shell=bash disable=SC2154
+# follows: docs/backups.md, Take a backup
+# follows: docs/backups.md, Encrypt it, and store it elsewhere
+# follows: docs/backups.md, Schedule it
+# follows: docs/restore.md, Restore into a running group
+# follows: docs/restore.md, Restore for a new server
+# follows: docs/backups.md, Practise a restore
+# follows: docs/restore.md, Move data in from another server
+
 make install
 fleet vedette
 redis-cli mset user:1 Ada other 1

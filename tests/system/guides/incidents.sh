@@ -1,3 +1,6 @@
+# follows: docs/incidents.md
+# follows: docs/reference/api.md, The daemon's API
+
 make install
 group
 daemon 26379 vedette --vedette admin 127.0.0.1:9355

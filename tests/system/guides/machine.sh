@@ -1,38 +1,33 @@
 # Simulates the machine of an administrator who follows a guide: a root shell with its own namespaces. All changes
 # are discarded when the shell exits.
 #
-# $GUIDE is the guide, $SOURCE the repository, $VEDETTE the program under test, $MACHINE a folder. The file
-# $printed has the output of the last command from the guide.
+# $SCRIPT follows the guide, $SOURCE is the repository, $VEDETTE the program under test, $MACHINE a folder. The file
+# $printed has the output of the last command from the guide. $HAS_KUBELET is set if the cluster runs its Pods.
 
 set -eE -o pipefail
 [ $$ = 1 ] || { echo "this script changes the machine: run it by 'make system TESTS=guides'" >&2; exit 1; }
 printed=$MACHINE/printed
 
-# Each `sh` block of the guide becomes a file. Its name is the number of the block's first line.
+# Each `sh` block of the guide is a file. Its name has its number, its page and its first line.
 blocks=$MACHINE/blocks
-mkdir "$blocks"
-awk -v blocks="$blocks" '
-    /^ *```/ { file = ""; if (/```sh$/) { file = blocks "/" NR + 1; indent = index($0, "`") }; next }
-    file { print substr($0, indent) >file }
-' "$SOURCE/$GUIDE"
 
 # run TEXT: runs the guide's next block, which must contain TEXT, one command after the other.
 run() {
     local block line command=
     block=$(ls -v "$blocks" | head -n 1)
-    grep -qF -- "$1" "$blocks/$block" || { echo "'$1' isn't in the next block, $GUIDE:$block"; return 1; }
+    grep -qF -- "$1" "$blocks/$block" || { echo "'$1' isn't in the next block, $block"; return 1; }
     exec 3<"$blocks/$block"
     rm "$blocks/$block"
     while IFS= read -r line <&3; do
         command+=$line$'\n'
         # bash finds an error or has a warning while a quote, a loop or a here-document is open.
         [[ $line != *\\ && -z $(bash -n <<<"$command" 2>&1) ]] || continue
-        echo "$GUIDE:$block: $command"
+        echo "$block: $command"
         : >"$printed"
         eval "$command" >>"$printed" 2>&1 3<&- </dev/null
         command=
     done
-    [ -z "$command" ] || { echo "$GUIDE:$block: this command has no end: $command"; return 1; }
+    [ -z "$command" ] || { echo "$block: this command has no end: $command"; return 1; }
 }
 
 # not COMMAND...: succeeds if the command fails. The shell ignores the result of `! COMMAND`.
@@ -64,10 +59,11 @@ docker() { :; }
 kind() { :; }
 minikube() { :; }
 
-# No node runs the cluster's Pods, so a rollout never ends, and no RedisGroup gets ready. The command of `kubectl
+# Without the kubelet a rollout never ends, and no RedisGroup gets ready. The command of `kubectl
 # exec` runs on this machine, after the API server has found the Pod and its container. No controller creates
 # default ServiceAccounts or completes a deletion with `--cascade=orphan`.
 kubectl() {
+    [ -z "$HAS_KUBELET" ] || { kubectl_with_pods "$@"; return; }
     case " $* " in
     *' rollout status '*)
         while [[ $(command kubectl "$@" --watch=false) = *'to be observed'* ]]; do sleep 0.1; done
@@ -91,6 +87,22 @@ kubectl() {
         ;;
     *) command kubectl "$@" ;;
     esac
+}
+
+# The simulated kubelet has no `exec`, and there is no kube-proxy. So the command of `kubectl exec POD` runs on this
+# machine, where the name of the group's Service leads to its ready endpoint.
+kubectl_with_pods() {
+    [ "$1" = exec ] || { command kubectl "$@"; return; }
+    local service=${2%-*} namespace address=
+    command kubectl get pod "$2" -o jsonpath='{.status.containerStatuses[?(@.ready==true)].name}' | grep -w "$4"
+    namespace=$(command kubectl get pod "$2" -o jsonpath='{.metadata.namespace}')
+    until [ -n "$address" ]; do
+        address=$(command kubectl get endpointslices -l "kubernetes.io/service-name=$service" \
+            -o jsonpath='{.items[*].endpoints[?(@.conditions.ready==true)].addresses[0]}')
+    done
+    echo "$address $service.$namespace.svc" >>/etc/hosts
+    while [ "$1" != -- ]; do shift; done
+    "${@:2}"
 }
 
 # ---- Files
@@ -180,6 +192,11 @@ operator() {
     KUBECONFIG=$HOME/.kube/config "$VEDETTE" operator --image vedette >"$MACHINE/operator.log" 2>&1 </dev/null &
 }
 
+# operator_with_pods: the same for a cluster with the kubelet. The image stands for this machine's redis-server.
+operator_with_pods() {
+    KUBECONFIG=$HOME/.kube/config "$VEDETTE" operator --image vedette --server-image redis:7 </dev/null &
+}
+
 # group: starts a primary with two replicas.
 group() {
     node 1
@@ -205,7 +222,6 @@ ready() {
 
 # ---- The guide
 
-script=${GUIDE#docs/}
-source "$SOURCE/tests/system/guides/${script%.md}.sh"
+source "$SCRIPT"
 left=$(ls -v "$blocks")
-[ -z "$left" ] || { echo "No test runs the blocks in these lines of $GUIDE:" $left; exit 1; }
+[ -z "$left" ] || { echo "No test runs these blocks:" $left; exit 1; }

@@ -1,17 +1,21 @@
 //! Runs the commands of the guides, as printed.
 //!
-//! `machine.sh` is the machine on which they run. It also lists what can't run in a test, with the reasons. Each
-//! guide has a script with its name in this folder. The script prepares what the guide assumes, runs the
-//! guide's blocks, and checks what an exit status doesn't show. The test fails if the script skips a block.
+//! `machine.sh` is the machine on which they run. It also lists what can't run in a test, with the reasons.
+//! Each other script names its guides in lines `# follows: PAGE` or `# follows: PAGE, HEADING`. It prepares what they
+//! assume, runs their blocks in this order, and checks what an exit status doesn't show. The test fails if the script
+//! skips a block.
+
+mod blocks;
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::sync::Arc;
 
 use tempfile::TempDir;
 
-use crate::k8s::ControlPlane;
+use crate::k8s::{ControlPlane, Kubelet};
 use crate::support::{Network, external};
 
 /// Commands for people who change vedette. They build, test or measure for minutes or hours.
@@ -22,28 +26,47 @@ const FOR_DEVELOPERS: [&str; 4] = [
     "docs/internals/simulation.md",
 ];
 
-/// `make packaging` and the test `kubernetes::chart` run the commands of this page in fresh systems.
-const PACKAGES: &str = "docs/packages.md";
+/// `make packaging` and the test `kubernetes::chart` run these commands in fresh systems.
+const PACKAGES: [&str; 5] = [
+    "docs/machines/install.md, Install the Debian package",
+    "docs/machines/install.md, Remove the package",
+    "docs/machines/operate.md, Upgrade a fleet, and go back",
+    "docs/reference/charts.md",
+    "docs/reference/daemon.md, The package under the name redis-sentinel",
+];
+
+/// The scripts whose Pods run, with their namespaces.
+const WITH_KUBELET: [(&str, &str); 2] = [("README", "default"), ("operator/backups", "shop")];
+/// How many Pods such a script can create.
+const PODS: usize = 14;
 
 fn follow(guide: &str) {
     let source = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let (network, machine) = (Network::new(1), TempDir::with_prefix("vedette-guide").unwrap());
+    let namespace = WITH_KUBELET.iter().find(|(name, _)| *name == guide).map(|(_, namespace)| *namespace);
+    let network = Arc::new(Network::new(1 + namespace.map_or(0, |_| PODS)));
+    let machine = TempDir::with_prefix("vedette-guide").unwrap();
+    let blocks = blocks::of_script(guide);
+    blocks::write(&blocks, &machine.path().join("blocks"));
     let host = network.host(0);
     let mut command = Command::new("timeout");
     command
         .args(["--signal=KILL", "300"])
         .args(["unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "bash"])
         .arg(source.join("tests/system/guides/machine.sh"))
-        .env("GUIDE", guide)
+        .env("SCRIPT", blocks::script(guide))
         .env("MACHINE", machine.path())
         .env("SOURCE", source)
         .env("VEDETTE", env!("CARGO_BIN_EXE_vedette"));
-    if guide == "docs/backups.md" {
+    if guide == "backups" {
         command.env("S3_SERVER", external("s3-server").join("versitygw"));
     }
-    // A guide with kubectl gets a cluster. Nothing runs its Pods.
-    let cluster = fs::read_to_string(source.join(guide)).unwrap().contains("kubectl ");
-    let cluster = cluster.then(|| ControlPlane::start(Some(host)).with_controllers());
+    let cluster = blocks.iter().any(|block| block.text.contains("kubectl "));
+    let cluster = cluster.then(|| Arc::new(ControlPlane::start(Some(host)).with_controllers()));
+    let _kubelet = cluster.as_ref().zip(namespace).map(|(cluster, namespace)| {
+        command.env("HAS_KUBELET", "1");
+        cluster.admin().namespace(namespace);
+        Kubelet::start(cluster, &network, 1, namespace, &["one", "two", "three"])
+    });
     if let Some(cluster) = &cluster {
         let [kubectl, helm] = ["kubernetes", "deploy-tools"].map(external);
         let path = format!("{}:{}:{}", kubectl.display(), helm.display(), std::env::var("PATH").unwrap());
@@ -58,7 +81,7 @@ fn follow(guide: &str) {
     assert!(status.success(), "{guide}: {status}\n{log}\nOutput of the last command:\n{printed}");
 }
 
-/// Defines a test for each guide, and the list of the guides.
+/// Defines a test for each script, and the list of the scripts.
 macro_rules! guides {
     ($($test:ident: $guide:literal,)*) => {
         const GUIDES: &[&str] = &[$($guide),*];
@@ -70,53 +93,40 @@ macro_rules! guides {
 }
 
 guides! {
-    readme: "README.md",
-    security: "SECURITY.md",
-    alerts: "docs/alerts.md",
-    backup_format: "docs/reference/formats.md",
-    backups: "docs/backups.md",
-    cluster: "docs/operator/cluster.md",
-    console: "docs/incidents.md",
-    continuous_backup: "docs/restore.md",
-    install: "docs/machines/install.md",
-    kubernetes: "docs/statefulset/install.md",
-    kubernetes_migration: "docs/statefulset/migrate.md",
-    kubernetes_operator: "docs/operator/start.md",
-    kubernetes_operator_problems: "docs/operator/problems.md",
-    kubernetes_operator_security: "docs/operator/access.md",
-    kubernetes_operator_takeover: "docs/operator/move-in.md",
-    kubernetes_outside: "docs/kubernetes-outside.md",
-    kubernetes_passwords: "docs/statefulset/access.md",
-    maintenance: "docs/maintenance.md",
-    manager: "docs/operator/manager.md",
-    migrate: "docs/machines/migrate.md",
-    nat_and_docker: "docs/nat-and-docker.md",
-    operations: "docs/machines/operate.md",
-    operator_backups: "docs/operator/backups.md",
-    operator_published_pods: "docs/operator-published-pods.md",
-    operator_requests: "docs/operator/change.md",
-    state: "docs/reference/api.md",
-    strict: "docs/strict.md",
+    alerts: "alerts",
+    backups: "backups",
+    incidents: "incidents",
+    machines_docker: "machines/docker",
+    machines_install: "machines/install",
+    machines_maintenance: "machines/maintenance",
+    machines_migrate: "machines/migrate",
+    machines_operate: "machines/operate",
+    operator_access: "operator/access",
+    operator_backups: "operator/backups",
+    operator_change: "operator/change",
+    operator_cluster: "operator/cluster",
+    operator_manager: "operator/manager",
+    operator_move_in: "operator/move-in",
+    operator_problems: "operator/problems",
+    operator_published_pods: "operator/published-pods",
+    operator_start: "operator/start",
+    readme: "README",
+    reference_api: "reference/api",
+    reference_formats: "reference/formats",
+    restore: "restore",
+    security: "SECURITY",
+    statefulset_access: "statefulset/access",
+    statefulset_install: "statefulset/install",
+    statefulset_migrate: "statefulset/migrate",
+    statefulset_outside: "statefulset/outside",
+    strict: "strict",
 }
 
 #[test]
-fn every_page_with_commands_is_tested() {
-    let source = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let known: BTreeSet<&str> = GUIDES.iter().chain(&FOR_DEVELOPERS).copied().chain([PACKAGES]).collect();
-    let folders = [
-        "",
-        "docs/",
-        "docs/internals/",
-        "docs/machines/",
-        "docs/operator/",
-        "docs/reference/",
-        "docs/statefulset/",
-    ];
-    let names = folders.map(|folder| {
-        let files = fs::read_dir(source.join(folder)).unwrap();
-        files.map(move |file| format!("{folder}{}", file.unwrap().file_name().to_string_lossy()))
-    });
-    let pages = names.into_iter().flatten().filter(|name| name.ends_with(".md"));
-    let with_commands = pages.filter(|page| fs::read_to_string(source.join(page)).unwrap().contains("```sh"));
-    assert_eq!(with_commands.collect::<BTreeSet<_>>(), known.into_iter().map(str::to_owned).collect());
+fn every_block_of_commands_is_tested() {
+    let followed = GUIDES.iter().flat_map(|guide| blocks::of_script(guide));
+    let others = FOR_DEVELOPERS.into_iter().chain(PACKAGES).flat_map(blocks::of_part);
+    let known: BTreeSet<String> = followed.chain(others).map(|block| block.place).collect();
+    let all: BTreeSet<String> = blocks::all().into_iter().map(|block| block.place).collect();
+    assert_eq!(all.symmetric_difference(&known).collect::<Vec<_>>(), [""; 0]);
 }

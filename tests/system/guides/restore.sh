@@ -1,4 +1,10 @@
 # shellcheck shell=bash disable=SC2154
+# follows: docs/restore.md, Undo a FLUSHALL now
+# follows: docs/backups.md, Back up every write
+# follows: docs/restore.md, Find a write
+# follows: docs/backups.md, Verify a continuous backup
+# follows: docs/backups.md, Retention
+
 make install
 fleet vedette
 # stored: waits until the present can be restored.

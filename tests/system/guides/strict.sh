@@ -1,4 +1,6 @@
 # shellcheck shell=bash disable=SC2154
+# follows: docs/strict.md
+
 make install
 fleet vedette
 vedette set mymaster down-after-milliseconds 1500

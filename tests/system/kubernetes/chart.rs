@@ -55,18 +55,18 @@ fn the_printed_commands_install_upgrade_and_remove_the_chart() {
         output_of(command.env("HOME", folder.path()).current_dir(folder.path())).unwrap()
     };
 
-    run(&printed("docs/packages.md", "helm install"));
+    run(&printed("docs/reference/charts.md", "helm install"));
     let expected = ["redis-0", "redis-1", "redis-2", "vedette-0", "vedette-1", "vedette-2"];
     poll("all Pods exist", || {
         let found = pods(admin, NAMESPACE);
         if found == expected { Ok(()) } else { Err(found) }
     });
     let installed = objects(admin);
-    run(&printed("docs/packages.md", "helm upgrade"));
+    run(&printed("docs/reference/charts.md", "helm upgrade"));
     assert_eq!(objects(admin), installed, "the upgrade keeps the values");
-    run(&printed("docs/packages.md", "helm rollback"));
+    run(&printed("docs/reference/charts.md", "helm rollback"));
     assert_eq!(objects(admin), installed);
-    run(&printed("docs/packages.md", "helm uninstall"));
+    run(&printed("docs/reference/charts.md", "helm uninstall"));
     poll("nothing is left", || {
         let left = objects(admin);
         if left == before { Ok(()) } else { Err(left) }

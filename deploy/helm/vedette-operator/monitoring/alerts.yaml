@@ -1,4 +1,4 @@
-# Alert rules for the instances of RedisGroups. docs/operator/problems.md says what to do about each. The
+# Alert rules for the instances of RedisGroups. docs/alerts.md says what to do about each. The
 # group "redis" also works with redis_exporter. Rules for the vedettes are in deploy/alerts.yml.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
@@ -17,6 +17,7 @@ spec:
             severity: warning
           annotations:
             summary: "{{ $labels.instance }} of {{ $labels.master_name }} does not answer"
+            runbook_url: docs/alerts.md#redisinstancedown
 
         - alert: RedisReplicaDisconnected
           expr: redis_master_link_up == 0
@@ -25,6 +26,7 @@ spec:
             severity: warning
           annotations:
             summary: "The replica {{ $labels.instance }} of {{ $labels.master_name }} has no connection to its primary"
+            runbook_url: docs/alerts.md#redisreplicadisconnected
 
         - alert: RedisMemoryAlmostFull
           expr: redis_memory_used_bytes / (redis_memory_max_bytes > 0) > 0.9
@@ -33,6 +35,7 @@ spec:
             severity: warning
           annotations:
             summary: "{{ $labels.instance }} of {{ $labels.master_name }} uses more than 90 % of maxmemory"
+            runbook_url: docs/alerts.md#redismemoryalmostfull
 
         - alert: RedisDiskWriteFailed
           expr: redis_aof_last_write_status == 0 or redis_rdb_last_bgsave_status == 0
@@ -41,6 +44,7 @@ spec:
             severity: critical
           annotations:
             summary: "{{ $labels.instance }} of {{ $labels.master_name }} can't write its data to disk"
+            runbook_url: docs/alerts.md#redisdiskwritefailed
 
         - alert: RedisConnectionsRejected
           expr: increase(redis_rejected_connections_total[5m]) > 0
@@ -48,6 +52,7 @@ spec:
             severity: warning
           annotations:
             summary: "{{ $labels.instance }} of {{ $labels.master_name }} has reached maxclients"
+            runbook_url: docs/alerts.md#redisconnectionsrejected
 
     - name: redis-cluster
       rules:

@@ -1,5 +1,5 @@
 # For Sentinel clients outside the cluster: a second port, which answers with the addresses in the annotations
-# vedette.dev/outside. docs/kubernetes-outside.md has the steps.
+# vedette.dev/outside. docs/statefulset/access.md has the steps.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

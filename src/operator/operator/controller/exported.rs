@@ -163,10 +163,7 @@ mod tests {
         );
         assert_eq!(BTreeSet::from_iter(text.lines()).len(), text.lines().count(), "{text}");
 
-        let page = concat!(
-            include_str!("../../../../docs/reference/metrics.md"),
-            include_str!("../../../../docs/operator/problems.md")
-        );
+        let page = include_str!("../../../../docs/reference/metrics.md");
         for name in text.lines().filter_map(|line| line.strip_prefix("# HELP ")?.split(' ').next()) {
             assert!(page.contains(&format!("| `{name}` |")), "{name} is not explained");
         }

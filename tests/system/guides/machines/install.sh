@@ -1,3 +1,9 @@
+# follows: docs/machines/install.md, Try it first
+# follows: docs/machines/install.md, Install the program
+# follows: docs/machines/install.md, Start three daemons
+# follows: docs/machines/install.md, Run it under systemd
+# follows: docs/machines/install.md, Rotate the log file
+
 run 'make demo'
 grep ' 0 lost' "$printed"
 run 'make install'
@@ -23,6 +29,4 @@ grep -x '    systemctl enable --now vedette' "$printed"
 ready
 systemctl stop vedette
 
-cp "$servers/etc/redis/sentinel.conf" /etc/redis
-run 'systemctl restart redis-sentinel'
 run logrotate

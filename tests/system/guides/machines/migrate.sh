@@ -1,11 +1,13 @@
+# follows: docs/machines/migrate.md
+
 fleet redis-sentinel
 make install
 run ckquorum
-run 'systemctl stop redis-sentinel'
-run vedette
+run 'cp -p'
+run 'systemctl restart redis-sentinel'
 ready
 redis-cli -p 26379 info server | grep 'executable:.*/bin/vedette'
-run shutdown
+run 'systemctl stop redis-sentinel'
 run sed
 run 'systemctl revert'
 ready

@@ -1,13 +1,28 @@
+# follows: docs/machines/operate.md, Operate vedette on machines
+# follows: docs/machines/operate.md, Move the primary
+# follows: docs/machines/operate.md, Add and remove nodes
+# follows: docs/reference/daemon.md, Epochs that are too high
+
 make install
 fleet vedette
-run ckquorum
+until vedette doctor; do sleep 0.2; done
+run 'vedette doctor'
 
-node 7 --replicaof 10.0.0.1 6379 --replica-priority 0
-until redis-cli -p 26379 sentinel replicas mymaster | grep 10.0.0.7; do sleep 0.1; done
-run failover
+for number in 7 8; do node $number --replicaof 10.0.0.1 6379 --replica-priority 0; done
+for number in 7 8; do
+    until redis-cli -p 26379 sentinel replicas mymaster | grep 10.0.0.$number; do sleep 0.1; done
+done
+# There is no terminal that could answer the question.
+(vedette() { command vedette "$@" --yes; } && run 'vedette switchover')
 while redis-cli -p 26379 sentinel get-master-addr-by-name mymaster | grep -x 10.0.0.1; do sleep 0.1; done
 
 redis-cli -p 26379 sentinel set mymaster down-after-milliseconds 500
+stop node-8
+until redis-cli -p 26379 sentinel replicas mymaster | grep s_down; do sleep 0.1; done
+# The time of --gone-for.
+sleep 1
+run 'vedette reset'
+redis-cli -p 26379 sentinel replicas mymaster | not grep 10.0.0.8
 stop node-7
 until redis-cli -p 26379 sentinel replicas mymaster | grep s_down; do sleep 0.1; done
 run forget

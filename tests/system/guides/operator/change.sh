@@ -1,4 +1,9 @@
 # shellcheck shell=bash
+# follows: docs/operator/change.md, Switch over
+# follows: docs/operator/change.md, Replace an instance
+# follows: docs/operator/change.md, Get a new password
+# follows: docs/operator/change.md, See the result
+
 kubectl apply --server-side -k deploy/helm/vedette-operator/definition
 kubectl wait --for=condition=established crd/redisgroups.vedette.dev
 operator

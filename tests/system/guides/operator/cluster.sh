@@ -1,4 +1,6 @@
 # shellcheck shell=bash
+# follows: docs/operator/cluster.md
+
 kubectl apply --server-side -k deploy/helm/vedette-operator/definition
 kubectl wait --for=condition=established crd/redisgroups.vedette.dev
 operator

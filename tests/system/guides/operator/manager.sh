@@ -1,4 +1,7 @@
 # shellcheck shell=bash disable=SC2154
+# follows: docs/operator/manager.md
+# follows: docs/reference/api.md, The manager's API
+
 install "$VEDETTE" /usr/local/bin/vedette
 run 'ln -sf'
 # The browser reads its file, and ends the manager as Ctrl-C would.

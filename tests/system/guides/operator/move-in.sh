@@ -1,4 +1,6 @@
 # shellcheck shell=bash
+# follows: docs/operator/move-in.md, Take over an existing StatefulSet
+
 kubectl apply --server-side -k deploy/helm/vedette-operator/definition
 kubectl wait --for=condition=established crd/redisgroups.vedette.dev
 kubectl create -f - <<'END'

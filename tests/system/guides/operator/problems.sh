@@ -1,4 +1,6 @@
 # shellcheck shell=bash
+# follows: docs/operator/problems.md
+
 kubectl create namespace vedette-operator
 kubectl create -f - <<'END'
 apiVersion: apiextensions.k8s.io/v1

@@ -1,3 +1,6 @@
+# follows: docs/operator/start.md
+# follows: docs/operator/change.md, Scale
+
 run 'docker push'
 run 'helm install'
 # The guide names two ways to install the operator.

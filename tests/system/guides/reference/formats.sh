@@ -1,4 +1,6 @@
 # shellcheck shell=bash disable=SC2154
+# follows: docs/reference/formats.md
+
 make install
 node 1
 until redis-cli set user:1 Ada; do sleep 0.1; done
@@ -15,4 +17,4 @@ grep "$(jq -r .checksum "$name.json")" "$printed"
 
 # The page names every field.
 jq -r 'del(.server.databases[]?) | paths | select(last | type == "string") | join(".")' ./*.json |
-    grep -vx -e server -e stored | while read -r field; do grep -F "\`$field\`" "$SOURCE/$GUIDE"; done
+    grep -vx -e server -e stored | while read -r field; do grep -F "\`$field\`" "$SOURCE/docs/reference/formats.md"; done

@@ -1,3 +1,8 @@
+# follows: docs/statefulset/access.md, Use a password from the start
+# follows: docs/statefulset/access.md, Set the first password
+# follows: docs/statefulset/access.md, Change the password
+# follows: docs/statefulset/access.md, Renew certificates
+
 group
 kubectl create namespace redis
 kubectl config set-context --current --namespace=redis

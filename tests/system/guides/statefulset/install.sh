@@ -1,3 +1,5 @@
+# follows: docs/statefulset/install.md
+
 make install
 fleet vedette
 redis-cli -p 26379 sentinel monitor redis 10.0.0.1 6379 2

@@ -1,3 +1,5 @@
+# follows: docs/statefulset/migrate.md
+
 # Objects as bitnami's chart and spotahome's operator create them.
 kubectl create serviceaccount default
 kubectl create secret generic redis --from-literal=redis-password=secret

@@ -66,15 +66,15 @@ pub(super) fn everything_goes_with_the_group(site: &Site) {
 fn alert_rules_use_metrics_that_exist(site: &Site) {
     let rules = manifests::read("deploy/helm/vedette-operator/monitoring/alerts.yaml").remove(0);
     let rules = rules["spec"]["groups"][0]["rules"].as_array().unwrap().clone();
-    let (metrics, guide) = (site.metrics(), include_str!("../../../../docs/operator/problems.md"));
+    let (metrics, guide) = (site.metrics(), include_str!("../../../../docs/alerts.md"));
     for rule in rules {
         let query = rule["expr"].as_str().unwrap();
         let words = query.split(|letter: char| !(letter.is_ascii_alphanumeric() || letter == '_'));
         for name in words.filter(|word| word.starts_with("redis_")) {
             assert!(metrics.contains(&format!("# TYPE {name} ")), "there is no metric {name}");
         }
-        let row = format!("| `{}` |", rule["alert"].as_str().unwrap());
-        assert!(guide.contains(&row), "{row} is not explained");
+        let heading = format!("\n## {}\n", rule["alert"].as_str().unwrap());
+        assert!(guide.contains(&heading), "{heading} is not explained");
     }
 }
 

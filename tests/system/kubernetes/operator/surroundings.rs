@@ -88,7 +88,7 @@ fn the_operator_answers_probes_and_prometheus(site: &Site) {
         site.ask_operator("/metrics").ok().filter(|text| text.contains(ready)).ok_or(ready)
     });
     assert!(text.contains("vedette_operator_active 1"), "{text}");
-    let guide = include_str!("../../../../docs/operator/problems.md");
+    let guide = include_str!("../../../../docs/reference/metrics.md");
     for name in text.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next()) {
         assert!(guide.contains(&format!("| `{name}` |")), "{name} is not explained");
     }

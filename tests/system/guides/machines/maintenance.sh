@@ -1,4 +1,8 @@
 # shellcheck shell=bash disable=SC2154
+# follows: docs/machines/operate.md, Pause automatic failovers
+# follows: docs/machines/operate.md, Change a setting
+# follows: docs/machines/operate.md, Add and remove a group
+
 make install
 fleet vedette
 run 'vedette pause'

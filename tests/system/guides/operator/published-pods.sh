@@ -1,4 +1,6 @@
 # shellcheck shell=bash
+# follows: docs/operator/access.md, Look up Pods in Redis
+
 kubectl apply --server-side -k deploy/helm/vedette-operator/definition
 kubectl wait --for=condition=established crd/redisgroups.vedette.dev
 kubectl apply -f deploy/kubernetes/cache.yaml
