@@ -51,7 +51,7 @@ value() { sed -n "s|^$1=\(/usr/bin/\)\?||p" <<<"$unit" | tail -n 1; }
 # Everything is built already. The real program builds for minutes.
 cat >"$MACHINE/cargo" <<'END'
 #!/bin/sh
-[ "$1" != run ] || { shift 4 && exec "$VEDETTE" "$@"; }
+[ "$1" != run ] || { while [ "$1" != -- ]; do shift; done; shift && exec "$VEDETTE" "$@"; }
 END
 
 # These build for minutes, and download images. The test has a cluster already.
