@@ -15,8 +15,9 @@ const FOLDERS: &[&[&str]] = &[
     &["telemetry"],
     &["metrics"],
     &["acl"],
+    &["sql"],
     &["config"],
-    &["link", "sql", "web"],
+    &["link", "web"],
     &["process", "notify", "history"],
     &["server"],
     &["daemon"],
@@ -41,10 +42,14 @@ const ENGINE: &[&[&str]] = &[
     &["mod"],
     &["fuzz"],
 ];
+/// The layers inside the operator's plan.
+const PLAN: &[&[&str]] = &[&["observed"], &["rules"], &["status"], &["mod"]];
+/// The folders that have layers.
+const LAYERED: &[(&str, &[&[&str]])] = &[("engine", ENGINE), ("operator/plan", PLAN)];
 /// Only these folders may import the engine. All others use `types`.
 const DRIVERS: &[&str] = &["daemon", "app", "sim", "fuzz"];
 /// These folders must have no import cycles between their files.
-const ACYCLIC: &[&str] = &["protocol", "types", "engine"];
+const ACYCLIC: &[&str] = &["protocol", "types", "engine", "operator/plan"];
 
 /// The names of a module's path: `["engine", "state", "group"]` is `src/engine/engine/state/group.rs`.
 type Module = Vec<String>;
@@ -128,6 +133,10 @@ fn imports(files: &BTreeMap<Module, String>) -> Imports {
         let mut found = Vec::new();
         for at in 0..tokens.len() {
             let child: Module = from.iter().cloned().chain([tokens[at].to_owned()]).collect();
+            // `pub(in crate::operator)` imports nothing.
+            if tokens[..at].ends_with(&["pub", "(", "in"]) {
+                continue;
+            }
             let inside = matches!(tokens[at], "crate" | "self" | "super") || files.contains_key(&child);
             let begins = at == 0 || tokens[at - 1] != "::";
             if inside && begins && tokens.get(at + 1) == Some(&"::") {
@@ -146,22 +155,30 @@ fn is_above(rows: &[&[&str]], to: &str, from: &str) -> bool {
         < row(from).unwrap_or_else(|| panic!("{from} is missing in the lists"))
 }
 
+/// The part of `folder` that contains a module. None if the module is outside it.
+fn part<'m>(folder: &str, module: &'m Module) -> Option<&'m str> {
+    let mut names = module.iter().map(String::as_str);
+    folder.split('/').all(|name| names.next() == Some(name)).then(|| names.next().unwrap_or("mod"))
+}
+
 /// Every import that violates the order of the layers, and every import cycle.
 fn violations(imports: &Imports) -> Vec<String> {
     let mut found = Vec::new();
     for (from, to) in imports.iter().flat_map(|(from, all)| all.iter().map(move |to| (from, to))) {
         let (folder, other) = (from[0].as_str(), to[0].as_str());
-        let part = |module: &Module| module.get(1).map_or("mod", String::as_str).to_owned();
         let allowed = if folder != other {
             is_above(FOLDERS, other, folder) && (other != "engine" || DRIVERS.contains(&folder))
         } else {
-            folder != "engine" || part(from) == part(to) || is_above(ENGINE, &part(to), &part(from))
+            LAYERED.iter().all(|(folder, rows)| {
+                let parts = part(folder, from).zip(part(folder, to));
+                parts.is_none_or(|(from, to)| from == to || is_above(rows, to, from))
+            })
         };
         if !allowed {
             found.push(format!("{} imports {}", from.join("/"), to.join("/")));
         }
     }
-    for file in imports.keys().filter(|file| ACYCLIC.contains(&file[0].as_str())) {
+    for file in imports.keys().filter(|file| ACYCLIC.iter().any(|folder| part(folder, file).is_some())) {
         let (mut reached, mut next) = (BTreeSet::new(), vec![file]);
         while let Some(other) = next.pop() {
             next.extend(imports.get(other).into_iter().flatten().filter(|to| reached.insert(*to)));
@@ -227,4 +244,11 @@ fn a_forbidden_import_is_found() {
     assert_eq!(found(&[server, ("engine/select", "")]), ["server/conn imports engine/select"]);
     let circle = [("engine/state/a", "use super::b::B;"), ("engine/state/b", "fn f() { super::a::f() }")];
     assert_eq!(found(&circle).len(), 2);
+    let rule = ("operator/plan/rules/a", "use crate::operator::plan::status::b;");
+    assert_eq!(
+        found(&[rule, ("operator/plan/status/b", "")]),
+        ["operator/plan/rules/a imports operator/plan/status/b"]
+    );
+    let rules = [("operator/plan/rules/a", "use super::b;"), ("operator/plan/rules/b", "use super::a;")];
+    assert_eq!(found(&rules).len(), 2);
 }

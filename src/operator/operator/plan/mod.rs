@@ -2,82 +2,80 @@
 //!
 //! A plan never depends on what an earlier one did. So the operator can exit after any write, and the next operator
 //! continues.
+//!
+//! `observed` has the facts, `rules` decides steps and problems, and `status` words the result. Each imports only those
+//! before it.
 
-mod adoption;
-mod backups;
-mod causes;
-mod certificates;
-mod cluster_status;
-mod contact;
-mod data;
-mod fleet;
-mod follower;
-mod formats;
-mod group;
-mod instances;
-mod jobs;
-mod live;
-mod model;
-mod moving;
-mod objects;
-mod outside;
-mod ownership;
-mod passwords;
-mod pods;
-mod point;
-mod primaries;
-mod publishing;
-mod records;
-mod recovery;
-mod requests;
-mod rivals;
-mod servers;
-mod set;
-mod shards;
-mod source;
-mod spread;
+mod observed;
+mod rules;
 mod status;
-mod strict;
 #[cfg(test)]
 mod tests;
-mod volumes;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub(super) use self::adoption::adopted;
-pub(super) use self::backups::{BACKED_UP, cron_job_id};
-pub(super) use self::certificates::Certificates;
-pub(super) use self::contact::{Contact, Server, contact};
-pub(super) use self::fleet::{changes_fleet, keeper};
-pub(super) use self::follower::{FOLLOWING, address as follower_address, ids as follower_ids};
-use self::group::Outcome;
-use self::instances::{Instances, Next, Waiting};
-pub(super) use self::jobs::{ended, pods_of};
-pub(super) use self::live::{Inquiry, inquiries};
-use self::model::Problem;
-pub(super) use self::model::{NewPasswords, Observed, Plan, Step, id};
-pub(super) use self::objects::is_managed;
-pub(super) use self::pods::FOR_SWITCHOVER;
-pub(super) use self::publishing::{
-    Fields, Obstacle, PUBLISHED, Publication, further_fields, own_fields, publication,
+pub(super) use self::observed::ids::id;
+pub(super) use self::observed::jobs::{ended, pods_of};
+pub(super) use self::observed::model::{NewPasswords, Observed, Obstacle};
+pub(super) use self::observed::nodes::is_ready as is_ready_node;
+pub(super) use self::observed::owners::{is_managed, shard_of};
+pub(super) use self::observed::pods::FOR_SWITCHOVER;
+pub(super) use self::observed::servers::{Answer, Command, Failure, Report};
+use self::observed::set::Set;
+pub(crate) use self::observed::source::RESTORED;
+use self::observed::{ids, shards};
+pub(super) use self::rules::access::certificates::Certificates;
+use self::rules::access::{certificates, outside};
+pub(super) use self::rules::backups::follower::{address as follower_address, ids as follower_ids};
+pub(super) use self::rules::backups::schedule::cron_job_id;
+use self::rules::backups::{follower, schedule};
+pub(super) use self::rules::contact::{Contact, Server, contact};
+pub(super) use self::rules::fleet::{changes_fleet, keeper};
+use self::rules::group::{self, Outcome};
+use self::rules::instances::order::{Instances, Next, Waiting};
+pub(super) use self::rules::instances::spread::TRIED;
+use self::rules::instances::{rollout, strict};
+pub(super) use self::rules::live::{Inquiry, inquiries};
+use self::rules::problem::Problem;
+pub(super) use self::rules::publishing::{Fields, Publication, further_fields, own_fields, publication};
+pub(super) use self::rules::requests::GENERATED_FOR;
+pub(super) use self::rules::rivals::other_operator;
+use self::rules::shards::{survey, turns};
+pub(super) use self::rules::source::adoption::adopted;
+use self::rules::source::restore;
+pub(super) use self::rules::step::Step;
+use self::rules::{fleet, live, objects, requests, rivals};
+pub(super) use self::status::backups::BACKED_UP;
+pub(super) use self::status::following::FOLLOWING;
+pub(super) use self::status::protected::PROTECTED;
+pub(super) use self::status::published::PUBLISHED;
+pub(super) use self::status::refusals::{
+    backup_refused, has_two_budgets, is_certificate, out_of_memory, refused,
 };
-pub(super) use self::requests::GENERATED_FOR;
-pub(super) use self::rivals::other_operator;
-pub(super) use self::servers::{Answer, Command, Failure, Report};
-use self::set::Set;
-pub(super) use self::shards::number as shard_of;
-pub(crate) use self::source::RESTORED;
-pub(super) use self::spread::{TRIED, is_ready as is_ready_node};
-pub(super) use self::strict::PROTECTED;
+use self::status::{fields, following, ready};
 use super::render::{self, Inputs, Password};
 use super::settings::Settings;
 use super::types::{GroupStatus, RedisGroup};
 use crate::kubernetes::ObjectId;
+use crate::redis_cluster;
 
 /// How often a running backup is looked at. No watch reports that its Pod is refused or late.
 const JOB_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The next writes, in this order, and the status.
+#[derive(Clone, Debug, PartialEq)]
+pub(in crate::operator) struct Plan {
+    pub(in crate::operator) steps: Vec<Step>,
+    /// The writes for backups. Neither kind of steps waits for the other.
+    pub(in crate::operator) backup_steps: Vec<Step>,
+    /// The commands that form, repair or change a Redis Cluster. They wait for no write.
+    pub(in crate::operator) cluster_commands: Vec<redis_cluster::Command>,
+    pub(in crate::operator) status: GroupStatus,
+    /// When the group must be reconciled again, even if nothing changes.
+    pub(in crate::operator) again: Option<Duration>,
+}
 
 /// The objects that the plan of a group depends on. `groups` are those of its namespace.
 pub(super) fn ids(group: &RedisGroup, groups: &[Arc<RedisGroup>]) -> Vec<ObjectId> {
@@ -92,7 +90,7 @@ pub(super) fn ids(group: &RedisGroup, groups: &[Arc<RedisGroup>]) -> Vec<ObjectI
     let mut own = render::objects(group, &inputs);
     own.extend((!group.is_cluster()).then(|| render::set_objects(group, &inputs)).into_iter().flatten());
     let for_outside = is_keeper.then(|| fleet::outside_ids(group)).into_iter().flatten();
-    let lease = (!group.is_cluster()).then(|| model::lease_id(group));
+    let lease = (!group.is_cluster()).then(|| ids::lease_id(group));
     let named = group.named_secrets().into_iter().map(|name| id(group, "v1", "Secret", &name));
     let created = shared.iter().chain(&own).map(|wanted| ObjectId::of(&wanted.object));
     created.chain(for_outside).chain(named).chain(lease).collect()
@@ -105,7 +103,7 @@ pub(super) fn further_ids(group: &RedisGroup, seen: &Observed) -> Vec<ObjectId> 
 
 /// Adds the state of a Redis Cluster to what its servers have replied.
 pub(super) fn survey(group: &RedisGroup, seen: &mut Observed) {
-    seen.cluster = shards::survey(group, seen).map(Arc::new);
+    seen.cluster = survey::survey(group, seen).map(Arc::new);
 }
 
 /// Takes back the changes of the spec for which the Pods, the fleet or the clients aren't prepared yet.
@@ -127,11 +125,12 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
     let all = Set::all(group, seen);
     // The shards beyond these are being deleted.
     let sets = all.get(..shards::kept(group, seen)).filter(|_| group.is_cluster()).unwrap_or(&all);
-    let instances: Vec<Instances> = sets.iter().map(Set::instances).collect();
+    let instances: Vec<Instances> = sets.iter().map(rollout::instances).collect();
     let mut next: Vec<Next> = match &seen.cluster {
-        Some(cluster) => shards::next(cluster, sets, &instances),
+        Some(cluster) => turns::next(cluster, sets, &instances),
         None => {
-            let next = |own| source::next(group, seen, own).unwrap_or_else(|| strict::next(group, seen, own));
+            let next =
+                |own| restore::next(group, seen, own).unwrap_or_else(|| strict::next(group, seen, own));
             instances.iter().map(next).collect()
         }
     };
@@ -140,7 +139,7 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
     };
     let counted: Vec<(&Set<'_>, i32)> = sets.iter().zip(next.iter().zip(&instances).map(count)).collect();
     let rival = rivals::problem(seen);
-    let cluster_commands = if rival.is_some() { Vec::new() } else { shards::commands(group, seen) };
+    let cluster_commands = if rival.is_some() { Vec::new() } else { turns::commands(group, seen) };
     // A Pod that keeps the mark of a switchover is never promoted, so neither a pause nor a problem holds this back.
     let releases = if rival.is_some() { Vec::new() } else { requests::releases(group, seen) };
     let Outcome { mut steps, problem, frees_instances, again } = rival
@@ -149,7 +148,7 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
     steps.splice(..0, releases);
     if frees_instances && steps.is_empty() {
         steps.extend(requests::new_password(group, seen));
-        steps.extend(set::steps_of_all(seen, sets, &next));
+        steps.extend(rollout::steps_of_all(seen, sets, &next));
     }
     if !steps.is_empty() && next.iter().all(|next| *next == Next::Rest) {
         next.fill(Next::Wait(Waiting::Controller));
@@ -157,10 +156,10 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
     let of_sets = sets
         .iter()
         .zip(&next)
-        .filter_map(|(set, next)| set::due_in(&set.seen, *next))
+        .filter_map(|(set, next)| rollout::due_in(&set.seen, *next))
         .filter(|_| frees_instances);
     let of_cluster =
-        seen.cluster.as_ref().map(|cluster| shards::due_in(cluster, !cluster_commands.is_empty()));
+        seen.cluster.as_ref().map(|cluster| turns::due_in(cluster, !cluster_commands.is_empty()));
     let of_backups = seen.backups.need_polling().then_some(JOB_INTERVAL);
     let requests = requests::entries(group, seen, &all);
     let of_requests = (requests != group.status.requests).then_some(requests::FOLLOW_UP);
@@ -170,16 +169,16 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
         of_backups,
         of_requests,
         strict::due_in(group, seen),
-        follower::due_in(group, seen),
+        following::due_in(group, seen),
     ];
     let again = of_sets.chain(others.into_iter().flatten()).min();
     let of_instances =
         sets.iter().zip(&instances).zip(&next).map(|((set, instances), next)| (set, instances, *next));
-    let problem = status::first_problem(group, seen, problem, &of_instances.collect::<Vec<_>>());
-    let problem = requests::explain(group, &requests, problem);
-    let status = status::status(group, seen, &all, problem, requests);
+    let problem = ready::first_problem(group, seen, problem, &of_instances.collect::<Vec<_>>());
+    let problem = ready::explain(group, &requests, problem);
+    let status = fields::status(group, seen, &all, problem, requests);
     let backup_steps =
-        [backups::steps(group, seen, settings), follower::steps(group, seen, settings)].concat();
+        [schedule::steps(group, seen, settings), follower::steps(group, seen, settings)].concat();
     Plan { steps, backup_steps, cluster_commands, status, again }
 }
 
@@ -208,83 +207,4 @@ fn plan_objects(
     let own = own.unwrap_or_else(Outcome::from);
     steps.extend(own.steps);
     Ok(Outcome { steps, ..own })
-}
-
-/// The status after the API server refused a step. `why` names the object and the field.
-pub(super) fn refused(
-    group: &RedisGroup,
-    seen: &Observed,
-    status: GroupStatus,
-    step: &Step,
-    why: &str,
-) -> GroupStatus {
-    let problem = if is_certificate(step) {
-        let advice = "Install cert-manager, or name a Secret by spec.tls.secretName";
-        Problem::stalled(
-            "CertificateRefused",
-            format!("No certificate can be requested from cert-manager: {why}. {advice}"),
-        )
-    } else if has_two_budgets(why) {
-        let message = format!(
-            "No Pod can be evicted: {why}. Delete your own PodDisruptionBudget for these Pods; 'kubectl get pdb' lists them"
-        );
-        Problem::stalled("TwoDisruptionBudgets", message)
-    } else {
-        Problem::stalled("WriteRefused", format!("The API server refuses a write of the operator: {why}"))
-    };
-    with_problem(group, seen, status, problem)
-}
-
-/// The status after a server has refused a key that moves to it, because its memory is full. `None` for other errors.
-pub(super) fn out_of_memory(
-    group: &RedisGroup,
-    seen: &Observed,
-    status: &GroupStatus,
-    error: &str,
-) -> Option<GroupStatus> {
-    let message = format!(
-        "A slot is half moved, and its target is full: {error}. No Pod is replaced until it has moved. Delete keys there, or \
-         raise maxmemory in spec.config, which takes effect at once"
-    );
-    error
-        .contains("OOM ")
-        .then(|| with_problem(group, seen, status.clone(), Problem::stalled("NotEnoughMemory", message)))
-}
-
-fn with_problem(group: &RedisGroup, seen: &Observed, status: GroupStatus, problem: Problem) -> GroupStatus {
-    let mut conditions = status::conditions(group, seen, &Set::all(group, seen), Some(problem));
-    // A refusal for a backup stays.
-    for kind in [BACKED_UP, FOLLOWING] {
-        conditions.retain(|condition| condition.kind != kind);
-        conditions.extend(status.condition(kind).cloned());
-    }
-    GroupStatus { conditions, ..status }
-}
-
-/// Changes the status after the API server refused one of [`Plan::backup_steps`].
-pub(super) fn backup_refused(
-    group: &RedisGroup,
-    seen: &Observed,
-    status: &mut GroupStatus,
-    step: &Step,
-    why: &str,
-) {
-    let (kind, (reason, message)) = if follower::has_step(group, step) {
-        (FOLLOWING, ("WriteRefused", format!("The API server refuses a write for the follower: {why}")))
-    } else {
-        (BACKED_UP, backups::refusal(step, why))
-    };
-    let words = [kind, "False", reason, &message];
-    status.conditions.retain(|condition| condition.kind != kind);
-    status.conditions.push(status::condition(&group.metadata, &group.status.conditions, seen.now, words));
-}
-
-/// Whether a step requests a certificate, whose kind may be unknown to the API server.
-pub(super) fn is_certificate(step: &Step) -> bool {
-    matches!(step, Step::Apply(object) if object["kind"] == "Certificate")
-}
-
-/// Whether this error of an eviction says that two PodDisruptionBudgets select the Pod.
-pub(super) fn has_two_budgets(error: &str) -> bool {
-    error.contains("more than one PodDisruptionBudget")
 }

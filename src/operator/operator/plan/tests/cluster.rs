@@ -12,8 +12,8 @@ use super::node::Task;
 use super::server::{Files, Server};
 use super::typed;
 use crate::kubernetes::ObjectId;
-use crate::operator::plan::model::lease_id;
-use crate::operator::plan::objects::is_managed;
+use crate::operator::plan::observed::ids::lease_id;
+use crate::operator::plan::observed::owners::is_managed;
 use crate::operator::plan::{
     Answer, FOR_SWITCHOVER, GENERATED_FOR, NewPasswords, Observed, Plan, Step, commands, further_ids, id,
     ids, inquiries, plan, postpone,

@@ -96,7 +96,7 @@ fn a_server_of_another_program_gets_a_login_for_its_next_primary_and_its_setting
     own.settings = settings.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
     own.users = ["default", "app", "known", "vedette"].map(|name| format!("user {name} on")).into();
     assert_eq!(sets(&commands(&group, &seen, &primary), "masteruser").as_deref(), Some("vedette"));
-    let left = crate::operator::plan::adoption::left_behind(&group, &seen);
+    let left = crate::operator::plan::rules::source::adoption::left_behind(&group, &seen);
     assert_eq!(left, ["'maxmemory-policy: allkeys-lru'", "the user 'app'"]);
 }
 

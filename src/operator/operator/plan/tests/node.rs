@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::cluster::{Claim, Cluster, Pod, SIZE, State, choose};
 use super::server::{Files, Server};
 use crate::operator::plan::id;
-use crate::operator::plan::model::lease_id;
+use crate::operator::plan::observed::ids::lease_id;
 use crate::operator::render::digest;
 use crate::types::lease::PRIMARY as RECORDED_PRIMARY;
 use crate::types::objects::{AWAIT_PRIMARY, POD_KEY};

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::cluster::{Cluster, settings};
 use super::{settle, typed};
-use crate::operator::plan::data::can_restart;
+use crate::operator::plan::observed::data::can_restart;
 use crate::operator::plan::{
     Answer, Command, Failure, Observed, Plan, Report, Step, id, other_operator, plan, postpone,
 };

@@ -11,7 +11,7 @@ use super::cluster::{self, Cluster, State};
 use super::namespace::any_index;
 use super::problems::{commands, condition, outcome, report, sets};
 use super::{reconcile, settle, typed};
-use crate::operator::plan::model::lease_id;
+use crate::operator::plan::observed::ids::lease_id;
 use crate::operator::plan::{Answer, Command, Failure, Observed, Step, id};
 use crate::operator::render::strict::WANTED;
 use crate::operator::types::RedisGroup;

@@ -1,0 +1,63 @@
+//! Reads the state of a node, and finds the Pods that are lost with it.
+
+use jiff::{SignedDuration, Timestamp};
+use k8s_openapi::api::core::v1::{Node, NodeCondition, Pod};
+
+use super::model::Observed;
+use super::pods;
+
+/// How long a working kubelet may need to remove a Pod after its grace period has ended.
+const KUBELET_DELAY: SignedDuration = SignedDuration::from_secs(30);
+/// The label of a node that names its zone.
+const ZONE: &str = "topology.kubernetes.io/zone";
+
+/// Since when a Pod isn't ready because its node is silent.
+pub(in crate::operator) fn lost_since(pod: &Pod, seen: &Observed) -> Option<Timestamp> {
+    // Kubernetes then changes only the condition `Ready`. A kubelet changes both, unless the Pod has further gates.
+    let by_conditions = || {
+        let has_gates = pod.spec.as_ref().is_some_and(|spec| spec.readiness_gates.is_some());
+        !has_gates && pods::condition(pod, "ContainersReady").is_some_and(|all| all.status == "True")
+    };
+    pods::unready_since(pod).filter(|_| seen.node_of(pod).map_or_else(by_conditions, |node| !is_ready(node)))
+}
+
+/// Whether a deleted Pod still exists although its kubelet should have killed and removed it. Kubernetes deletes the
+/// Pods of a node that doesn't answer, but then waits for that node without a limit.
+pub(in crate::operator) fn is_abandoned(pod: &Pod, now: Timestamp) -> bool {
+    deadline(pod).is_some_and(|deadline| deadline < now)
+}
+
+/// `deletionTimestamp` is the end of the grace period.
+pub(in crate::operator) fn deadline(pod: &Pod) -> Option<Timestamp> {
+    pod.metadata
+        .deletion_timestamp
+        .as_ref()?
+        .0
+        .checked_add(KUBELET_DELAY)
+        .ok()
+        .filter(|_| !awaits_finalizer(pod))
+}
+
+/// The API server first sets the grace period to 0, and then removes the Pod. If the request ends in between, it must
+/// be repeated. Repeating it doesn't help against a finalizer.
+pub(in crate::operator) fn awaits_finalizer(pod: &Pod) -> bool {
+    pod.metadata.deletion_grace_period_seconds == Some(0)
+        && pod.metadata.finalizers.iter().flatten().next().is_some()
+}
+
+fn ready_condition(node: &Node) -> Option<&NodeCondition> {
+    node.status.as_ref()?.conditions.as_ref()?.iter().find(|condition| condition.type_ == "Ready")
+}
+
+pub(in crate::operator) fn is_ready(node: &Node) -> bool {
+    ready_condition(node).is_some_and(|ready| ready.status == "True")
+}
+
+/// When a node last became ready, or stopped being so.
+pub(in crate::operator) fn changed_at(node: &Node) -> Option<Timestamp> {
+    Some(ready_condition(node)?.last_transition_time.as_ref()?.0)
+}
+
+pub(in crate::operator) fn zone(node: &Node) -> Option<String> {
+    node.metadata.labels.as_ref()?.get(ZONE).cloned()
+}

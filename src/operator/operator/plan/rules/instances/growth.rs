@@ -1,0 +1,73 @@
+//! Enlarges the volumes of a group.
+
+use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+
+use crate::operator::plan::observed::ids::id;
+use crate::operator::plan::observed::volumes;
+use crate::operator::plan::rules::step::Step;
+use crate::operator::types::{Quantity, RedisGroup};
+
+/// The next steps that enlarge the volumes.
+///
+/// First every claim gets the new size. The claim template is immutable, so the StatefulSet is then deleted without
+/// its Pods, and the next plan creates it again.
+pub(super) fn growth(
+    group: &RedisGroup,
+    set: Option<&StatefulSet>,
+    claims: &[PersistentVolumeClaim],
+) -> Vec<Step> {
+    let Some(set) = set else { return Vec::new() };
+    let steps = claim_growth(group, claims);
+    if steps.is_empty() && is_too_small(group, volumes::size(set)) {
+        vec![replacement(group, set)]
+    } else {
+        steps
+    }
+}
+
+fn is_too_small(group: &RedisGroup, size: Option<Quantity>) -> bool {
+    let wanted = group.spec.storage.as_ref().and_then(|storage| storage.size.units());
+    size.and_then(|size| size.units()).zip(wanted).is_some_and(|(known, wanted)| known < wanted)
+}
+
+/// The steps that give each claim the size of the spec. The API server enlarges only bound claims.
+pub(super) fn claim_growth(group: &RedisGroup, claims: &[PersistentVolumeClaim]) -> Vec<Step> {
+    let Some(storage) = &group.spec.storage else { return Vec::new() };
+    let small = claims
+        .iter()
+        .filter(|claim| volumes::phase(claim) == "Bound" && is_too_small(group, volumes::requested(claim)));
+    small.map(|claim| Step::Grow(volumes::claim_id(group, claim), storage.size.clone())).collect()
+}
+
+/// The step that deletes the StatefulSet without its Pods.
+pub(in crate::operator) fn replacement(group: &RedisGroup, set: &StatefulSet) -> Step {
+    Step::Replace(
+        id(group, "apps/v1", "StatefulSet", group.set_name()),
+        set.metadata.uid.clone().unwrap_or_default(),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::operator::plan::tests::typed;
+    use crate::operator::types::Storage;
+
+    #[test]
+    fn a_bound_claim_from_an_earlier_stateful_set_is_enlarged() {
+        let size = Quantity("2Gi".to_owned());
+        let mut group = RedisGroup::default();
+        group.spec.storage = Some(Storage { size: size.clone(), ..Storage::default() });
+        let claim = |size: &str, phase: &str| json!({"spec": {"resources": {"requests": {"storage": size}}}, "status": {"phase": phase}});
+        let set = typed(&json!({"spec": {"volumeClaimTemplates": [claim("2Gi", "Pending")]}}));
+        let claims = [claim("1Gi", "Bound"), claim("1Gi", "Pending"), claim("2Gi", "Bound")]
+            .map(|claim| typed(&claim));
+        assert_eq!(
+            growth(&group, Some(&set), &claims),
+            [Step::Grow(volumes::claim_id(&group, &claims[0]), size)]
+        );
+    }
+}

@@ -1,0 +1,11 @@
+//! The number of instances, their replacement and repair, and the safety of their data.
+
+pub(in crate::operator::plan) mod causes;
+pub(in crate::operator::plan) mod formats;
+pub(in crate::operator::plan) mod growth;
+pub(in crate::operator::plan) mod order;
+pub(in crate::operator::plan) mod recovery;
+pub(in crate::operator::plan) mod rollout;
+pub(in crate::operator::plan) mod safety;
+pub(in crate::operator::plan) mod spread;
+pub(in crate::operator::plan) mod strict;

@@ -1,0 +1,192 @@
+//! One rule: no step removes, restarts or shrinks the only current copy of the data.
+//!
+//! [`super::order`] keeps it for Pods. This module keeps it for memory and files.
+//! A change that could drop data reaches the running servers first. Only when they have accepted it is it
+//! written to the file with which the next server starts.
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::api::core::v1::Pod;
+
+use crate::files::value::memory;
+use crate::operator::plan::observed::data::{
+    CLUSTER_DATABASES, DATABASES, NO_WRITES, can_restart, is_converting, is_yes, primary, wanted,
+    wants_append_only, without_file,
+};
+use crate::operator::plan::observed::model::Observed;
+use crate::operator::plan::observed::pods;
+use crate::operator::plan::rules::problem::Problem;
+use crate::operator::render::{self, APPENDONLY, MAX_LAG, MAXMEMORY, MIN_REPLICAS};
+use crate::operator::types::{ALLOW_EVICTION, Quantity, RedisGroup};
+
+/// The annotation by which the user allows fewer databases.
+const ALLOW_FEWER_DATABASES: &str = "vedette.dev/allow-fewer-databases";
+const DEFAULT_DATABASES: u64 = 16;
+
+/// A value of `maxmemory` in bytes. `None` means no limit.
+fn bytes(value: Option<&str>) -> Option<u64> {
+    u64::try_from(memory(value?)?).ok().filter(|bytes| *bytes > 0)
+}
+
+/// Whether a limit is lower than another. `None` means no limit.
+fn is_lower(new: u64, old: Option<u64>) -> bool {
+    old.is_none_or(|old| new < old)
+}
+
+/// Reports a change to fewer databases. A server that loads its append-only file would write what belongs to a missing
+/// database into another one, even if all those keys were deleted since. Without a file, it would not synchronize.
+pub(in crate::operator) fn too_few_databases(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
+    let (directive, default) =
+        if group.is_cluster() { (CLUSTER_DATABASES, 1) } else { (DATABASES, DEFAULT_DATABASES) };
+    let number = |text: Option<&str>| text.and_then(|text| text.parse::<u64>().ok());
+    let needed = if group.spec.storage.is_some() {
+        let recorded = || Some(number(render::recorded(seen.record(group)?, directive)).unwrap_or(default));
+        primary(seen).and_then(|report| number(report.setting(directive))).or_else(recorded)
+    } else {
+        primary(seen).map(|report| report.used_databases)
+    };
+    let wanted = number(wanted(group, directive).as_deref()).unwrap_or(default);
+    let needed = needed.filter(|needed| *needed > wanted && !group.says_yes(ALLOW_FEWER_DATABASES))?;
+    let message = format!(
+        "The instances would have {wanted} databases, but their data or files may use {needed}. They stay as they are. Set \
+         '{directive}: {needed}' in spec.config. If no client has written to the others, run 'kubectl annotate redisgroup {} \
+         {ALLOW_FEWER_DATABASES}=yes'",
+        group.name()
+    );
+    Some(Problem::stalled("TooFewDatabases", message))
+}
+
+/// The memory limit of new servers in bytes, and its field.
+fn memory_limit(group: &RedisGroup) -> Option<(&'static str, u64)> {
+    let in_template = || {
+        let mut containers = group.spec.template.as_ref()?["spec"]["containers"].as_array()?.iter();
+        let limit =
+            &containers.find(|container| container["name"] == pods::SERVER)?["resources"]["limits"]["memory"];
+        Some((
+            "the memory limit in spec.template",
+            serde_json::from_value::<Quantity>(limit.clone()).ok()?.units()?,
+        ))
+    };
+    in_template().or_else(|| {
+        Some(("spec.resources.limits.memory", group.spec.resources.limits.get("memory")?.units()?))
+    })
+}
+
+/// Reports a change that leaves the data less memory than they need. The server would evict keys, or refuse writes.
+pub(in crate::operator) fn too_little_memory(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
+    let (report, pod) = primary(seen).zip(seen.primary_pod()).filter(|_| !group.says_yes(ALLOW_EVICTION))?;
+    let shrinks = |new: Option<u64>, old| new.filter(|new| is_lower(*new, old) && *new < report.data_bytes);
+    let (field, limit) = memory_limit(group).unzip();
+    let by_directive = shrinks(bytes(wanted(group, MAXMEMORY).as_deref()), bytes(report.setting(MAXMEMORY)));
+    let (what, size) = match (by_directive, shrinks(limit, pods::memory_limit(pod))) {
+        (Some(size), _) if group.spec.config.contains_key(MAXMEMORY) => ("maxmemory of spec.config", size),
+        (Some(size), _) => ("maxmemory, which is 75 % of spec.resources.limits.memory,", size),
+        (None, size) => (field?, size?),
+    };
+    let message = format!(
+        "The data need {} MiB, but {what} would be {} MiB. The instances stay as they are. Raise the value, or delete \
+         data. To let the server evict keys, run 'kubectl annotate redisgroup {} {ALLOW_EVICTION}=yes'",
+        report.data_bytes.div_ceil(1 << 20),
+        size >> 20,
+        group.name()
+    );
+    Some(Problem::stalled("MemoryTooSmall", message))
+}
+
+/// Changes the directives for a running server, as far as its data need that.
+pub(in crate::operator) fn adjust(
+    group: &RedisGroup,
+    seen: &Observed,
+    pod: &Pod,
+    settings: &mut BTreeMap<String, String>,
+) {
+    if primary(seen).is_none() || too_little_memory(group, seen).is_some() {
+        settings.remove(MAXMEMORY);
+    }
+    // After the limit was raised, an old Pod keeps its value: its data could grow until the kernel kills the server.
+    if !group.spec.config.contains_key(MAXMEMORY)
+        && let Some(value) = settings.get_mut(MAXMEMORY)
+        && let Some(allowed) = pods::memory_limit(pod).map(render::maxmemory)
+        && value.parse().is_ok_and(|wanted: u64| wanted > allowed)
+    {
+        *value = allowed.to_string();
+        if primary(seen).is_some_and(|primary| allowed < primary.data_bytes) {
+            settings.remove(MAXMEMORY);
+        }
+    }
+    // A server that restarted with the old file would load an append-only file that has stopped growing.
+    let recorded = seen.record(group).and_then(|record| render::recorded(record, APPENDONLY));
+    if !wants_append_only(group) && recorded.is_some_and(is_yes) {
+        settings.remove(APPENDONLY);
+    }
+    if group.spec.replicas == 0 && can_restart(group, seen) {
+        // With a lag of 0 the server would ignore the number.
+        settings.extend(
+            [(MIN_REPLICAS, NO_WRITES), (MAX_LAG, "1")].map(|(name, value)| (name.into(), value.into())),
+        );
+    }
+}
+
+/// The directives that keep their value in the file, because no running server has accepted the new one yet.
+pub(in crate::operator) fn held(
+    group: &RedisGroup,
+    seen: &Observed,
+) -> BTreeMap<&'static str, Option<String>> {
+    let Some(record) = seen.record(group).filter(|_| group.spec.storage.is_some()) else {
+        return BTreeMap::new();
+    };
+    let (is_up, recorded) = (primary(seen).is_some(), |name| render::recorded(record, name));
+    let new_limit = bytes(wanted(group, MAXMEMORY).as_deref()).filter(|_| !group.says_yes(ALLOW_EVICTION));
+    let shrinks = new_limit.is_some_and(|new| is_lower(new, bytes(recorded(MAXMEMORY))));
+    let changes_file = recorded(APPENDONLY).is_some_and(|old| is_yes(old) != wants_append_only(group));
+    let all =
+        [(MAXMEMORY, shrinks && !is_up), (APPENDONLY, changes_file && !is_up || is_converting(group, seen))];
+    let held = all.into_iter().filter(|(_, is_held)| *is_held);
+    held.map(|(name, _)| (name, recorded(name).map(str::to_owned))).collect()
+}
+
+/// Reports a server whose data the next one wouldn't find.
+pub(in crate::operator) fn conversion(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
+    let (pod, report) = without_file(group, seen)?;
+    let refusal = seen.servers.answers.get(pod).and_then(|answer| answer.errors.get(APPENDONLY));
+    Some(if let Some(why) = refusal {
+        let message = format!(
+            "Pod '{pod}' has no append-only file, and refuses to write one: {why}. A new server would start empty. Turn \
+             appendonly on there, or set 'appendonly: no' in spec.config until the group is ready"
+        );
+        Problem::stalled("SourceUnsuitable", message)
+    } else if report.has_failed_rewrite {
+        let message = format!(
+            "Pod '{pod}' can't write its append-only file. See 'kubectl logs {pod}': is the volume full?"
+        );
+        Problem::stalled("ConvertingFiles", message)
+    } else {
+        Problem::passing(
+            "ConvertingFiles",
+            format!("Pod '{pod}' writes its append-only file. Until then no Pod is replaced"),
+        )
+    })
+}
+
+/// Reports an instance without a volume that has keys, while its primary is empty and it has no link. The primary may have
+/// lost its data, so this Pod must not be evicted.
+pub(in crate::operator) fn only_copy(group: &RedisGroup, seen: &Observed, ordinal: i32) -> Option<Problem> {
+    let pod = format!("{}-{ordinal}", group.set_name());
+    let (own, primary) = seen.servers.report(&pod).zip(primary(seen))?;
+    let message = format!(
+        "The instance '{pod}' isn't replaced: it has keys, and the primary has none. Save these keys, or give them up by \
+         'kubectl delete pod {pod}'"
+    );
+    (group.spec.storage.is_none() && own.used_databases > 0 && !own.is_linked && primary.used_databases == 0)
+        .then(|| Problem::stalled("OnlyCopy", message))
+}
+
+/// Reports the first server that can't write its append-only file.
+pub(in crate::operator) fn full_volume(seen: &Observed) -> Option<Problem> {
+    let (pod, _) = seen.servers.reports().find(|(_, report)| report.has_failed_write)?;
+    let message = format!(
+        "Pod '{pod}' can't write to its volume, which is probably full, and refuses writes. Increase spec.storage.size. \
+         'kubectl logs {pod} -c redis' has the error"
+    );
+    Some(Problem::stalled("VolumeFull", message))
+}

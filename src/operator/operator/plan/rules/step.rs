@@ -1,0 +1,53 @@
+//! The writes that a rule can decide.
+
+use k8s_openapi::api::coordination::v1::Lease;
+use serde_json::Value;
+
+use crate::kubernetes::ObjectId;
+use crate::operator::types::{BackupStatus, Quantity};
+
+/// One write.
+#[derive(Clone, Debug, PartialEq)]
+pub(in crate::operator) enum Step {
+    /// Create this object. It must not exist.
+    Create(Value),
+    /// Apply this object.
+    Apply(Value),
+    /// Write this password to a Secret.
+    SetPassword(ObjectId, String),
+    /// Write a generated password and the trace of its request to a Secret, if that still has this resourceVersion.
+    NewPassword { secret: ObjectId, version: Option<String>, password: String, trace: String },
+    /// Replace the group's Lease by this one, which has other owners.
+    SetOwners(Box<Lease>),
+    /// Record on this StatefulSet for which placement a Pod was evicted, or remove that record.
+    NoteSpreading(ObjectId, Option<String>),
+    /// Annotate this Pod as leaving, so that the fleet switches over to another one.
+    Leave(ObjectId),
+    /// Annotate this Pod so that it hands over its role, but stays.
+    BeginSwitchover(ObjectId),
+    /// Remove that annotation.
+    EndSwitchover(ObjectId),
+    /// Evict the Pod with this id and uid.
+    Evict(ObjectId, String),
+    /// Delete the Pod with this id and uid, without waiting for its node.
+    Abandon(ObjectId, String),
+    /// Delete the PersistentVolumeClaim with this id and uid.
+    DeleteClaim(ObjectId, String),
+    /// Request this size for a volume.
+    Grow(ObjectId, Quantity),
+    /// Delete the StatefulSet with this id and uid, but not its Pods. The next plan creates it again.
+    Replace(ObjectId, String),
+    /// Delete the object with this id and uid, and all that it owns.
+    Delete(ObjectId, String),
+    /// Note on this Job that it has got its RedisBackup.
+    MarkRecorded(ObjectId),
+    /// Write the status of a RedisBackup, if it still has this resourceVersion.
+    SetResult(ObjectId, Option<String>, Box<BackupStatus>),
+}
+
+impl Step {
+    /// Whether a later plan can undo all its effects, in case that it followed from an outdated object.
+    pub(in crate::operator) fn is_reversible(&self) -> bool {
+        matches!(self, Self::Apply(object) if object["kind"] != "StatefulSet" && object["kind"] != "Secret")
+    }
+}

@@ -1,0 +1,91 @@
+//! The status after the API server or a server has refused a step.
+
+use super::backups::{self, BACKED_UP};
+use super::conditions;
+use super::following::FOLLOWING;
+use crate::operator::plan::observed::model::Observed;
+use crate::operator::plan::observed::set::Set;
+use crate::operator::plan::rules::backups::follower;
+use crate::operator::plan::rules::finding;
+use crate::operator::plan::rules::problem::Problem;
+use crate::operator::plan::rules::step::Step;
+use crate::operator::types::{GroupStatus, RedisGroup};
+
+/// The status after the API server refused a step. `why` names the object and the field.
+pub(in crate::operator) fn refused(
+    group: &RedisGroup,
+    seen: &Observed,
+    status: GroupStatus,
+    step: &Step,
+    why: &str,
+) -> GroupStatus {
+    let problem = if is_certificate(step) {
+        let advice = "Install cert-manager, or name a Secret by spec.tls.secretName";
+        Problem::stalled(
+            "CertificateRefused",
+            format!("No certificate can be requested from cert-manager: {why}. {advice}"),
+        )
+    } else if has_two_budgets(why) {
+        let message = format!(
+            "No Pod can be evicted: {why}. Delete your own PodDisruptionBudget for these Pods; 'kubectl get pdb' lists them"
+        );
+        Problem::stalled("TwoDisruptionBudgets", message)
+    } else {
+        Problem::stalled("WriteRefused", format!("The API server refuses a write of the operator: {why}"))
+    };
+    with_problem(group, seen, status, problem)
+}
+
+/// The status after a server has refused a key that moves to it, because its memory is full. `None` for other errors.
+pub(in crate::operator) fn out_of_memory(
+    group: &RedisGroup,
+    seen: &Observed,
+    status: &GroupStatus,
+    error: &str,
+) -> Option<GroupStatus> {
+    let message = format!(
+        "A slot is half moved, and its target is full: {error}. No Pod is replaced until it has moved. Delete keys there, or \
+         raise maxmemory in spec.config, which takes effect at once"
+    );
+    error
+        .contains("OOM ")
+        .then(|| with_problem(group, seen, status.clone(), Problem::stalled("NotEnoughMemory", message)))
+}
+
+fn with_problem(group: &RedisGroup, seen: &Observed, status: GroupStatus, problem: Problem) -> GroupStatus {
+    let mut conditions = conditions::conditions(group, seen, &Set::all(group, seen), Some(problem));
+    // A refusal for a backup stays.
+    for kind in [BACKED_UP, FOLLOWING] {
+        conditions.retain(|condition| condition.kind != kind);
+        conditions.extend(status.condition(kind).cloned());
+    }
+    GroupStatus { conditions, ..status }
+}
+
+/// Changes the status after the API server refused one of `Plan::backup_steps`.
+pub(in crate::operator) fn backup_refused(
+    group: &RedisGroup,
+    seen: &Observed,
+    status: &mut GroupStatus,
+    step: &Step,
+    why: &str,
+) {
+    let (kind, (reason, message)) = if follower::has_step(group, step) {
+        (FOLLOWING, ("WriteRefused", format!("The API server refuses a write for the follower: {why}")))
+    } else {
+        (BACKED_UP, backups::refusal(step, why))
+    };
+    let words = [kind, "False", reason, &message];
+    status.conditions.retain(|condition| condition.kind != kind);
+    status.conditions.push(finding::condition(&group.metadata, &group.status.conditions, seen.now, words));
+}
+
+/// Whether a step requests a certificate, whose kind may be unknown to the API server.
+pub(in crate::operator) fn is_certificate(step: &Step) -> bool {
+    matches!(step, Step::Apply(object) if object["kind"] == "Certificate")
+}
+
+/// Whether this error of an eviction says that two PodDisruptionBudgets select the Pod.
+pub(in crate::operator) fn has_two_budgets(error: &str) -> bool {
+    error.contains("more than one PodDisruptionBudget")
+}
