@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::Plan;
 use super::owners::Owners;
 use super::world::{Member, World};
+use crate::types::conditions::Reason;
 
 pub(super) fn check(world: &World, owners: &Owners, plan: &mut Plan) {
     if plan.trouble.is_some() {
@@ -29,7 +30,7 @@ pub(super) fn check(world: &World, owners: &Owners, plan: &mut Plan) {
     {
         // The reports of a move that runs differ by their times.
         if !world.is_moving() {
-            plan.wait("Settling", message);
+            plan.wait(Reason::Settling, message);
         }
     }
 }

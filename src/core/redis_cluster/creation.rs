@@ -5,6 +5,7 @@ use super::owners::Owners;
 use super::world::{Member, World, list};
 use super::{Action, Plan, loss};
 use crate::protocol::cluster::{SLOTS, Slots};
+use crate::types::conditions::Reason;
 
 /// The slots that a shard gets at first.
 fn first_slots(shard: usize, shards: usize) -> Slots {
@@ -22,7 +23,7 @@ pub(super) fn assign(world: &World, owners: &Owners, heads: &Heads, plan: &mut P
         let count = owners.unknown.len();
         let message =
             format!("No instance that answers knows an owner of {count} slots. Waiting for {names}");
-        plan.wait("WaitingForInstances", message);
+        plan.wait(Reason::WaitingForInstances, message);
         return !world.members.iter().all(Member::is_alone);
     }
     // A failover can drop the slot that was moved last. Its keys show where it belongs.
@@ -41,10 +42,13 @@ pub(super) fn assign(world: &World, owners: &Owners, heads: &Heads, plan: &mut P
         .map(|shard| heads::member(world, heads, shard).filter(|head| !head.instance.is_leaving))
         .collect();
     let Some(takers) = takers else {
-        plan.wait("Creating", format!("{subject}, and not every shard has a primary that can take them"));
+        plan.wait(
+            Reason::Creating,
+            format!("{subject}, and not every shard has a primary that can take them"),
+        );
         return true;
     };
-    plan.wait("Creating", format!("Assigning {} slots to {shards} shards", owners.unknown.len()));
+    plan.wait(Reason::Creating, format!("Assigning {} slots to {shards} shards", owners.unknown.len()));
     // Primaries with the same epoch would have to settle that by gossip, and all instances begin as primaries.
     let mut epoch = owners.epoch;
     for member in world.members.iter().filter(|member| member.is_alone() && member.me.epoch == 0) {

@@ -7,6 +7,7 @@ use super::heads::{self, Heads};
 use super::owners::Owners;
 use super::world::{Fate, Member, World};
 use super::{Action, Manner, Plan};
+use crate::types::conditions::Reason;
 
 /// The time after `down_after` in which the servers can fail over by themselves, or the primary can return.
 const GRACE: Duration = Duration::from_secs(30);
@@ -81,7 +82,10 @@ pub(super) fn replace_primaries(world: &World, owners: &Owners, plan: &mut Plan)
         };
         let subject = format!("The primary {primary} {state}");
         let Some(any) = best(copies()) else {
-            plan.wait("PrimaryDown", format!("{subject}, and no replica with its data can be promoted"));
+            plan.wait(
+                Reason::PrimaryDown,
+                format!("{subject}, and no replica with its data can be promoted"),
+            );
             continue;
         };
         let needs_link = !is_gone && world.cluster.has_volumes;
@@ -94,9 +98,9 @@ pub(super) fn replace_primaries(world: &World, owners: &Owners, plan: &mut Plan)
             // A primary that only starts later than its replica must not be given up.
             if is_dead(id) {
                 let advice = "Start the primary, or delete its volume and its Pod to give these up";
-                plan.stall("PrimaryDown", format!("{message}. {advice}"));
+                plan.stall(Reason::PrimaryDown, format!("{message}. {advice}"));
             } else {
-                plan.wait("PrimaryDown", message);
+                plan.wait(Reason::PrimaryDown, message);
             }
             continue;
         };
@@ -104,7 +108,7 @@ pub(super) fn replace_primaries(world: &World, owners: &Owners, plan: &mut Plan)
         let is_known = voters.iter().all(|voter| voter.instance.is_leaving || voter.entry(replica).is_some());
         let manner = if !is_dead(id) || !is_known || !is_up_to_date(world, owners, replica) {
             plan.wait(
-                "PrimaryDown",
+                Reason::PrimaryDown,
                 format!("{subject}. Waiting for it, or for a failover to {}", replica.name),
             );
             continue;
@@ -114,10 +118,10 @@ pub(super) fn replace_primaries(world: &World, owners: &Owners, plan: &mut Plan)
             Manner::Takeover
         } else {
             let count = format!("{} of {} primaries answer", voters.len(), owners.slots.len());
-            plan.wait("NoMajority", format!("{subject}. Only {count}, and others may still run"));
+            plan.wait(Reason::NoMajority, format!("{subject}. Only {count}, and others may still run"));
             continue;
         };
-        plan.wait("FailingOver", format!("{subject}. Promoting {}", replica.name));
+        plan.wait(Reason::FailingOver, format!("{subject}. Promoting {}", replica.name));
         promote(replica, manner, &subject, plan);
         return true;
     }
@@ -151,7 +155,7 @@ fn replace_emptied(world: &World, owners: &Owners, plan: &mut Plan) -> bool {
         let replica = best(world.members_of(primary.shard).filter(|one| has_outlived(world, one, primary)));
         if let Some(replica) = replica.filter(|replica| is_up_to_date(world, owners, replica)) {
             let subject = format!("The primary {} has restarted without its keys", primary.name);
-            plan.wait("FailingOver", format!("{subject}. Promoting {}", replica.name));
+            plan.wait(Reason::FailingOver, format!("{subject}. Promoting {}", replica.name));
             promote(replica, Manner::Takeover, &subject, plan);
             return true;
         }
@@ -162,7 +166,7 @@ fn replace_emptied(world: &World, owners: &Owners, plan: &mut Plan) -> bool {
 /// Makes a primary of a replica whose keys are the last of their shard, and whose own primary has no slots.
 pub(super) fn promote_older_copy(world: &World, owners: &Owners, replica: &Member, plan: &mut Plan) {
     let subject = format!("Shard {} has no primary", replica.shard);
-    plan.wait("FailingOver", format!("{subject}. {} has keys of a former one", replica.name));
+    plan.wait(Reason::FailingOver, format!("{subject}. {} has keys of a former one", replica.name));
     let is_first = !plan.commands.iter().any(|command| matches!(command.action, Action::Promote(_)));
     if is_first && !replica.instance.is_leaving && is_up_to_date(world, owners, replica) {
         promote(replica, Manner::Takeover, &subject, plan);
@@ -195,11 +199,11 @@ pub(super) fn hand_over(world: &World, owners: &Owners, heads: &Heads, plan: &mu
             } else if has_slots && !has_votes(world, owners, replica) {
                 "most primaries can vote"
             } else {
-                plan.wait("HandingOver", subject);
+                plan.wait(Reason::HandingOver, subject);
                 // Redis holds no election for a primary without slots, which has no writes to lose.
                 let manner = if has_slots { Manner::Planned } else { Manner::Takeover };
                 return plan.commands.push(replica.command(Action::Promote(manner)));
             };
-        plan.wait("HandingOver", format!("{subject} when {obstacle}"));
+        plan.wait(Reason::HandingOver, format!("{subject} when {obstacle}"));
     }
 }

@@ -5,6 +5,7 @@ use super::owners::Owners;
 use super::world::{Member, World, list, short};
 use super::{Action, Plan, Trouble, failover};
 use crate::protocol::cluster::Slots;
+use crate::types::conditions::Reason;
 
 /// The reason of the event.
 pub(super) const ACCEPTED: &str = "DataLossAccepted";
@@ -24,7 +25,10 @@ pub(super) fn reassign(world: &World, owners: &Owners, heads: &Heads, plan: &mut
         if let Some(holder) = world.members.iter().find(|member| holds(member, shard, slots)) {
             give(holder, slots, owners, None, plan);
         } else if !awaited.is_empty() {
-            plan.wait("PrimaryLost", format!("{subject}. Waiting for {awaited}, which may have the keys"));
+            plan.wait(
+                Reason::PrimaryLost,
+                format!("{subject}. Waiting for {awaited}, which may have the keys"),
+            );
         } else if let Some(older) = relatives().find(|member| has_older_copy(world, owners, member)) {
             failover::promote_older_copy(world, owners, older, plan);
         } else {
@@ -52,10 +56,13 @@ pub(super) fn reassign(world: &World, owners: &Owners, heads: &Heads, plan: &mut
     if let Some(heir) = heir.filter(|heir| !heir.instance.is_leaving) {
         give(heir, slots, owners, Some(accepted_text(heir, slots)), plan);
     } else if let Some(replica) = empty_replica().filter(|member| !member.me.is_primary) {
-        plan.wait("Recovering", format!("{subject}. Resetting the empty {} to take its place", replica.name));
+        plan.wait(
+            Reason::Recovering,
+            format!("{subject}. Resetting the empty {} to take its place", replica.name),
+        );
         plan.commands.push(replica.command(Action::Reset));
     } else {
-        plan.wait("PrimaryLost", format!("{subject}, and no instance can take its place"));
+        plan.wait(Reason::PrimaryLost, format!("{subject}, and no instance can take its place"));
     }
 }
 
@@ -100,7 +107,7 @@ fn take_back_dropped(world: &World, owners: &Owners, heads: &Heads, plan: &mut P
         None => {
             let (name, slots) = (world.describe(id), slots_text(slots));
             plan.wait(
-                "Settling",
+                Reason::Settling,
                 format!("Other instances take {name} for the owner of {slots}, and it doesn't"),
             );
         }
@@ -109,7 +116,7 @@ fn take_back_dropped(world: &World, owners: &Owners, heads: &Heads, plan: &mut P
 
 /// Makes a primary the owner of slots that no running node has.
 pub(super) fn give(heir: &Member, slots: &Slots, owners: &Owners, loss: Option<String>, plan: &mut Plan) {
-    plan.wait("Recovering", format!("Giving {} to {}", slots_text(slots), heir.name));
+    plan.wait(Reason::Recovering, format!("Giving {} to {}", slots_text(slots), heir.name));
     if !owners.is_current(heir) {
         return;
     }
@@ -135,7 +142,7 @@ pub(super) fn is_accepted(world: &World, tokens: &[String], subject: &str, plan:
         return true;
     }
     let message = format!("{subject}. Restore a backup, or accept the loss to go on with these slots empty");
-    plan.note(Trouble { reason: "DataLost", message, is_stalled: true, loss: Some(tokens.join(",")) });
+    plan.note(Trouble { reason: Reason::DataLost, message, is_stalled: true, loss: Some(tokens.join(",")) });
     false
 }
 

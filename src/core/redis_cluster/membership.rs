@@ -6,6 +6,7 @@ use super::heads::{self, Heads};
 use super::owners::Owners;
 use super::world::{Fate, Member, World, list};
 use super::{Action, Plan};
+use crate::types::conditions::Reason;
 
 /// Most MEETs of one decision. Gossip and the next decisions do the rest.
 const MAX_MEETINGS: usize = 512;
@@ -18,11 +19,11 @@ pub(super) fn report_foreign(world: &World, plan: &mut Plan) {
             "The cluster of {names} has no node in common with the other instances, and has some of their slots. \
              Joining them would delete keys. Save the keys that you need, and delete the volumes and Pods of one side"
         );
-        plan.stall("ForeignInstance", message);
+        plan.stall(Reason::ForeignInstance, message);
     }
     for member in world.foreign.iter().filter(|member| is_harmless(member)) {
         plan.wait(
-            "Joining",
+            Reason::Joining,
             format!("Resetting {}, which has no keys and claims slots of others", member.name),
         );
         plan.commands.push(member.command(Action::Reset));
@@ -54,7 +55,10 @@ pub(super) fn meet(world: &World, owners: &Owners, heads: &Heads, plan: &mut Pla
     let mut members = Vec::new();
     for member in world.members.iter().filter(|member| !member.instance.is_leaving) {
         if needs_new_id(world, owners, heads, member) {
-            plan.wait("Joining", format!("Resetting {}, which was removed from the cluster", member.name));
+            plan.wait(
+                Reason::Joining,
+                format!("Resetting {}, which was removed from the cluster", member.name),
+            );
             plan.commands.push(member.command(Action::Reset));
         } else {
             members.push(member);
@@ -79,11 +83,11 @@ pub(super) fn meet(world: &World, owners: &Owners, heads: &Heads, plan: &mut Pla
     if let Some((.., from, to)) = meetings.first() {
         if from.view.contains_key(to.id) {
             plan.wait(
-                "RepairingAddresses",
+                Reason::RepairingAddresses,
                 format!("{} doesn't have the present address of {}", from.name, to.name),
             );
         } else {
-            plan.wait("Joining", format!("{} doesn't know {} yet", from.name, to.name));
+            plan.wait(Reason::Joining, format!("{} doesn't know {} yet", from.name, to.name));
         }
     }
     let commands = meetings.into_iter().map(|(.., from, to)| from.in_any_role(Action::Meet(to.peer())));
@@ -109,16 +113,19 @@ pub(super) fn forget(world: &World, owners: &Owners, plan: &mut Plan) {
             Fate::Silent | Fate::Down(_) => {}
             Fate::Stranger => {
                 plan.wait(
-                    "UnknownNode",
+                    Reason::UnknownNode,
                     format!("The cluster has a link to {node}, which is none of the instances"),
                 );
             }
             Fate::Gone => {
                 if let Some(member) = world.members.iter().find(|member| is_needed(member)) {
-                    plan.wait("Settling", format!("{} still relies on {node}, which is gone", member.name));
+                    plan.wait(
+                        Reason::Settling,
+                        format!("{} still relies on {node}, which is gone", member.name),
+                    );
                     continue;
                 }
-                plan.wait("Forgetting", format!("Removing {node} from the cluster"));
+                plan.wait(Reason::Forgetting, format!("Removing {node} from the cluster"));
                 for member in world.members.iter().filter(|member| member.view.contains_key(id)) {
                     by_member.entry(member.id).or_default().push((*id).to_owned());
                 }

@@ -31,6 +31,7 @@ pub use self::command::{Action, Command, Manner, Peer};
 pub use self::report::{Dialect, Link, Memory, Migration, Progress, Report};
 use self::world::World;
 use crate::protocol::cluster::Slots;
+use crate::types::conditions::Reason;
 
 /// ACL rules for the user that sends the commands, after `-@all +info +ping`. A server refuses a rule that names a
 /// subcommand which it doesn't have, so these allow CLUSTER as a whole.
@@ -120,7 +121,7 @@ pub struct Shard {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Trouble {
     /// One word in CamelCase.
-    pub reason: &'static str,
+    pub reason: Reason,
     /// Sentences, without the final stop.
     pub message: String,
     /// It doesn't end without a person.
@@ -144,11 +145,11 @@ impl Plan {
         }
     }
 
-    fn wait(&mut self, reason: &'static str, message: String) {
+    fn wait(&mut self, reason: Reason, message: String) {
         self.note(Trouble { reason, message, is_stalled: false, loss: None });
     }
 
-    fn stall(&mut self, reason: &'static str, message: String) {
+    fn stall(&mut self, reason: Reason, message: String) {
         self.note(Trouble { reason, message, is_stalled: true, loss: None });
     }
 }

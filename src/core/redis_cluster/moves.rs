@@ -7,6 +7,7 @@ use super::balance::{self, Transfer};
 use super::owners::Owners;
 use super::world::{Member, World};
 use super::{Action, Migration, Plan, Progress};
+use crate::types::conditions::Reason;
 use crate::types::explanation::size;
 
 /// Most slots of one command. Between two commands the status is renewed, and a primary can hand over.
@@ -39,7 +40,7 @@ pub(super) fn watch(world: &World, transfers: &[Transfer], plan: &mut Plan) {
         let earlier =
             if error.is_empty() { String::new() } else { format!(". The last attempt failed: {error}") };
         plan.wait(
-            "Resharding",
+            Reason::Resharding,
             progress(&world.describe(source), &world.describe(target), transfers) + &earlier,
         );
     }
@@ -53,9 +54,9 @@ fn fail(world: &World, migration: &Migration, words: &str, failures: u64, plan: 
     let (source, target) = (world.describe(&migration.source), world.describe(&migration.target));
     let message = format!("Moving slots from {source} to {target} has failed, and is tried again: {words}");
     if failures < MAX_FAILURES {
-        plan.wait("MigrationFailed", message);
+        plan.wait(Reason::MigrationFailed, message);
     } else {
-        plan.stall("MigrationFailed", message);
+        plan.stall(Reason::MigrationFailed, message);
     }
 }
 
@@ -85,7 +86,7 @@ pub(super) fn begin(world: &World, owners: &Owners, transfers: &[Transfer], plan
         if kind.is_none() && !busy.is_empty() {
             continue;
         }
-        plan.wait("Resharding", progress(source.name, target.name, transfers));
+        plan.wait(Reason::Resharding, progress(source.name, target.name, transfers));
         busy.extend([source.id, target.id]);
         let target = target.peer();
         let Some(kind) = kind else {
@@ -104,7 +105,7 @@ pub(super) fn begin(world: &World, owners: &Owners, transfers: &[Transfer], plan
     }
     if let Some(obstacle) = obstacle {
         let count = balance::total(transfers);
-        plan.wait("Resharding", format!("Slots move when {obstacle}. Slots left to move: {count}"));
+        plan.wait(Reason::Resharding, format!("Slots move when {obstacle}. Slots left to move: {count}"));
     }
 }
 
@@ -162,7 +163,7 @@ fn fits(world: &World, owners: &Owners, transfers: &[Transfer], plan: &mut Plan)
                 size(needed),
                 size(memory.limit)
             );
-            plan.stall("NotEnoughMemory", message);
+            plan.stall(Reason::NotEnoughMemory, message);
             return false;
         }
     }

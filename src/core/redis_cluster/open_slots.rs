@@ -6,6 +6,7 @@ use super::heads::{self, Heads};
 use super::owners::Owners;
 use super::world::{Member, World};
 use super::{Action, Command, Plan};
+use crate::types::conditions::Reason;
 
 /// Most slots that one decision looks at. Only other tools leave more than one open.
 const MAX_SLOTS: usize = 64;
@@ -18,13 +19,13 @@ pub(super) fn finish(world: &World, owners: &Owners, heads: &Heads, plan: &mut P
     for slot in slots.iter().copied().take(MAX_SLOTS) {
         match step(world, owners, heads, slot) {
             Ok((command, message)) => {
-                plan.wait("Resharding", message);
+                plan.wait(Reason::Resharding, message);
                 // One at a time: a move changes slots and epochs.
                 plan.commands.push(command);
                 break;
             }
             Err(reason) => {
-                plan.wait("Resharding", format!("The move of slot {slot} is unfinished: {reason}"));
+                plan.wait(Reason::Resharding, format!("The move of slot {slot} is unfinished: {reason}"));
             }
         }
     }

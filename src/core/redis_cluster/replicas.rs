@@ -5,6 +5,7 @@ use super::heads::{self, Heads};
 use super::owners::Owners;
 use super::world::{Member, World, list};
 use super::{Action, Manner, Plan, Presence, failover};
+use crate::types::conditions::Reason;
 
 pub(super) fn attach(world: &World, owners: &Owners, heads: &Heads, plan: &mut Plan) {
     for shard in 0..world.shards {
@@ -26,10 +27,10 @@ fn join(world: &World, owners: &Owners, member: &Member, head: &Member, plan: &m
         return;
     }
     if member.follows(head.id) && member.dials(head) {
-        return plan.wait("Synchronizing", format!("{name} isn't in sync with {} yet", head.name));
+        return plan.wait(Reason::Synchronizing, format!("{name} isn't in sync with {} yet", head.name));
     }
     if member.me.is_primary && !member.me.slots.is_empty() {
-        return plan.wait("Settling", format!("{name} claims slots that a newer primary has"));
+        return plan.wait(Reason::Settling, format!("{name} claims slots that a newer primary has"));
     }
     if member.me.is_primary && keys > 0 {
         let message = format!(
@@ -37,7 +38,7 @@ fn join(world: &World, owners: &Owners, member: &Member, head: &Member, plan: &m
              and send it FLUSHALL",
             head.name
         );
-        return plan.stall("UnassignedKeys", message);
+        return plan.stall(Reason::UnassignedKeys, message);
     }
     let primary = member.me.primary.as_deref().filter(|id| *id != head.id);
     if let Some(id) = primary {
@@ -53,13 +54,16 @@ fn join(world: &World, owners: &Owners, member: &Member, head: &Member, plan: &m
                 return failover::promote_older_copy(world, owners, member, plan);
             }
             let former = world.describe(id);
-            return plan.wait("Settling", format!("{name} keeps its copy of the keys of {former}"));
+            return plan.wait(Reason::Settling, format!("{name} keeps its copy of the keys of {former}"));
         }
     }
     if member.follows(head.id) {
-        plan.wait("RepairingAddresses", format!("{name} replicates from an old address of {}", head.name));
+        plan.wait(
+            Reason::RepairingAddresses,
+            format!("{name} replicates from an old address of {}", head.name),
+        );
     } else {
-        plan.wait("Joining", format!("{name} becomes a replica of {}", head.name));
+        plan.wait(Reason::Joining, format!("{name} becomes a replica of {}", head.name));
     }
     if !failover::has_outlived(world, member, head) && member.entry(head).is_some_and(|node| node.is_primary)
     {
@@ -77,7 +81,7 @@ fn find_head(world: &World, owners: &Owners, shard: usize, plan: &mut Plan) {
     if world.is_gone(id) && !owners.has_slots(id) && member.report.keys > 0 {
         return failover::promote_older_copy(world, owners, member, plan);
     }
-    plan.wait("Joining", format!("Shard {shard} has no primary that answers"));
+    plan.wait(Reason::Joining, format!("Shard {shard} has no primary that answers"));
     if member.me.is_primary || world.missing_of(shard).next().is_some() {
         return;
     }
@@ -109,10 +113,10 @@ pub(super) fn report_missing(world: &World, plan: &mut Plan) {
         list(world.missing.iter().filter(|one| is_wanted(&one.presence)).map(|one| one.name.as_str()))
     };
     let kinds = [
-        ("InstanceDown", "No server runs in", names(|presence| matches!(presence, Presence::Down(_)))),
-        ("InstanceSilent", "No report from", names(|presence| matches!(presence, Presence::Silent))),
+        (Reason::InstanceDown, "No server runs in", names(|presence| matches!(presence, Presence::Down(_)))),
+        (Reason::InstanceSilent, "No report from", names(|presence| matches!(presence, Presence::Silent))),
         (
-            "OtherServer",
+            Reason::OtherServer,
             "A server with the name or the node id of another Pod answers at the address of",
             names(|presence| matches!(presence, Presence::Answers(_))),
         ),

@@ -5,6 +5,8 @@ pub mod action;
 #[cfg_attr(not(feature = "daemon"), allow(dead_code))]
 #[doc(hidden)]
 pub mod backup;
+#[doc(hidden)]
+pub mod conditions;
 pub mod explanation;
 pub mod history;
 pub mod ids;

@@ -11,6 +11,7 @@ use serde::Serialize;
 use super::render::{self, APPENDONLY, MAXMEMORY, concerning_pods, directives};
 use super::types::{ALLOW_EVICTION, Delete, GroupSpec, Instance, PrimaryUpdate, RedisGroup};
 use crate::files::value::memory;
+use crate::types::conditions::{Kind, Reason, Status};
 use crate::types::explanation::Tone;
 
 /// One consequence of a change
@@ -150,7 +151,7 @@ fn delay(group: &RedisGroup) -> Option<Effect> {
     if !group.may_change() {
         return Some(warning("The instances don't change before the cutover."));
     }
-    let is_ready = group.status.condition("Ready").is_some_and(|ready| ready.status == "True");
+    let is_ready = group.status.get(Kind::Ready).is_some_and(|ready| ready.has(Status::True));
     (!is_ready)
         .then(|| warning("The group is not ready. A step that needs all instances in sync waits for that."))
 }
@@ -384,8 +385,10 @@ pub(crate) fn of_switchover(group: &RedisGroup, pod: &str) -> Vec<Effect> {
     let text = format!(
         "A replica becomes the primary in place of {pod}. Writes wait for a moment, and clients connect again. No acknowledged write is lost."
     );
-    let continues =
-        group.status.condition("Ready").is_some_and(|ready| ready.reason == "WaitingForSwitchover");
+    let continues = group
+        .status
+        .get(Kind::Ready)
+        .is_some_and(|ready| ready.reason() == Some(Reason::WaitingForSwitchover));
     let next = if continues {
         Some(plain(format!("Then the update goes on, and {pod} gets a new Pod.")))
     } else {
@@ -443,7 +446,7 @@ pub(crate) fn of_deletion(group: &RedisGroup) -> Vec<Effect> {
         if group.source_set().is_some() { "name, namespace and spec.source" } else { "name and namespace" };
     let is_applied = !group.spec.paused
         && group.metadata.generation == Some(group.status.observed_generation)
-        && group.status.condition("Stalled").is_none();
+        && group.status.get(Kind::Stalled).is_none();
     let data = match group.spec.storage.as_ref().map(|storage| storage.on_delete) {
         None => loss("All data are lost, because the group has no volumes."),
         Some(Delete::Delete) => loss("The volumes are deleted with all data."),

@@ -9,6 +9,7 @@ use crate::redis_cluster::sim::model::{Model, State};
 use crate::redis_cluster::{
     Action, Cluster, Dialect, Instance, Link, Manner, Migration, Presence, Progress, Report, decide,
 };
+use crate::types::conditions::Reason;
 
 fn actions(cluster: &Cluster) -> Vec<(String, Action)> {
     decide(cluster).commands.into_iter().map(|command| (command.to.name, command.action)).collect()
@@ -96,13 +97,13 @@ fn an_instance_of_another_cluster_gets_no_command() {
     settle(&mut theirs);
     ours.pods[1] = theirs.pods[1].clone();
     let decision = decide(&ours.observe());
-    assert!(decision.commands.is_empty() && decision.trouble.unwrap().reason == "ForeignInstance");
+    assert!(decision.commands.is_empty() && decision.trouble.unwrap().reason == Reason::ForeignInstance);
 
     // An empty server of another Pod, at a reused address.
     ours.pods[1].server = ours.new_server("other");
     ours.pods[1].server.me_mut().hostname = Some("other-0-0.other-pods.shop.svc".to_owned());
     let decision = decide(&ours.observe());
-    assert!(decision.commands.is_empty() && decision.trouble.unwrap().reason == "OtherServer");
+    assert!(decision.commands.is_empty() && decision.trouble.unwrap().reason == Reason::OtherServer);
 }
 
 #[test]

@@ -13,7 +13,8 @@ use super::hide::{self, LABEL, NAME, SENTENCE};
 use super::rows::{ActionRow, BackupRow, GroupRow, InstanceRow, Kind};
 use crate::manager::view::{created, milliseconds};
 use crate::operator::types::{self, GroupStatus, NEW_PASSWORD, Phase, REPLACE, RedisBackup, SWITCHOVER};
-use crate::operator::{GROUP_LABEL, OF_JOB, RESTORED};
+use crate::operator::{GROUP_LABEL, OF_JOB};
+use crate::types::conditions::{self, Status};
 
 /// The annotations by which a user requests something, and the manager's words for them.
 pub(super) const REQUESTS: [(&str, &str); 3] =
@@ -80,7 +81,7 @@ impl Group {
         for shard in &status.shards {
             noted.primaries.insert(hide::fit(&shard.name, NAME), shard.primary.as_deref().and_then(name));
         }
-        let restored = status.condition(RESTORED).filter(|condition| condition.status == "True");
+        let restored = status.get(conditions::Kind::Restored).filter(|condition| condition.has(Status::True));
         let restored = restored.and_then(|condition| {
             Some((milliseconds(&condition.last_transition_time)?, hide::sentence(&condition.message)))
         });

@@ -8,8 +8,8 @@ use kube::api::DynamicObject;
 use super::objects::{Backup, Group};
 use super::rows::{ActionRow, Kind};
 use super::{Filter, Page, compare, hide};
-use crate::operator::RESTORED;
 use crate::operator::types::{KIND, RedisBackup};
+use crate::types::conditions::Reason;
 
 /// Add all groups first.
 #[derive(Default)]
@@ -41,7 +41,7 @@ impl Timeline {
         let happened_at = last.or(event.event_time.as_ref())?.0.as_millisecond();
         let group_uid = match regarding.kind.as_deref()? {
             // The group's condition tells the same.
-            KIND if reason == RESTORED && self.groups.contains_key(&id) => return None,
+            KIND if reason == Reason::Restored.as_str() && self.groups.contains_key(&id) => return None,
             KIND => regarding.uid.clone(),
             // The vedettes report to the Service, which has the name of its group.
             "Service" => Some(self.groups.get(&id)?.uid_at(happened_at)?.to_owned()),

@@ -6,18 +6,19 @@ use utoipa::ToSchema;
 use super::{Group, created, milliseconds};
 use crate::manager::cluster::sentence;
 use crate::operator::types::{Condition, RedisGroup};
+use crate::types::conditions::{Kind, Reason, Status};
 use crate::types::explanation::Tone;
 
 /// The conditions that are only present, or only false, if a person should look.
-const WARNINGS: [&str; 8] = [
-    "DataKept",
-    "Protected",
-    "RequestAccepted",
-    "Following",
-    "BackedUp",
-    "Spread",
-    "PasswordClean",
-    "PodsPublished",
+const WARNINGS: [Kind; 8] = [
+    Kind::DataKept,
+    Kind::Protected,
+    Kind::RequestAccepted,
+    Kind::Following,
+    Kind::BackedUp,
+    Kind::Spread,
+    Kind::PasswordClean,
+    Kind::PodsPublished,
 ];
 const QUESTIONS: [&str; 3] = ["Can clients write?", "What is vedette doing?", "What should you do?"];
 const NO_OPERATOR: &str = "No active operator answers, so the status may be old, and changes may wait.";
@@ -49,18 +50,18 @@ pub(super) struct Answer {
 }
 
 impl Group {
-    fn condition(&self, kind: &str) -> Option<&Condition> {
-        self.typed.status.condition(kind)
+    fn condition(&self, kind: Kind) -> Option<&Condition> {
+        self.typed.status.get(kind)
     }
 
     pub(super) fn is_available(&self) -> Option<bool> {
-        self.condition("Available")
-            .filter(|one| one.status != "Unknown" && !self.is_unattended)
-            .map(|one| one.status == "True")
+        self.condition(Kind::Available)
+            .filter(|one| !one.has(Status::Unknown) && !self.is_unattended)
+            .map(|one| one.has(Status::True))
     }
 
     fn warning(&self) -> Option<&Condition> {
-        WARNINGS.iter().find_map(|kind| self.condition(kind).filter(|one| one.status == "False"))
+        WARNINGS.into_iter().find_map(|kind| self.condition(kind).filter(|one| one.has(Status::False)))
     }
 
     pub(super) fn state(&self) -> (GroupState, Tone, String) {
@@ -74,17 +75,18 @@ impl Group {
         if let Some(why) = &self.unreadable {
             return (GroupState::Unknown, Tone::Warning, why.clone());
         }
-        let Some((available, ready)) = self.condition("Available").zip(self.condition("Ready")) else {
+        let Some((available, ready)) = self.condition(Kind::Available).zip(self.condition(Kind::Ready))
+        else {
             return (GroupState::Creating, Tone::Acting, NO_STATUS.to_owned());
         };
         let is_current = status.observed_generation == self.generation();
-        let (is_ready, is_stalled) = (ready.status == "True", self.condition("Stalled").is_some());
+        let (is_ready, is_stalled) = (ready.has(Status::True), self.condition(Kind::Stalled).is_some());
         let why = sentence(if is_ready { &available.message } else { &ready.message });
         // The operator has seen no other state since its first look, which follows the creation at once.
         let since_start = |one: &Condition| milliseconds(&one.last_transition_time).zip(created(metadata));
         let is_new = since_start(ready)
             .is_some_and(|(since, created)| !is_ready && since - created <= FIRST_LOOK)
-            && (available.status == "True" || available.last_transition_time == ready.last_transition_time);
+            && (available.has(Status::True) || available.last_transition_time == ready.last_transition_time);
         let is_stopping = spec.replicas == 0 && is_current && !is_stalled && !spec.paused;
         match self.is_available() {
             Some(false) if is_stopping && is_ready => {
@@ -125,7 +127,7 @@ impl Group {
                 answer(advice, "Look at the operator", "It is the Deployment vedette-operator."),
             ];
         }
-        let of = |kind: &str| {
+        let of = |kind: Kind| {
             self.condition(kind).map_or_else(|| NO_STATUS.to_owned(), |one| sentence(&one.message))
         };
         let (can_write, can_write_tone) = match (self.is_available(), state) {
@@ -136,16 +138,16 @@ impl Group {
             (None, _) => ("Unknown", Tone::Warning),
         };
         let (doing, doing_detail) = match state {
-            GroupState::Ready => ("Watching", of("Ready")),
+            GroupState::Ready => ("Watching", of(Kind::Ready)),
             GroupState::Stopped => ("Nothing", reason.clone()),
             GroupState::Creating => ("Creating the group", reason.clone()),
             GroupState::Changing => ("Working towards the spec", reason.clone()),
             GroupState::Paused => ("Paused, except for failovers", reason.clone()),
             GroupState::Stalled => ("Waiting for you", "The operator can't go on by itself.".to_owned()),
             GroupState::Unavailable if self.typed.spec.paused => {
-                ("Paused, except for failovers", of("Ready"))
+                ("Paused, except for failovers", of(Kind::Ready))
             }
-            GroupState::Unavailable => ("Waiting for a primary that accepts writes", of("Ready")),
+            GroupState::Unavailable => ("Waiting for a primary that accepts writes", of(Kind::Ready)),
             GroupState::Deleting => ("Deleting the group", reason.clone()),
             GroupState::Unknown => ("Unknown", reason.clone()),
         };
@@ -159,8 +161,8 @@ impl Group {
             (_, Some(warning)) => ("Look at this", sentence(&warning.message), Tone::Warning),
             (GroupState::Paused, None) => ("Resume it when you are done", String::new(), Tone::Plain),
             (GroupState::Creating | GroupState::Changing | GroupState::Deleting, None) => {
-                let is_manual = self.condition("Ready").is_some_and(|ready| {
-                    ready.reason.starts_with("WaitingFor") && ready.message.contains("run 'kubectl")
+                let is_manual = self.condition(Kind::Ready).is_some_and(|ready| {
+                    matches!(ready.reason(), Some(Reason::WaitingForCutover | Reason::WaitingForSwitchover))
                 });
                 if is_manual {
                     ("Take the next step", reason, Tone::Warning)
@@ -181,7 +183,7 @@ impl Group {
             Answer {
                 question: QUESTIONS[0],
                 headline: can_write,
-                detail: of("Available"),
+                detail: of(Kind::Available),
                 tone: can_write_tone,
             },
             Answer { question: QUESTIONS[1], headline: doing, detail: doing_detail, tone: doing_tone },

@@ -24,14 +24,14 @@ use tokio::time::{Instant, sleep};
 use super::exported::{ClusterSample, Exported};
 use super::usage::Usage;
 use super::watches::GroupKey;
-use crate::operator::plan::{BACKED_UP, FOLLOWING, PROTECTED};
 use crate::operator::types::RedisGroup;
+use crate::types::conditions::{Kind, Status};
 
 /// How often the event loop shows that it runs, and for how long that counts.
 const BEAT: Duration = Duration::from_secs(1);
 const LONGEST_SILENCE: Duration = Duration::from_secs(30);
 /// The conditions of a group that are metrics.
-const CONDITIONS: [&str; 3] = ["Available", "Ready", "Stalled"];
+const CONDITIONS: [Kind; 3] = [Kind::Available, Kind::Ready, Kind::Stalled];
 
 /// The state that the port shows. Clones share it.
 #[derive(Clone)]
@@ -154,14 +154,14 @@ impl Admin {
         for group in &groups {
             let is_strict = group.spec.failover.strict_replicas > 0;
             let optional = [
-                group.spec.backup.as_ref().map(|_| BACKED_UP),
-                is_strict.then_some(PROTECTED),
-                group.spec.continuous().map(|_| FOLLOWING),
+                group.spec.backup.as_ref().map(|_| Kind::BackedUp),
+                is_strict.then_some(Kind::Protected),
+                group.spec.continuous().map(|_| Kind::Following),
             ];
             for kind in CONDITIONS.into_iter().chain(optional.into_iter().flatten()) {
-                let holds = group.status.condition(kind).is_some_and(|condition| condition.status == "True");
+                let holds = group.status.get(kind).is_some_and(|condition| condition.has(Status::True));
                 conditions
-                    .get_metric_with_label_values(&[group.namespace(), group.name(), kind])?
+                    .get_metric_with_label_values(&[group.namespace(), group.name(), kind.as_str()])?
                     .set(holds.into());
             }
         }

@@ -5,27 +5,36 @@ use kube::runtime::events::{Event, EventType, Recorder, Reporter};
 use tokio::time::timeout;
 
 use super::{LIMIT, Operator};
-use crate::operator::plan::{BACKED_UP, FOLLOWING, PROTECTED, PUBLISHED};
 use crate::operator::types::{GroupStatus, RedisGroup, Request, RequestState};
 use crate::types::action::Level;
+use crate::types::conditions::{Kind, Reason, Status};
 use crate::types::text::cut;
 
 /// Longest note that the API server accepts, in bytes.
 const LONGEST_NOTE: usize = 1024;
 /// The conditions whose changes are reported.
-const REPORTED: [&str; 9] =
-    ["Ready", "Spread", "PasswordClean", BACKED_UP, "Restored", "DataKept", PUBLISHED, PROTECTED, FOLLOWING];
+const REPORTED: [Kind; 9] = [
+    Kind::Ready,
+    Kind::Spread,
+    Kind::PasswordClean,
+    Kind::BackedUp,
+    Kind::Restored,
+    Kind::DataKept,
+    Kind::PodsPublished,
+    Kind::Protected,
+    Kind::Following,
+];
 /// Reasons that need a person's attention, although they may end by themselves.
-const WARNINGS: [&str; 9] = [
-    "SettingsDiffer",
-    "StartsWithRole",
-    "UnknownReplica",
-    "StrictRefused",
-    "NodeLost",
-    "InstanceUnreachable",
-    "Crowded",
-    "LineFeed",
-    "RestartedEmpty",
+const WARNINGS: [Reason; 9] = [
+    Reason::SettingsDiffer,
+    Reason::StartsWithRole,
+    Reason::UnknownReplica,
+    Reason::StrictRefused,
+    Reason::NodeLost,
+    Reason::InstanceUnreachable,
+    Reason::Crowded,
+    Reason::LineFeed,
+    Reason::RestartedEmpty,
 ];
 
 impl Operator {
@@ -37,13 +46,14 @@ impl Operator {
             self.publish(group, &reason, &note, *state == RequestState::Refused).await;
         }
         for condition in &new.conditions {
-            let is_known =
-                group.status.condition(&condition.kind).is_some_and(|known| known.reason == condition.reason);
-            if REPORTED.contains(&condition.kind.as_str()) && !is_known {
-                let is_stalled = condition.kind == "Ready" && new.condition("Stalled").is_some()
-                    || [BACKED_UP, PUBLISHED, FOLLOWING].contains(&condition.kind.as_str())
-                        && condition.status == "False";
-                let is_warning = is_stalled || WARNINGS.contains(&condition.reason.as_str());
+            let Some(kind) = Kind::parse(&condition.kind) else { continue };
+            let is_known = group.status.get(kind).is_some_and(|known| known.reason == condition.reason);
+            if REPORTED.contains(&kind) && !is_known {
+                let is_stalled = kind == Kind::Ready && new.get(Kind::Stalled).is_some()
+                    || [Kind::BackedUp, Kind::PodsPublished, Kind::Following].contains(&kind)
+                        && condition.has(Status::False);
+                let is_warning =
+                    is_stalled || condition.reason().is_some_and(|reason| WARNINGS.contains(&reason));
                 self.publish(group, &condition.reason, &condition.message, is_warning).await;
             }
         }

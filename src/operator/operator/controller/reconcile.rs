@@ -16,6 +16,7 @@ use crate::operator::plan::{
 use crate::operator::render::backups::RECORDED;
 use crate::operator::types::{GroupStatus, RedisGroup};
 use crate::types::action::Level;
+use crate::types::conditions::{Kind, Status};
 use crate::types::objects::LEAVING;
 
 /// While a group isn't ready, it is read again after this time. The cause may be an object that the operator
@@ -55,8 +56,8 @@ impl Operator {
             }
         }
         self.report(&group, &status).await?;
-        let is_well = |kind| status.condition(kind).is_some_and(|condition| condition.status == "True");
-        let is_at_rest = is_well("Ready") && (is_well("Available") || group.spec.replicas == 0);
+        let is_well = |kind| status.get(kind).is_some_and(|condition| condition.has(Status::True));
+        let is_at_rest = is_well(Kind::Ready) && (is_well(Kind::Available) || group.spec.replicas == 0);
         let poll =
             if steps.is_empty() { (!is_at_rest).then_some(NOT_READY_INTERVAL) } else { Some(Duration::ZERO) };
         Ok(again.into_iter().chain(poll).chain(retry).min())
@@ -122,7 +123,7 @@ impl Operator {
         // The group may have been deleted and created again since it was read. The new one must not get this status.
         let version = group.metadata.resource_version.as_deref();
         self.write(&id, self.documents.patch_status_of_version(&id, version, &status, LIMIT)).await?;
-        let reason = new.condition("Ready").map_or("", |ready| &ready.reason);
+        let reason = new.get(Kind::Ready).map_or("", |ready| &ready.reason);
         self.notify(group, new).await;
         // The restorable time advances twice a minute.
         let is_news = *new != GroupStatus { restorable: new.restorable.clone(), ..group.status.clone() };
@@ -234,10 +235,9 @@ pub(super) fn is_refusal(error: &Error) -> bool {
 
 /// Adds a text to the conditions that say why a group isn't ready.
 pub(super) fn add_to_reason(status: &mut GroupStatus, text: &str) {
-    let concerned = status
-        .conditions
-        .iter_mut()
-        .filter(|one| ["Ready", "Reconciling", "Stalled"].contains(&one.kind.as_str()));
+    let concerned = status.conditions.iter_mut().filter(|one| {
+        matches!(Kind::parse(&one.kind), Some(Kind::Ready | Kind::Reconciling | Kind::Stalled))
+    });
     concerned.for_each(|condition| condition.message.push_str(text));
 }
 
@@ -252,7 +252,7 @@ fn after_refusal(
 ) -> Result<(GroupStatus, Duration), Error> {
     if matches!(step, Step::Evict(..)) && error.failure == Failure::Throttled {
         // The text of a stalled group is about something else, and ends with what the user must do.
-        if status.condition("Stalled").is_none() {
+        if status.get(Kind::Stalled).is_none() {
             add_to_reason(&mut status, &format!(" as soon as a PodDisruptionBudget allows it ({error})"));
         }
         return Ok((status, error.retry_after.unwrap_or(RETRY)));

@@ -30,6 +30,7 @@ use crate::operator::render::{GROUP_LABEL, MANAGED_BY, fleet};
 use crate::operator::types::{BACKUP_KIND, KIND, RedisBackup, RedisGroup};
 use crate::telemetry::Telemetry;
 use crate::types::action::Level;
+use crate::types::conditions::Kind;
 
 /// The types of Secrets that aren't watched. No group uses them, and a Kubernetes cluster can have thousands.
 const OTHER_SECRETS: [&str; 2] = ["helm.sh/release.v1", "kubernetes.io/service-account-token"];
@@ -372,7 +373,7 @@ impl Watches<'_> {
 fn may_spread(group: &RedisGroup) -> bool {
     let nodes: BTreeSet<&str> =
         group.status.instances.iter().map(|instance| instance.node.as_str()).collect();
-    nodes.len() < group.status.instances.len() || group.status.condition("Spread").is_some()
+    nodes.len() < group.status.instances.len() || group.status.get(Kind::Spread).is_some()
 }
 
 /// What a change by the user changes.

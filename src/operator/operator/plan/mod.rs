@@ -24,7 +24,6 @@ pub(super) use self::observed::owners::{is_managed, shard_of};
 pub(super) use self::observed::pods::FOR_SWITCHOVER;
 pub(super) use self::observed::servers::{Answer, Command, Failure, Report};
 use self::observed::set::Set;
-pub(crate) use self::observed::source::RESTORED;
 use self::observed::{ids, shards};
 pub(super) use self::rules::access::certificates::Certificates;
 use self::rules::access::{certificates, outside};
@@ -47,10 +46,6 @@ pub(super) use self::rules::source::adoption::adopted;
 use self::rules::source::restore;
 pub(super) use self::rules::step::Step;
 use self::rules::{fleet, live, objects, requests, rivals};
-pub(super) use self::status::backups::BACKED_UP;
-pub(super) use self::status::following::FOLLOWING;
-pub(super) use self::status::protected::PROTECTED;
-pub(super) use self::status::published::PUBLISHED;
 pub(super) use self::status::refusals::{
     backup_refused, has_two_budgets, is_certificate, out_of_memory, refused,
 };
@@ -60,6 +55,7 @@ use super::settings::Settings;
 use super::types::{GroupStatus, RedisGroup};
 use crate::kubernetes::ObjectId;
 use crate::redis_cluster;
+use crate::types::conditions::Reason;
 
 /// How often a running backup is looked at. No watch reports that its Pod is refused or late.
 const JOB_INTERVAL: Duration = Duration::from_secs(10);
@@ -191,7 +187,7 @@ fn plan_objects(
 ) -> Result<Outcome, Problem> {
     if group.spec.paused {
         return Err(Problem::passing(
-            "Paused",
+            Reason::Paused,
             "The operator changes nothing until spec.paused is false".to_owned(),
         ));
     }

@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use serde_json::Value;
 
 use super::definition::{NOT_ALLOWED, backup_definition, definition, shipped};
+use crate::types::conditions::{Kind, Reason};
 
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/resources.md");
 const SPEC: &str = "/spec/versions/0/schema/openAPIV3Schema/properties/spec";
@@ -52,6 +53,19 @@ fn messages<'s>(schema: &'s Value, found: &mut Vec<&'s str>) {
     }
 }
 
+/// One row for each reason of each condition.
+fn reasons(page: &mut String) {
+    page.push_str(
+        "\n## Reasons\n\n`Reconciling` and `Stalled` repeat the reason of `Ready`. `Complete` is the condition of a \
+         RedisBackup.\n\n| condition | reason | meaning |\n| --- | --- | --- |\n",
+    );
+    for kind in Kind::ALL {
+        for reason in Reason::ALL.iter().filter(|reason| reason.kinds().contains(kind)) {
+            writeln!(page, "| `{}` | `{}` | {} |", kind.as_str(), reason.as_str(), reason.meaning()).unwrap();
+        }
+    }
+}
+
 fn page(definition: &Value) -> String {
     let mut page = String::from(
         "# Fields of a RedisGroup\n\n\
@@ -73,6 +87,7 @@ fn page(definition: &Value) -> String {
     let backup = backup_definition();
     rows(&mut page, "spec.", backup.pointer(SPEC).unwrap());
     rows(&mut page, "status.", backup.pointer(STATUS).unwrap());
+    reasons(&mut page);
     page
 }
 

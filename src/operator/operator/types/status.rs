@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{LastBackup, Request, RestorableStatus};
+use crate::types::conditions::{Kind, Reason, Status};
 
 /// Observed state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -58,6 +59,10 @@ impl GroupStatus {
     #[must_use]
     pub fn condition(&self, kind: &str) -> Option<&Condition> {
         self.conditions.iter().find(|condition| condition.kind == kind)
+    }
+
+    pub(crate) fn get(&self, kind: Kind) -> Option<&Condition> {
+        self.condition(kind.as_str())
     }
 }
 
@@ -136,4 +141,19 @@ pub struct Condition {
     /// Value of metadata.generation that this condition describes.
     #[serde(default)]
     pub observed_generation: i64,
+}
+
+impl Condition {
+    pub(crate) fn is(&self, kind: Kind) -> bool {
+        self.kind == kind.as_str()
+    }
+
+    pub(crate) fn has(&self, status: Status) -> bool {
+        self.status == status.as_str()
+    }
+
+    /// `None` if this version doesn't know it.
+    pub(crate) fn reason(&self) -> Option<Reason> {
+        Reason::parse(&self.reason)
+    }
 }

@@ -75,3 +75,17 @@ fn the_program_that_manages_a_group_is_found() {
         assert_eq!(Group::new(json!({"metadata": metadata})).managed_by().as_deref(), expected);
     }
 }
+
+#[test]
+fn the_reason_decides_whether_the_user_must_take_a_step() {
+    for (reason, advice) in [
+        ("WaitingForCutover", "Take the next step"),
+        ("WaitingForSwitchover", "Take the next step"),
+        ("WaitingForVolume", "Wait"),
+        ("OfALaterVersion", "Wait"),
+    ] {
+        let mut object = group(&json!({}), "Available=True Ready=False").object;
+        object["status"]["conditions"][1]["reason"] = reason.into();
+        assert_eq!(Group::new(object).answers()[2].headline, advice, "{reason}");
+    }
+}

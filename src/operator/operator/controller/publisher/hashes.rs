@@ -10,6 +10,7 @@ use crate::operator::plan::{Fields, Obstacle, Server};
 use crate::protocol::cluster::{Nodes, slot_of};
 use crate::protocol::info::Info;
 use crate::protocol::resp::Reply;
+use crate::types::conditions::Reason;
 
 /// Seconds after which a hash expires unless it is written again.
 pub(super) const LIFETIME: u64 = 60;
@@ -54,7 +55,7 @@ pub(super) struct Hashes {
 }
 
 fn refused(message: String) -> Obstacle {
-    Obstacle { reason: "HashRefused", message }
+    Obstacle { reason: Reason::HashRefused, message }
 }
 
 impl Hashes {
@@ -164,7 +165,7 @@ impl Hashes {
                     "The primary '{}' is empty, and another instance may have data. The hashes wait until all instances follow it",
                     server.login.pod
                 );
-                let obstacle = Obstacle { reason: "WaitingForReplicas", message };
+                let obstacle = Obstacle { reason: Reason::WaitingForReplicas, message };
                 return Ok(Err(Failure::Server(server.login.address.clone(), obstacle)));
             }
             reply = evaluate(client, key, fields, is_asking, true).await?;

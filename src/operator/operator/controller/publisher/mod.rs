@@ -19,6 +19,7 @@ use self::pods::Watch;
 use super::watches::{GroupKey, Watched};
 use crate::operator::plan::{Contact, Fields, Obstacle, Publication, Server, further_fields};
 use crate::operator::types::RedisGroup;
+use crate::types::conditions::Reason;
 
 /// Age at which a hash is written again.
 const RENEWAL: Duration = Duration::from_secs(LIFETIME / 3);
@@ -229,6 +230,6 @@ impl Task {
              another prefix",
             self.prefix
         );
-        Some(Obstacle { reason: "KeyTaken", message })
+        Some(Obstacle { reason: Reason::KeyTaken, message })
     }
 }

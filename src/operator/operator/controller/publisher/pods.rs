@@ -9,6 +9,7 @@ use kube::runtime::watcher::{self, Config, Event, watcher};
 use kube::{Api, ResourceExt as _};
 
 use crate::operator::plan::{Fields, Obstacle, own_fields};
+use crate::types::conditions::Reason;
 
 /// Most Pods that a group publishes.
 const MOST: usize = 1000;
@@ -57,10 +58,13 @@ impl Listed {
     /// Why Pods are missing.
     pub(super) fn obstacle(&self) -> Option<Obstacle> {
         let (reason, message) = match &self.error {
-            Some(error) => ("PodsUnknown", format!("The Pods of spec.publishPods can't be listed: {error}")),
-            None if self.is_overflowing => {
-                ("TooManyPods", format!("Only {MOST} Pods have a hash. Narrow spec.publishPods.selector"))
+            Some(error) => {
+                (Reason::PodsUnknown, format!("The Pods of spec.publishPods can't be listed: {error}"))
             }
+            None if self.is_overflowing => (
+                Reason::TooManyPods,
+                format!("Only {MOST} Pods have a hash. Narrow spec.publishPods.selector"),
+            ),
             None => return None,
         };
         Some(Obstacle { reason, message })
@@ -111,7 +115,7 @@ mod tests {
         for event in (0..=MOST).map(pod).map(Event::InitApply).chain([Event::InitDone]) {
             assert!(!listed.note(Ok(event)));
         }
-        assert_eq!((listed.pods.len(), listed.obstacle().unwrap().reason), (MOST, "TooManyPods"));
+        assert_eq!((listed.pods.len(), listed.obstacle().unwrap().reason), (MOST, Reason::TooManyPods));
         assert!(listed.note(Ok(Event::Delete(pod(0)))), "the Pod that was left out is found by a new list");
         assert!(listed.note(Err(watcher::Error::NoResourceVersion)) && !listed.is_current);
         for event in [Event::Init, Event::InitApply(pod(MOST)), Event::InitDone] {

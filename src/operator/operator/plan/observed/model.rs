@@ -18,6 +18,7 @@ use crate::kubernetes::{Error, ObjectId};
 use crate::operator::render::fleet;
 use crate::operator::types::{RedisBackup, RedisGroup};
 use crate::redis_cluster::Decision;
+use crate::types::conditions::Reason;
 use crate::types::objects::POD_KEY;
 use crate::types::restorable::Following;
 
@@ -217,7 +218,6 @@ pub(in crate::operator) struct Follower {
 /// Why hashes are missing or outdated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::operator) struct Obstacle {
-    /// One word.
-    pub(in crate::operator) reason: &'static str,
+    pub(in crate::operator) reason: Reason,
     pub(in crate::operator) message: String,
 }

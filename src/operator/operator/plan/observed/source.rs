@@ -10,10 +10,9 @@ use super::{data, jobs, owners, pods, times, volumes};
 use crate::operator::render::{self, RESTORE, SOURCE};
 use crate::operator::types::{RedisGroup, Source, SourceAddress};
 use crate::protocol::cluster::SLOTS;
+use crate::types::conditions::Kind;
 use crate::types::text::with_port;
 
-/// The condition that says where the data came from.
-pub(crate) const RESTORED: &str = "Restored";
 /// Begins the note of a group that has the volumes of an earlier one.
 const INHERITED: &str =
     "Nothing was restored now: the group continues with the volumes of an earlier one. Back then: ";
@@ -66,7 +65,7 @@ pub(in crate::operator) fn progress(group: &RedisGroup, seen: &Observed) -> Opti
     let is_own = |known: &Progress| known.source == digest && (known.group == group.uid() || has_volumes);
     let known = recorded(group, seen).filter(|known| is_own(known) && known.stage != Stage::Loading);
     // The status replaces a ConfigMap that was deleted.
-    let reported = || Some((Stage::Done, group.status.condition(RESTORED)?.message.clone()));
+    let reported = || Some((Stage::Done, group.status.get(Kind::Restored)?.message.clone()));
     let noted = |known: Progress| {
         let is_news = known.group != group.uid() && !known.note.starts_with(INHERITED);
         (known.stage, if is_news { format!("{INHERITED}{}", known.note) } else { known.note })

@@ -5,20 +5,25 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
 use crate::operator::plan::observed::times;
 use crate::operator::types::Condition;
+use crate::types::conditions::{Kind, Reason, Status};
+
+/// The status, the reason and the message of a condition.
+pub(in crate::operator) type Finding = (Status, Reason, String);
 
 /// A condition of an object that has the `known` ones.
 pub(in crate::operator) fn condition(
     object: &ObjectMeta,
     known: &[Condition],
     now: Timestamp,
-    [kind, status, reason, message]: [&str; 4],
+    kind: Kind,
+    (status, reason, message): Finding,
 ) -> Condition {
-    let known = known.iter().find(|known| known.kind == kind && known.status == status);
+    let known = known.iter().find(|known| known.is(kind) && known.has(status));
     Condition {
-        kind: kind.to_owned(),
-        status: status.to_owned(),
-        reason: reason.to_owned(),
-        message: message.to_owned(),
+        kind: kind.as_str().to_owned(),
+        status: status.as_str().to_owned(),
+        reason: reason.as_str().to_owned(),
+        message,
         last_transition_time: known
             .map_or_else(|| times::written(now), |known| known.last_transition_time.clone()),
         observed_generation: object.generation.unwrap_or_default(),

@@ -17,6 +17,7 @@ use crate::operator::render::fleet::{self, NAME, PASSWORD, SECRET};
 use crate::operator::render::outside::FLEET_OUTSIDE;
 use crate::operator::settings::Settings;
 use crate::operator::types::RedisGroup;
+use crate::types::conditions::Reason;
 
 /// The keeper among the groups of a namespace, which are sorted by uid.
 pub(in crate::operator) fn keeper(groups: &[Arc<RedisGroup>]) -> Option<&RedisGroup> {
@@ -59,7 +60,7 @@ pub(in crate::operator) fn plan(
         );
         return password
             .map(|password| (Vec::new(), password))
-            .ok_or_else(|| Problem::passing("Applying", message));
+            .ok_or_else(|| Problem::passing(Reason::Applying, message));
     }
     let password = password.unwrap_or_else(|| seen.new_passwords.fleet.clone());
     let wanted = fleet::objects(group.namespace(), &seen.groups, settings, &password);
@@ -92,5 +93,5 @@ fn without_password() -> Problem {
         "The fleet of this namespace has no password for the instances. Set the key '{PASSWORD}' of the Secret \
          '{SECRET}', and add the line 'vedette auth-pass-file * /etc/vedette-auth/{PASSWORD}' to the fleet's sentinel.conf"
     );
-    Problem::stalled("FleetWithoutPassword", message)
+    Problem::stalled(Reason::FleetWithoutPassword, message)
 }

@@ -20,6 +20,7 @@ use crate::operator::render::outside::WITH_SERVICE;
 use crate::operator::render::{self, Inputs, Passwords, Wanted};
 use crate::operator::settings::Settings;
 use crate::operator::types::RedisGroup;
+use crate::types::conditions::Reason;
 
 /// The writes for the objects of a group.
 #[derive(Default)]
@@ -126,7 +127,7 @@ pub(in crate::operator) fn plan(
         Takeover::Replace(step) => {
             steps.extend(Some(step).filter(|_| steps.is_empty()));
             Problem::passing(
-                "Applying",
+                Reason::Applying,
                 format!("The StatefulSet '{}' is replaced, without its Pods", group.set_name()),
             )
         }
@@ -229,6 +230,6 @@ mod tests {
             (due, certificates.expired(seen.now).map(|problem| problem.reason))
         };
         assert_eq!(at("2030-01-01T23:00:00Z"), (Some(Duration::from_secs(3600)), None));
-        assert_eq!(at("2030-01-02T00:00:01Z"), (None, Some("CertificateExpired")));
+        assert_eq!(at("2030-01-02T00:00:01Z"), (None, Some(Reason::CertificateExpired)));
     }
 }

@@ -17,6 +17,7 @@ use crate::operator::render::{
     PUBLISHER_USER, directives,
 };
 use crate::operator::types::{PLAIN_PORT, RedisGroup, TLS_PORT};
+use crate::types::conditions::Reason;
 
 /// When this directive changes, a server reads its certificate, its key and its CA again.
 const CERT_FILE: &str = "tls-cert-file";
@@ -260,7 +261,7 @@ pub(super) fn refused(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
         let message = format!(
             "The {who} refuses '{name}{value}': {why}. Correct spec.config, spec.users or the Secret"
         );
-        Problem::stalled("SettingRefused", message)
+        Problem::stalled(Reason::SettingRefused, message)
     };
     let mistake = |(name, value): (&String, &String)| {
         Some(describe("operator", name, &render::mistake(&group.spec, name, value)?))
@@ -314,6 +315,6 @@ pub(super) fn unreachable(group: &RedisGroup, seen: &Observed) -> Option<Problem
                 format!("Pod '{name}' refuses the {subject}: {why}")
             }
         };
-        Some(Problem::passing("InstanceUnreachable", message))
+        Some(Problem::passing(Reason::InstanceUnreachable, message))
     })
 }

@@ -16,6 +16,7 @@ use crate::operator::plan::observed::model::Observed;
 use crate::operator::plan::observed::{nodes, owners, pods, set, volumes};
 use crate::operator::render::{self, APPLIED, Wanted};
 use crate::operator::types::{KIND, RedisGroup, ReplicaService, ServiceType};
+use crate::types::conditions::Reason;
 
 /// Reports what is left of an earlier group of this name, while Kubernetes deletes it.
 ///
@@ -43,7 +44,7 @@ pub(in crate::operator) fn predecessor(group: &RedisGroup, seen: &Observed) -> O
         "The {} '{}' of an earlier RedisGroup with this name is still being deleted",
         left.kind, left.name
     );
-    Some(Problem::passing("WaitingForDeletion", message))
+    Some(Problem::passing(Reason::WaitingForDeletion, message))
 }
 
 /// The claims as owners. Those of `spec.source` are the user's as long as the StatefulSet is.
@@ -135,5 +136,5 @@ pub(super) fn name_taken(
         "The {} '{}' exists and doesn't belong to this RedisGroup. Delete it, or use another name for the RedisGroup",
         id.kind, id.name
     );
-    Err(Problem::stalled("NameTaken", message))
+    Err(Problem::stalled(Reason::NameTaken, message))
 }

@@ -14,6 +14,7 @@ use crate::operator::plan::observed::source::{self, Stage};
 use crate::operator::plan::observed::{nodes, pods};
 use crate::operator::render;
 use crate::operator::types::{PublishPods, RedisGroup};
+use crate::types::conditions::Reason;
 
 /// What is published.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,17 +42,19 @@ pub(in crate::operator) fn check(
     let selector = serde_json::from_value::<LabelSelector>(selector)
         .map_err(|error| error.to_string())
         .and_then(|selector| Selector::try_from(selector).map_err(|error| error.to_string()))
-        .map_err(|why| obstacle("PodsUnknown", &format!("spec.publishPods.selector is invalid: {why}")))?;
+        .map_err(|why| {
+            obstacle(Reason::PodsUnknown, &format!("spec.publishPods.selector is invalid: {why}"))
+        })?;
     // The rules for the first data take any key for a sign that these have arrived.
     let awaits_data = source::progress(group, seen).is_some_and(|progress| progress.stage != Stage::Done);
     if awaits_data || !group.may_change() {
         return Err(obstacle(
-            "WaitingForSource",
+            Reason::WaitingForSource,
             "No hash is written until the group has the data of spec.source",
         ));
     }
     if group.spec.replicas == 0 {
-        return Err(obstacle("Stopped", "No hash is written while spec.replicas is 0"));
+        return Err(obstacle(Reason::Stopped, "No hash is written while spec.replicas is 0"));
     }
     match rivals::problem(seen) {
         Some(rival) => Err(obstacle(rival.reason, &rival.message)),

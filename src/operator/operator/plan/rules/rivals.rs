@@ -11,6 +11,7 @@ use crate::operator::plan::observed::model::Observed;
 use crate::operator::render::WRITER;
 use crate::operator::settings::Settings;
 use crate::operator::types::RedisGroup;
+use crate::types::conditions::Reason;
 
 /// A Lease counts for this time after its renewal. The clocks of two nodes may differ by most of it.
 const VALID_FOR: SignedDuration = SignedDuration::from_secs(60);
@@ -40,5 +41,5 @@ pub(in crate::operator) fn problem(seen: &Observed) -> Option<Problem> {
          one of them",
         lease.metadata.namespace.as_deref().unwrap_or_default()
     );
-    is_active.then(|| Problem::stalled("SecondOperator", message))
+    is_active.then(|| Problem::stalled(Reason::SecondOperator, message))
 }

@@ -4,15 +4,12 @@ use crate::operator::plan::observed::jobs::{self, Outcome};
 use crate::operator::plan::observed::model::Observed;
 use crate::operator::plan::observed::secrets;
 use crate::operator::plan::rules::backups::schedule;
+use crate::operator::plan::rules::finding::Finding;
 use crate::operator::plan::rules::step::Step;
 use crate::operator::render::backups::cron_job_name;
 use crate::operator::render::{AUTHORITY, PRIVATE_KEY};
 use crate::operator::types::{Backup, LastBackup, RedisGroup};
-
-/// The name of the condition.
-pub(in crate::operator) const BACKED_UP: &str = "BackedUp";
-/// Its reason after a failed Job.
-const FAILED: &str = "BackupFailed";
+use crate::types::conditions::{Kind, Reason, Status};
 
 /// The newest verified snapshot of this group.
 pub(super) fn last(group: &RedisGroup, seen: &Observed) -> Option<LastBackup> {
@@ -26,25 +23,25 @@ pub(super) fn last(group: &RedisGroup, seen: &Observed) -> Option<LastBackup> {
 }
 
 /// Status, reason and message of the condition. `None` without `spec.backup`.
-pub(super) fn condition(group: &RedisGroup, seen: &Observed) -> Option<(&'static str, &'static str, String)> {
+pub(super) fn condition(group: &RedisGroup, seen: &Observed) -> Option<Finding> {
     let backup = group.spec.backup.as_ref()?;
     if let Some(why) = &seen.backups.error {
         let message =
             format!("The operator can't read the Jobs: {why}. Does it have the permissions of its version?");
-        return Some(("Unknown", "JobsUnknown", message));
+        return Some((Status::Unknown, Reason::JobsUnknown, message));
     }
     let (status, reason, message) = if let Some((reason, message)) = failure(group, backup, seen) {
-        ("False", reason, message)
+        (Status::False, reason, message)
     } else if backup.suspend || group.spec.replicas == 0 {
         (
-            "Unknown",
-            "Suspended",
+            Status::Unknown,
+            Reason::Suspended,
             "No backup is scheduled while spec.backup.suspend is true or spec.replicas is 0".to_owned(),
         )
     } else if let Some(last) = last(group, seen) {
         (
-            "True",
-            "Verified",
+            Status::True,
+            Reason::Verified,
             format!("The snapshot '{}' with about {} keys is stored and verified", last.name, last.keys),
         )
     } else {
@@ -53,13 +50,13 @@ pub(super) fn condition(group: &RedisGroup, seen: &Observed) -> Option<(&'static
         } else {
             "No backup has ended yet. To take one now, create a RedisBackup"
         };
-        ("Unknown", "NoBackupYet", message.to_owned())
+        (Status::Unknown, Reason::NoBackupYet, message.to_owned())
     };
     let hint = seen.backups.records.as_ref().err().filter(|why| !message.contains(*why));
     Some((status, reason, hint.map_or_else(|| message.clone(), |why| format!("{message}. {why}"))))
 }
 
-fn failure(group: &RedisGroup, backup: &Backup, seen: &Observed) -> Option<(&'static str, String)> {
+fn failure(group: &RedisGroup, backup: &Backup, seen: &Observed) -> Option<(Reason, String)> {
     let keys = [
         (backup.destination.secret_name.as_ref(), None),
         (backup.destination.ca_secret_name.as_ref(), Some(AUTHORITY)),
@@ -67,18 +64,21 @@ fn failure(group: &RedisGroup, backup: &Backup, seen: &Observed) -> Option<(&'st
     ];
     if let Some(message) = keys.into_iter().find_map(|(name, key)| secrets::lacking(group, seen, name?, key))
     {
-        return Some(("SecretMissing", message));
+        return Some((Reason::SecretMissing, message));
     }
     if backup.schedule.is_some() && schedule::is_name_taken(group, seen) {
         let name = cron_job_name(group);
         return Some((
-            "NameTaken",
+            Reason::NameTaken,
             format!("The CronJob '{name}' doesn't belong to this RedisGroup. Delete it"),
         ));
     }
     for job in seen.backups.running() {
         if let Outcome::Stuck(why) = jobs::outcome(job, seen) {
-            return Some(("PodNotStarted", format!("The Job '{}' can't start: {why}", jobs::name(job))));
+            return Some((
+                Reason::PodNotStarted,
+                format!("The Job '{}' can't start: {why}", jobs::name(job)),
+            ));
         }
     }
     let last = last(group, seen);
@@ -89,21 +89,24 @@ fn failure(group: &RedisGroup, backup: &Backup, seen: &Observed) -> Option<(&'st
         ended.filter(|((_, at, _), _)| Some(*at) >= since).max_by_key(|((is_ok, at, _), _)| (*at, *is_ok));
     match newest.map(|((is_ok, ..), job)| (is_ok, jobs::outcome(job, seen), jobs::name(job))) {
         Some((false, Outcome::Failed(why), name)) => {
-            Some((FAILED, format!("The Job '{name}' has failed: {why}")))
+            Some((Reason::BackupFailed, format!("The Job '{name}' has failed: {why}")))
         }
         // Deleting the failed Job repairs nothing.
         Some(_) | None => {
-            let known = group.status.condition(BACKED_UP).filter(|known| known.reason == FAILED)?;
-            (last == group.status.last_backup).then(|| (FAILED, known.message.clone()))
+            let known = group
+                .status
+                .get(Kind::BackedUp)
+                .filter(|known| known.reason() == Some(Reason::BackupFailed))?;
+            (last == group.status.last_backup).then(|| (Reason::BackupFailed, known.message.clone()))
         }
     }
 }
 
 /// Reason and message of the condition after the API server has refused a step.
-pub(super) fn refusal(step: &Step, why: &str) -> (&'static str, String) {
+pub(super) fn refusal(step: &Step, why: &str) -> (Reason, String) {
     if matches!(step, Step::Apply(_)) {
-        ("ScheduleRefused", format!("The API server refuses the CronJob: {why}. Correct spec.backup"))
+        (Reason::ScheduleRefused, format!("The API server refuses the CronJob: {why}. Correct spec.backup"))
     } else {
-        ("WriteRefused", format!("The API server refuses a write for a backup: {why}"))
+        (Reason::WriteRefused, format!("The API server refuses a write for a backup: {why}"))
     }
 }

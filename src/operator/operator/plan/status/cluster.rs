@@ -3,12 +3,14 @@
 use crate::operator::plan::observed::model::Observed;
 use crate::operator::plan::observed::set::{self, Set};
 use crate::operator::plan::observed::{data, pods};
+use crate::operator::plan::rules::finding::Finding;
 use crate::operator::plan::rules::problem::Problem;
 use crate::operator::plan::rules::shards::survey::ACCEPT_LOSS;
 use crate::operator::render::APPENDONLY;
 use crate::operator::types::{RedisGroup, ShardStatus};
 use crate::protocol::cluster::{SLOTS, Slots};
 use crate::redis_cluster::Decision;
+use crate::types::conditions::{Reason, Status};
 
 /// For how many seconds the status says that a shard has restarted without its data.
 const LOSS_SHOWN: u64 = 3600;
@@ -26,39 +28,39 @@ pub(super) fn awaits_failover(shard: &Set<'_>) -> bool {
 }
 
 /// The status, the reason and the message of the condition `Available`.
-pub(super) fn availability(
-    cluster: &Decision,
-    seen: &Observed,
-    shards: &[Set<'_>],
-) -> (&'static str, &'static str, String) {
+pub(super) fn availability(cluster: &Decision, seen: &Observed, shards: &[Set<'_>]) -> Finding {
     if seen.servers.reports().next().is_none() && seen.pods.iter().any(pods::is_ready) {
         let why = if seen.servers.are_asked {
             "No instance answers the operator"
         } else {
             "The operator doesn't ask the instances"
         };
-        return ("Unknown", "SlotsUnknown", why.to_owned());
+        return (Status::Unknown, Reason::SlotsUnknown, why.to_owned());
     }
     if cluster.served < usize::from(SLOTS) {
         let message =
             format!("{} of {SLOTS} slots have a primary that answers and serves them", cluster.served);
-        return ("False", "SlotsNotServed", message);
+        return (Status::False, Reason::SlotsNotServed, message);
     }
     if !seen.pods.iter().any(pods::is_ready) {
-        return ("False", "SlotsNotServed", "No instance is ready, so the Service leads to none".to_owned());
+        return (
+            Status::False,
+            Reason::SlotsNotServed,
+            "No instance is ready, so the Service leads to none".to_owned(),
+        );
     }
     match shards.iter().find(|shard| set::has_slots(cluster, shard) && data::refuses_writes(&shard.seen)) {
         Some(shard) => {
             let name = shard.group.set_name();
             (
-                "False",
-                "WritesRefused",
+                Status::False,
+                Reason::WritesRefused,
                 format!(
                     "The primary of '{name}' has too few replicas in sync, has a full volume, or is stopping"
                 ),
             )
         }
-        None => ("True", "SlotsServed", "Each slot has a primary that serves it".to_owned()),
+        None => (Status::True, Reason::SlotsServed, "Each slot has a primary that serves it".to_owned()),
     }
 }
 

@@ -3,16 +3,17 @@
 use super::{backups, cluster, following, protected, published};
 use crate::operator::plan::observed::model::Observed;
 use crate::operator::plan::observed::set::Set;
-use crate::operator::plan::observed::source::{self, RESTORED, Stage};
+use crate::operator::plan::observed::source::{self, Stage};
 use crate::operator::plan::observed::{data, pods};
 use crate::operator::plan::rules::access::passwords;
-use crate::operator::plan::rules::finding::condition;
+use crate::operator::plan::rules::finding::{Finding, condition};
 use crate::operator::plan::rules::instances::spread;
 use crate::operator::plan::rules::problem::Problem;
 use crate::operator::plan::rules::requests;
 use crate::operator::plan::rules::shards::primaries;
 use crate::operator::types::RequestState::Refused;
 use crate::operator::types::{Condition, RedisGroup, Request};
+use crate::types::conditions::{Kind, Reason, Status};
 
 /// Says why the request in an annotation was refused.
 pub(super) fn refusal(group: &RedisGroup) -> Option<String> {
@@ -23,21 +24,21 @@ pub(super) fn refusal(group: &RedisGroup) -> Option<String> {
 }
 
 /// The status, the reason and the message of the condition `Available`, for a group with one primary.
-fn availability(seen: &Observed) -> (&'static str, &'static str, String) {
+fn availability(seen: &Observed) -> Finding {
     let (status, reason, message) = match seen.primary_pod().filter(|pod| pods::is_ready(pod)) {
-        None => ("False", "NoPrimary", "No primary is ready"),
+        None => (Status::False, Reason::NoPrimary, "No primary is ready"),
         Some(pod) if seen.servers.is_silent(pods::name(pod)) => {
-            ("Unknown", "PrimarySilent", "The primary doesn't answer the operator")
+            (Status::Unknown, Reason::PrimarySilent, "The primary doesn't answer the operator")
         }
         Some(pod) if seen.servers.report(pods::name(pod)).is_some_and(|report| !report.is_primary) => {
-            ("False", "NoPrimary", "The Service leads to an instance that is not a primary")
+            (Status::False, Reason::NoPrimary, "The Service leads to an instance that is not a primary")
         }
         Some(_) if data::refuses_writes(seen) => (
-            "False",
-            "WritesRefused",
+            Status::False,
+            Reason::WritesRefused,
             "The primary has too few replicas in sync, has a full volume, or is stopping",
         ),
-        Some(_) => ("True", "PrimaryReady", "The Service leads to a primary that is ready"),
+        Some(_) => (Status::True, Reason::PrimaryReady, "The Service leads to a primary that is ready"),
     };
     (status, reason, message.to_owned())
 }
@@ -48,47 +49,64 @@ pub(super) fn conditions(
     sets: &[Set<'_>],
     problem: Option<Problem>,
 ) -> Vec<Condition> {
-    let condition = |kind: &str, status: &str, reason: &str, message: &str| {
-        condition(&group.metadata, &group.status.conditions, seen.now, [kind, status, reason, message])
+    let condition = |kind, status, reason, message: &str| {
+        condition(
+            &group.metadata,
+            &group.status.conditions,
+            seen.now,
+            kind,
+            (status, reason, message.to_owned()),
+        )
     };
     let (status, reason, message) = seen
         .cluster
         .as_ref()
         .map_or_else(|| availability(seen), |cluster| cluster::availability(cluster, seen, sets));
-    let mut all = vec![condition("Available", status, reason, &message)];
+    let mut all = vec![condition(Kind::Available, status, reason, &message)];
     match problem {
-        None => all.push(condition("Ready", "True", "Ready", "The instances are as the spec describes them")),
+        None => all.push(condition(
+            Kind::Ready,
+            Status::True,
+            Reason::Ready,
+            "The instances are as the spec describes them",
+        )),
         Some(Problem { reason, message, is_stalled }) => {
-            all.push(condition("Ready", "False", reason, &message));
-            all.push(condition(if is_stalled { "Stalled" } else { "Reconciling" }, "True", reason, &message));
+            all.push(condition(Kind::Ready, Status::False, reason, &message));
+            all.push(condition(
+                if is_stalled { Kind::Stalled } else { Kind::Reconciling },
+                Status::True,
+                reason,
+                &message,
+            ));
         }
     }
     all.extend(
         protected::condition(group, seen)
-            .map(|(status, reason, message)| condition(protected::PROTECTED, status, reason, &message)),
+            .map(|(status, reason, message)| condition(Kind::Protected, status, reason, &message)),
     );
-    let of_primaries = || Some(("Crowded", primaries::warning(&primaries::places(sets)?)?));
+    let of_primaries = || Some((Reason::Crowded, primaries::warning(&primaries::places(sets)?)?));
     let crowded = sets.iter().find_map(|set| spread::warning(&set.group, &set.seen)).or_else(of_primaries);
-    all.extend(crowded.map(|(reason, message)| condition("Spread", "False", reason, &message)));
+    all.extend(crowded.map(|(reason, message)| condition(Kind::Spread, Status::False, reason, &message)));
     let emptied = sets.iter().find_map(|set| cluster::emptied(seen.cluster.as_ref()?, set));
-    all.extend(emptied.map(|message| condition("DataKept", "False", "RestartedEmpty", &message)));
+    all.extend(
+        emptied.map(|message| condition(Kind::DataKept, Status::False, Reason::RestartedEmpty, &message)),
+    );
     all.extend(
         passwords::line_feed(group, seen)
-            .map(|message| condition("PasswordClean", "False", "LineFeed", &message)),
+            .map(|message| condition(Kind::PasswordClean, Status::False, Reason::LineFeed, &message)),
     );
     let restored = source::progress(group, seen).filter(|progress| progress.stage == Stage::Done);
-    all.extend(restored.map(|progress| condition(RESTORED, "True", RESTORED, &progress.note)));
     all.extend(
-        refusal(group).map(|message| condition("RequestAccepted", "False", "RequestRefused", &message)),
+        restored.map(|progress| condition(Kind::Restored, Status::True, Reason::Restored, &progress.note)),
     );
-    let published = published::condition(group, seen);
     all.extend(
-        published
-            .map(|[status, reason, message]| condition(published::PUBLISHED, &status, &reason, &message)),
+        refusal(group)
+            .map(|message| condition(Kind::RequestAccepted, Status::False, Reason::RequestRefused, &message)),
     );
     for (kind, found) in [
-        (backups::BACKED_UP, backups::condition(group, seen)),
-        (following::FOLLOWING, following::condition(group, seen)),
+        (Kind::PodsPublished, published::condition(group, seen)),
+        (Kind::BackedUp, backups::condition(group, seen)),
+        (Kind::Following, following::condition(group, seen)),
     ] {
         all.extend(found.map(|(status, reason, message)| condition(kind, status, reason, &message)));
     }

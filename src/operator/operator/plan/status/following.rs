@@ -9,14 +9,14 @@ use crate::kubernetes::ObjectId;
 use crate::operator::plan::observed::model::Observed;
 use crate::operator::plan::observed::{jobs, pods, times};
 use crate::operator::plan::rules::backups::follower;
+use crate::operator::plan::rules::finding::Finding;
 use crate::operator::render;
 use crate::operator::render::backups::TAKE;
 use crate::operator::types::{GapStatus, RedisGroup, RestorableStatus};
+use crate::types::conditions::{Reason, Status};
 use crate::types::restorable::{Following, Restorable};
 use crate::types::text::cut;
 
-/// The name of the condition.
-pub(in crate::operator) const FOLLOWING: &str = "Following";
 /// How often the follower is asked, and how often the advancing time is written to the status.
 const INTERVAL: Duration = Duration::from_secs(30);
 /// How often it is asked until it has stored writes.
@@ -25,12 +25,11 @@ const START_INTERVAL: Duration = Duration::from_secs(5);
 const MOST_BEHIND: SignedDuration = SignedDuration::from_mins(5);
 /// For how long a new follower may not have read its store, in milliseconds.
 const READING_MS: u64 = 60_000;
-const STARTING: &str = "FollowerStarting";
 
 /// The time until the follower is asked again.
 pub(in crate::operator) fn due_in(group: &RedisGroup, seen: &Observed) -> Option<Duration> {
     let (_, reason, _) = condition(group, seen)?;
-    Some(if reason == STARTING { START_INTERVAL } else { INTERVAL })
+    Some(if reason == Reason::FollowerStarting { START_INTERVAL } else { INTERVAL })
 }
 
 fn described(restorable: Restorable, store: String, now: Timestamp) -> RestorableStatus {
@@ -74,8 +73,6 @@ pub(super) fn restorable(group: &RedisGroup, seen: &Observed) -> Option<Restorab
     known.filter(stays).or(Some(new))
 }
 
-type Finding = (&'static str, &'static str, String);
-
 /// Status, reason and message of the condition. `None` without `spec.backup.continuous`.
 pub(super) fn condition(group: &RedisGroup, seen: &Observed) -> Option<Finding> {
     let (backup, found) = (follower::wanted(group)?, &seen.backups.follower);
@@ -83,13 +80,17 @@ pub(super) fn condition(group: &RedisGroup, seen: &Observed) -> Option<Finding> 
         let message = format!(
             "The operator can't read the follower: {why}. Does it have the permissions of its version?"
         );
-        ("Unknown", "FollowerUnknown", message)
+        (Status::Unknown, Reason::FollowerUnknown, message)
     } else if let Some(ObjectId { kind, name, .. }) = follower::taken(group, seen) {
-        ("False", "NameTaken", format!("The {kind} '{name}' doesn't belong to this RedisGroup. Delete it"))
+        (
+            Status::False,
+            Reason::NameTaken,
+            format!("The {kind} '{name}' doesn't belong to this RedisGroup. Delete it"),
+        )
     } else if let Some(message) = follower::missing_secret(group, backup, seen) {
-        ("False", "SecretMissing", message)
+        (Status::False, Reason::SecretMissing, message)
     } else if let Some(why) = follower::pause(group, seen) {
-        ("Unknown", "FollowerWaiting", why.to_owned())
+        (Status::Unknown, Reason::FollowerWaiting, why.to_owned())
     } else {
         follower::pod(group, seen).map_or_else(|| without_pod(group, seen), |pod| of_pod(group, pod, seen))
     })
@@ -105,11 +106,15 @@ fn without_pod(group: &RedisGroup, seen: &Observed) -> Finding {
     });
     match failed.and_then(|one| one["message"].as_str()) {
         Some(why) => (
-            "False",
-            "PodNotStarted",
+            Status::False,
+            Reason::PodNotStarted,
             format!("The Deployment '{}' has no Pod: {}", id.name, cut(why, jobs::LONGEST)),
         ),
-        None => ("Unknown", STARTING, format!("The Deployment '{}' has no Pod yet", id.name)),
+        None => (
+            Status::Unknown,
+            Reason::FollowerStarting,
+            format!("The Deployment '{}' has no Pod yet", id.name),
+        ),
     }
 }
 
@@ -119,40 +124,48 @@ fn of_pod(group: &RedisGroup, pod: &Pod, seen: &Observed) -> Finding {
     let is_late = jobs::is_late(&pod.metadata, seen);
     let failing = |why: &str| {
         let why = cut(why, jobs::LONGEST).trim_end_matches('.');
-        ("False", "FollowerFailing", format!("New writes don't become restorable: {why}. {log}"))
+        (Status::False, Reason::FollowerFailing, format!("New writes don't become restorable: {why}. {log}"))
     };
-    let starting = || ("Unknown", STARTING, format!("Pod '{name}' has stored no writes yet. {log}"));
+    let starting = || {
+        (Status::Unknown, Reason::FollowerStarting, format!("Pod '{name}' has stored no writes yet. {log}"))
+    };
     match &seen.backups.follower.answer {
         Some(Ok(Following { error: Some(why), .. })) => failing(why),
         Some(Ok(Following { restorable: Some(restorable), stored_bytes, .. })) => {
             let interval = group.spec.continuous().map_or(0, |own| render::milliseconds(&own.interval));
             if seen.now.duration_since(times::time(restorable.to_ms.saturating_add(interval))) > MOST_BEHIND {
                 (
-                    "False",
-                    "FollowerBehind",
+                    Status::False,
+                    Reason::FollowerBehind,
                     format!("The newest restorable time is {}. {log}", times::written_ms(restorable.to_ms)),
                 )
             } else if *stored_bytes == 0 {
                 // The times are those of an earlier follower, or of an earlier group.
                 starting()
             } else {
-                ("True", "WritesStored", "New writes are stored. status.restorable has the times".to_owned())
+                (
+                    Status::True,
+                    Reason::WritesStored,
+                    "New writes are stored. status.restorable has the times".to_owned(),
+                )
             }
         }
         Some(Ok(_)) => starting(),
         Some(Err(why)) if pods::is_ready(pod) || is_late => {
             let cause = "Its node may be down, or a NetworkPolicy doesn't admit the operator";
             (
-                "Unknown",
-                "FollowerSilent",
+                Status::Unknown,
+                Reason::FollowerSilent,
                 format!("Pod '{name}' doesn't answer: {}. {cause}", cut(why, jobs::LONGEST)),
             )
         }
         Some(Err(_)) | None => {
             match (jobs::container(pod, TAKE).and_then(jobs::failure), jobs::start_obstacle(pod, is_late)) {
                 (Some(why), _) => failing(&why),
-                (None, Some(why)) => ("False", "PodNotStarted", format!("Pod '{name}' can't start: {why}")),
-                (None, None) => ("Unknown", STARTING, format!("Pod '{name}' starts")),
+                (None, Some(why)) => {
+                    (Status::False, Reason::PodNotStarted, format!("Pod '{name}' can't start: {why}"))
+                }
+                (None, None) => (Status::Unknown, Reason::FollowerStarting, format!("Pod '{name}' starts")),
             }
         }
     }

@@ -12,17 +12,18 @@ use crate::operator::plan::rules::instances::{causes, safety, strict};
 use crate::operator::plan::rules::problem::Problem;
 use crate::operator::types::RequestState::Open;
 use crate::operator::types::{REPLACE, RedisGroup, Request, SWITCHOVER};
+use crate::types::conditions::Reason;
 use crate::types::objects::LEAVING;
 
 /// The reasons of `Ready` that only say that the operator is at work. That of an open request takes their place.
-const AT_WORK: [&str; 7] = [
-    "Applying",
-    "HandingOver",
-    "Scaling",
-    "UpdatingPrimary",
-    "UpdatingReplicas",
-    "WaitingForInstance",
-    "WaitingForSwitchover",
+const AT_WORK: [Reason; 7] = [
+    Reason::Applying,
+    Reason::HandingOver,
+    Reason::Scaling,
+    Reason::UpdatingPrimary,
+    Reason::UpdatingReplicas,
+    Reason::WaitingForInstance,
+    Reason::WaitingForSwitchover,
 ];
 
 /// What the status names: a problem of the group, or else that of a StatefulSet or of the cluster.
@@ -53,8 +54,9 @@ pub(in crate::operator) fn first_problem(
     if !is_stalled(&of_group)
         && !group.spec.paused
         && sets.iter().any(|(set, ..)| cluster::awaits_failover(set))
-        && let Some(problem) =
-            of_cluster.as_ref().filter(|problem| ["PrimaryDown", "NoMajority"].contains(&problem.reason))
+        && let Some(problem) = of_cluster
+            .as_ref()
+            .filter(|problem| [Reason::PrimaryDown, Reason::NoMajority].contains(&problem.reason))
     {
         let message = format!("{}. {}", problem.message, cluster::TAKEOVER);
         return Some(Problem::passing(problem.reason, message));
@@ -113,26 +115,26 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
     // Who moves the role of the primary.
     let log = if group.is_cluster() { "the log of the operator" } else { "'kubectl logs vedette-0'" };
     let updates = instances.pods.iter().any(|pod| !pod.is_updated);
-    let waiting = if updates { "UpdatingReplicas" } else { "WaitingForInstance" };
+    let waiting = if updates { Reason::UpdatingReplicas } else { Reason::WaitingForInstance };
     let pod = |ordinal| format!("{}-{ordinal}", group.set_name());
     let (reason, message) = match next {
         Next::Rest => return None,
         Next::Scale(count) if group.is_cluster() => {
-            ("Scaling", format!("The shard '{}' gets {count} instances", group.set_name()))
+            (Reason::Scaling, format!("The shard '{}' gets {count} instances", group.set_name()))
         }
-        Next::Scale(count) => ("Scaling", format!("The number of instances changes to {count}")),
+        Next::Scale(count) => (Reason::Scaling, format!("The number of instances changes to {count}")),
         Next::HandOver(ordinal) => {
             let message = format!(
                 "The primary '{}' hands over its role and is removed. If this takes long, see {log}",
                 pod(ordinal)
             );
-            ("Scaling", message)
+            (Reason::Scaling, message)
         }
         Next::SwitchOver(_) => {
-            ("SwitchingOver", format!("The primary hands over its role. If this takes long, see {log}"))
+            (Reason::SwitchingOver, format!("The primary hands over its role. If this takes long, see {log}"))
         }
         Next::Wait(Waiting::Writes) => (
-            "Scaling",
+            Reason::Scaling,
             "Writes are stopped. All instances stop when the replicas have the last one".to_owned(),
         ),
         Next::Wait(Waiting::Record) => return strict::waiting(group, seen, instances),
@@ -140,16 +142,18 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
         Next::Wait(Waiting::Persistence) => {
             let message = "The instances keep running, because the next ones would find no file with the data. Remove \
                            'appendonly' from spec.config, or set spec.replicas back until the takeover is complete";
-            return Some(Problem::stalled("NotPersistent", message.to_owned()));
+            return Some(Problem::stalled(Reason::NotPersistent, message.to_owned()));
         }
         Next::Evict(ordinal) if instances.primary == Some(ordinal) => {
             let message = format!(
                 "The primary '{}' hands over its role and is replaced. If this takes long, see {log}",
                 pod(ordinal)
             );
-            ("UpdatingPrimary", message)
+            (Reason::UpdatingPrimary, message)
         }
-        Next::Evict(ordinal) => ("UpdatingReplicas", format!("The replica '{}' is replaced", pod(ordinal))),
+        Next::Evict(ordinal) => {
+            (Reason::UpdatingReplicas, format!("The replica '{}' is replaced", pod(ordinal)))
+        }
         Next::Wait(Waiting::Instance(ordinal)) if instances.pods.iter().all(|pod| pod.ordinal != ordinal) => {
             let message = format!(
                 "The Pod '{}' doesn't exist yet. If this takes long, see 'kubectl describe statefulset {}'",
@@ -183,13 +187,14 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
                 group.set_name()
             ),
         ),
-        Next::Wait(Waiting::Primary) if group.is_cluster() => {
-            ("WaitingForPrimary", format!("The shard '{}' has no primary that is ready", group.set_name()))
-        }
+        Next::Wait(Waiting::Primary) if group.is_cluster() => (
+            Reason::WaitingForPrimary,
+            format!("The shard '{}' has no primary that is ready", group.set_name()),
+        ),
         Next::Wait(Waiting::Primary) => {
             let message = "The fleet has not chosen a primary yet. If this takes long, see 'kubectl logs vedette-0' and \
                            'kubectl describe service'";
-            ("WaitingForPrimary", message.to_owned())
+            (Reason::WaitingForPrimary, message.to_owned())
         }
         Next::Wait(Waiting::Switchover(ordinal)) => {
             let name = pod(ordinal);
@@ -207,14 +212,14 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
                 "{who} is not updated, because spec.update.primary is Manual. To switch over and replace \
                  it, run 'kubectl {command}'"
             );
-            ("WaitingForSwitchover", message)
+            (Reason::WaitingForSwitchover, message)
         }
         Next::Wait(Waiting::Controller) => {
             let message = format!(
                 "The group's objects are being written. If this takes long, see 'kubectl describe statefulset {}'",
                 group.set_name()
             );
-            ("Applying", message)
+            (Reason::Applying, message)
         }
     };
     Some(Problem::passing(reason, message))
@@ -231,9 +236,9 @@ pub(in crate::operator) fn explain(
         return problem;
     };
     let reason = match request.annotation.as_str() {
-        SWITCHOVER => "SwitchingOver",
-        REPLACE => "Replacing",
-        _ => "ChangingPassword",
+        SWITCHOVER => Reason::SwitchingOver,
+        REPLACE => Reason::Replacing,
+        _ => Reason::ChangingPassword,
     };
     let Some(problem) = problem else { return Some(Problem::passing(reason, request.message.clone())) };
     Some(Problem {

@@ -1,8 +1,7 @@
 //! The status after the API server or a server has refused a step.
 
-use super::backups::{self, BACKED_UP};
+use super::backups;
 use super::conditions;
-use super::following::FOLLOWING;
 use crate::operator::plan::observed::model::Observed;
 use crate::operator::plan::observed::set::Set;
 use crate::operator::plan::rules::backups::follower;
@@ -10,6 +9,7 @@ use crate::operator::plan::rules::finding;
 use crate::operator::plan::rules::problem::Problem;
 use crate::operator::plan::rules::step::Step;
 use crate::operator::types::{GroupStatus, RedisGroup};
+use crate::types::conditions::{Kind, Reason, Status};
 
 /// The status after the API server refused a step. `why` names the object and the field.
 pub(in crate::operator) fn refused(
@@ -22,16 +22,19 @@ pub(in crate::operator) fn refused(
     let problem = if is_certificate(step) {
         let advice = "Install cert-manager, or name a Secret by spec.tls.secretName";
         Problem::stalled(
-            "CertificateRefused",
+            Reason::CertificateRefused,
             format!("No certificate can be requested from cert-manager: {why}. {advice}"),
         )
     } else if has_two_budgets(why) {
         let message = format!(
             "No Pod can be evicted: {why}. Delete your own PodDisruptionBudget for these Pods; 'kubectl get pdb' lists them"
         );
-        Problem::stalled("TwoDisruptionBudgets", message)
+        Problem::stalled(Reason::TwoDisruptionBudgets, message)
     } else {
-        Problem::stalled("WriteRefused", format!("The API server refuses a write of the operator: {why}"))
+        Problem::stalled(
+            Reason::WriteRefused,
+            format!("The API server refuses a write of the operator: {why}"),
+        )
     };
     with_problem(group, seen, status, problem)
 }
@@ -47,17 +50,17 @@ pub(in crate::operator) fn out_of_memory(
         "A slot is half moved, and its target is full: {error}. No Pod is replaced until it has moved. Delete keys there, or \
          raise maxmemory in spec.config, which takes effect at once"
     );
-    error
-        .contains("OOM ")
-        .then(|| with_problem(group, seen, status.clone(), Problem::stalled("NotEnoughMemory", message)))
+    error.contains("OOM ").then(|| {
+        with_problem(group, seen, status.clone(), Problem::stalled(Reason::NotEnoughMemory, message))
+    })
 }
 
 fn with_problem(group: &RedisGroup, seen: &Observed, status: GroupStatus, problem: Problem) -> GroupStatus {
     let mut conditions = conditions::conditions(group, seen, &Set::all(group, seen), Some(problem));
     // A refusal for a backup stays.
-    for kind in [BACKED_UP, FOLLOWING] {
-        conditions.retain(|condition| condition.kind != kind);
-        conditions.extend(status.condition(kind).cloned());
+    for kind in [Kind::BackedUp, Kind::Following] {
+        conditions.retain(|condition| !condition.is(kind));
+        conditions.extend(status.get(kind).cloned());
     }
     GroupStatus { conditions, ..status }
 }
@@ -71,13 +74,22 @@ pub(in crate::operator) fn backup_refused(
     why: &str,
 ) {
     let (kind, (reason, message)) = if follower::has_step(group, step) {
-        (FOLLOWING, ("WriteRefused", format!("The API server refuses a write for the follower: {why}")))
+        (
+            Kind::Following,
+            (Reason::WriteRefused, format!("The API server refuses a write for the follower: {why}")),
+        )
     } else {
-        (BACKED_UP, backups::refusal(step, why))
+        (Kind::BackedUp, backups::refusal(step, why))
     };
-    let words = [kind, "False", reason, &message];
-    status.conditions.retain(|condition| condition.kind != kind);
-    status.conditions.push(finding::condition(&group.metadata, &group.status.conditions, seen.now, words));
+    let found = (Status::False, reason, message);
+    status.conditions.retain(|condition| !condition.is(kind));
+    status.conditions.push(finding::condition(
+        &group.metadata,
+        &group.status.conditions,
+        seen.now,
+        kind,
+        found,
+    ));
 }
 
 /// Whether a step requests a certificate, whose kind may be unknown to the API server.

@@ -11,6 +11,7 @@ use crate::operator::plan::observed::{pods, secrets};
 use crate::operator::plan::rules::problem::Problem;
 use crate::operator::render::{self, AUTH_CLIENTS, IDENTITY, TRUSTED, fleet};
 use crate::operator::types::RedisGroup;
+use crate::types::conditions::Reason;
 use crate::types::objects::TLS_CLIENT_FILE;
 
 /// The keys that the Secret must have.
@@ -43,7 +44,7 @@ impl Certificates {
         let message = format!(
             "The certificate of spec.tls expired at {expiry}, so clients refuse the instances. Renew it in its Secret"
         );
-        Some(Problem { reason: "CertificateExpired", message, is_stalled: true })
+        Some(Problem { reason: Reason::CertificateExpired, message, is_stalled: true })
     }
 
     fn expiry(&self) -> Option<Timestamp> {
@@ -97,7 +98,7 @@ pub(in crate::operator) fn member_without_certificate(
          If you created the fleet, mount the key '{IDENTITY}' of the Secret '{}-users' in '{dir}'",
         group.name()
     );
-    Some(Problem { reason: "WaitingForFleet", message, is_stalled: false })
+    Some(Problem { reason: Reason::WaitingForFleet, message, is_stalled: false })
 }
 
 /// The certificates in the group's Secret. `None` without TLS.
@@ -113,7 +114,7 @@ pub(in crate::operator) fn certificates(
             "cert-manager has not issued the certificate '{name}' yet. If this takes long, see 'kubectl describe \
              certificate {name}'"
         );
-        return Err(Problem { reason: "WaitingForCertificate", message, is_stalled: false });
+        return Err(Problem { reason: Reason::WaitingForCertificate, message, is_stalled: false });
     }
     if let Some(missing) = KEYS.into_iter().find(|key| text(key).is_none()) {
         let message = format!(
@@ -121,7 +122,7 @@ pub(in crate::operator) fn certificates(
              writes them",
             KEYS.join(", "),
         );
-        return Err(Problem { reason: "CertificateMissing", message, is_stalled: true });
+        return Err(Problem { reason: Reason::CertificateMissing, message, is_stalled: true });
     }
     let [certificate, key, authority] = KEYS.map(|key| text(key).unwrap_or_default());
     let mut identities = vec![format!("{certificate}\n{key}")];

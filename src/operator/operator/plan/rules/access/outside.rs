@@ -17,6 +17,7 @@ use crate::operator::plan::rules::step::Step;
 use crate::operator::render::Wanted;
 use crate::operator::render::outside::{WITH_SERVICE, service, service_name};
 use crate::operator::types::{OutsideType, PLAIN_PORT, RedisGroup, TLS_PORT};
+use crate::types::conditions::Reason;
 use crate::types::objects::OUTSIDE;
 use crate::types::text::with_port;
 
@@ -170,10 +171,10 @@ pub(in crate::operator) fn problem(set: &Set<'_>) -> Option<Problem> {
             let message = format!(
                 "The Service '{service}' has no address yet. If this takes long, see 'kubectl describe service {service}'"
             );
-            return Some(Problem::passing("WaitingForAddress", message));
+            return Some(Problem::passing(Reason::WaitingForAddress, message));
         };
         let report = seen.servers.report(name).filter(|_| group.is_cluster())?;
         let message = format!("Pod '{name}' runs {}, and {}", report.product, obstacle(group, report, host)?);
-        Some(Problem::stalled("OutsideUnsupported", message))
+        Some(Problem::stalled(Reason::OutsideUnsupported, message))
     })
 }

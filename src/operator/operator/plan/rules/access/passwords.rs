@@ -15,6 +15,7 @@ use crate::operator::plan::rules::problem::Problem;
 use crate::operator::plan::rules::step::Step;
 use crate::operator::render::{self, Password, Passwords};
 use crate::operator::types::{RedisGroup, User};
+use crate::types::conditions::Reason;
 
 /// The key of the password in the Secrets for applications, and by default in those of the user.
 const KEY: &str = "password";
@@ -87,7 +88,7 @@ impl<'a> Login<'a> {
             "The key '{key}' of the Secret '{name}' is missing, empty or not UTF-8. An earlier password, if \
              there is one, stays valid. {advice}"
         );
-        Some(Problem::stalled("PasswordMissing", message))
+        Some(Problem::stalled(Reason::PasswordMissing, message))
     }
 }
 

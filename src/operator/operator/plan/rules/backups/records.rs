@@ -17,6 +17,7 @@ use crate::operator::render::backups::{OF_JOB, RECORDED, job, job_name, record};
 use crate::operator::types::{
     API_GROUP, BACKUP_KIND, BackupStatus, Phase, RedisBackup, RedisGroup, Stored, VERSION,
 };
+use crate::types::conditions::{Kind, Reason, Status};
 
 /// Number of failed scheduled backups whose records are kept.
 const KEPT_FAILURES: usize = 3;
@@ -76,14 +77,20 @@ pub(super) fn steps(group: &RedisGroup, seen: &Observed, mut template: Result<&V
                 continue;
             }
         };
-        let holds = match phase {
-            Phase::Pending | Phase::Running => "Unknown",
-            Phase::Complete => "True",
-            Phase::Failed => "False",
+        let (holds, reason) = match phase {
+            Phase::Pending => (Status::Unknown, Reason::Pending),
+            Phase::Running => (Status::Unknown, Reason::Running),
+            Phase::Complete => (Status::True, Reason::Complete),
+            Phase::Failed => (Status::False, Reason::Failed),
         };
-        let words = ["Complete", holds, &format!("{phase:?}"), &message];
-        let conditions =
-            vec![finding::condition(&backup.metadata, &backup.status.conditions, seen.now, words)];
+        let found = (holds, reason, message.clone());
+        let conditions = vec![finding::condition(
+            &backup.metadata,
+            &backup.status.conditions,
+            seen.now,
+            Kind::Complete,
+            found,
+        )];
         let job = (phase != Phase::Pending).then_some(name);
         let new = BackupStatus { phase, message, job, snapshot, conditions };
         if new != backup.status {

@@ -6,6 +6,7 @@ use k8s_openapi::api::events::v1::Event;
 use crate::operator::plan::observed::model::{self, Observed};
 use crate::operator::plan::observed::{nodes, pods, volumes};
 use crate::operator::plan::rules::problem::Problem;
+use crate::types::conditions::Reason;
 
 /// What a server logs when its append-only file is damaged.
 const DAMAGED_FILE: [&str; 3] = [
@@ -24,7 +25,7 @@ pub(in crate::operator) fn of_pod(pod: &Pod, seen: &Observed) -> Option<Problem>
             pods::node(pod)
         );
         return Some(Problem {
-            reason: "NodeLost",
+            reason: Reason::NodeLost,
             message,
             is_stalled: !seen.pods.iter().any(pods::is_ready),
         });
@@ -64,7 +65,7 @@ pub(in crate::operator) fn refused_pod(seen: &Observed) -> Option<Problem> {
             event.note.as_deref().filter(|note| note.contains("forbidden") || note.contains("denied"))?;
         let message =
             format!("Kubernetes refuses a Pod: {why}. {advice}, or change the rule that refuses it");
-        (last_seen(event) >= newest_pod).then(|| Problem::stalled("PodRefused", message))
+        (last_seen(event) >= newest_pod).then(|| Problem::stalled(Reason::PodRefused, message))
     })
 }
 
@@ -76,7 +77,7 @@ fn unschedulable(pod: &str, why: &str, claim: Option<&PersistentVolumeClaim>) ->
         let message = format!(
             "Pod '{pod}' can't be scheduled: {why}. Add nodes, reduce spec.resources.requests, or relax spec.placement and spec.template"
         );
-        return Problem::stalled("Unschedulable", message);
+        return Problem::stalled(Reason::Unschedulable, message);
     };
     let (name, is_pending) =
         (volumes::name(claim), volumes::phase(claim) == "Pending" || why.contains("unbound"));
@@ -90,27 +91,27 @@ fn unschedulable(pod: &str, why: &str, claim: Option<&PersistentVolumeClaim>) ->
     };
     let message = format!("Pod '{pod}' waits for its volume: {why}. {advice}");
     // Each new volume is pending while it is provisioned.
-    Problem { reason: "WaitingForVolume", message, is_stalled: !is_pending }
+    Problem { reason: Reason::WaitingForVolume, message, is_stalled: !is_pending }
 }
 
 fn waiting(pod: &Pod, container: &ContainerStatus, seen: &Observed) -> Option<Problem> {
     let end = container.state.as_ref()?.terminated.as_ref();
     if container.restart_count > 0 && end.is_some_and(|end| end.exit_code != 0) && !pods::is_leaving(pod) {
-        return Some(Problem::stalled("InstanceFails", crash(pod, container, seen)));
+        return Some(Problem::stalled(Reason::InstanceFails, crash(pod, container, seen)));
     }
     let state = container.state.as_ref()?.waiting.as_ref()?;
     let (name, own, image) = (pods::name(pod), &container.name, &container.image);
     let why = state.message.as_deref().unwrap_or("no reason is given");
     let (reason, message) = match state.reason.as_deref()? {
         "ErrImagePull" | "ImagePullBackOff" | "InvalidImageName" | "ErrImageNeverPull" => (
-            "ImageUnavailable",
+            Reason::ImageUnavailable,
             format!(
                 "Pod '{name}' can't get the image '{image}': {why}. Correct spec.image or spec.imagePullSecrets"
             ),
         ),
-        "CrashLoopBackOff" => ("InstanceFails", crash(pod, container, seen)),
+        "CrashLoopBackOff" => (Reason::InstanceFails, crash(pod, container, seen)),
         "CreateContainerConfigError" | "CreateContainerError" | "RunContainerError" => {
-            ("InstanceFails", format!("The container '{own}' of Pod '{name}' can't be started: {why}"))
+            (Reason::InstanceFails, format!("The container '{own}' of Pod '{name}' can't be started: {why}"))
         }
         _ => return None,
     };

@@ -7,6 +7,7 @@ use crate::operator::plan::observed::model::Observed;
 use crate::operator::plan::observed::servers::Report;
 use crate::operator::plan::rules::problem::Problem;
 use crate::operator::types::RedisGroup;
+use crate::types::conditions::Reason;
 
 /// The versions of Redis that changed the format of snapshots. Valkey reads that of Redis 7.2. For later versions it is
 /// unknown here whether they differ.
@@ -43,6 +44,6 @@ pub(in crate::operator) fn problem(group: &RedisGroup, seen: &Observed) -> Optio
         } else {
             return None;
         };
-        Some(Problem::stalled("VersionTooOld", message))
+        Some(Problem::stalled(Reason::VersionTooOld, message))
     })
 }

@@ -18,6 +18,7 @@ use crate::operator::plan::observed::pods;
 use crate::operator::plan::rules::problem::Problem;
 use crate::operator::render::{self, APPENDONLY, MAX_LAG, MAXMEMORY, MIN_REPLICAS};
 use crate::operator::types::{ALLOW_EVICTION, Quantity, RedisGroup};
+use crate::types::conditions::Reason;
 
 /// The annotation by which the user allows fewer databases.
 const ALLOW_FEWER_DATABASES: &str = "vedette.dev/allow-fewer-databases";
@@ -53,7 +54,7 @@ pub(in crate::operator) fn too_few_databases(group: &RedisGroup, seen: &Observed
          {ALLOW_FEWER_DATABASES}=yes'",
         group.name()
     );
-    Some(Problem::stalled("TooFewDatabases", message))
+    Some(Problem::stalled(Reason::TooFewDatabases, message))
 }
 
 /// The memory limit of new servers in bytes, and its field.
@@ -90,7 +91,7 @@ pub(in crate::operator) fn too_little_memory(group: &RedisGroup, seen: &Observed
         size >> 20,
         group.name()
     );
-    Some(Problem::stalled("MemoryTooSmall", message))
+    Some(Problem::stalled(Reason::MemoryTooSmall, message))
 }
 
 /// Changes the directives for a running server, as far as its data need that.
@@ -154,15 +155,15 @@ pub(in crate::operator) fn conversion(group: &RedisGroup, seen: &Observed) -> Op
             "Pod '{pod}' has no append-only file, and refuses to write one: {why}. A new server would start empty. Turn \
              appendonly on there, or set 'appendonly: no' in spec.config until the group is ready"
         );
-        Problem::stalled("SourceUnsuitable", message)
+        Problem::stalled(Reason::SourceUnsuitable, message)
     } else if report.has_failed_rewrite {
         let message = format!(
             "Pod '{pod}' can't write its append-only file. See 'kubectl logs {pod}': is the volume full?"
         );
-        Problem::stalled("ConvertingFiles", message)
+        Problem::stalled(Reason::ConvertingFiles, message)
     } else {
         Problem::passing(
-            "ConvertingFiles",
+            Reason::ConvertingFiles,
             format!("Pod '{pod}' writes its append-only file. Until then no Pod is replaced"),
         )
     })
@@ -178,7 +179,7 @@ pub(in crate::operator) fn only_copy(group: &RedisGroup, seen: &Observed, ordina
          'kubectl delete pod {pod}'"
     );
     (group.spec.storage.is_none() && own.used_databases > 0 && !own.is_linked && primary.used_databases == 0)
-        .then(|| Problem::stalled("OnlyCopy", message))
+        .then(|| Problem::stalled(Reason::OnlyCopy, message))
 }
 
 /// Reports the first server that can't write its append-only file.
@@ -188,5 +189,5 @@ pub(in crate::operator) fn full_volume(seen: &Observed) -> Option<Problem> {
         "Pod '{pod}' can't write to its volume, which is probably full, and refuses writes. Increase spec.storage.size. \
          'kubectl logs {pod} -c redis' has the error"
     );
-    Some(Problem::stalled("VolumeFull", message))
+    Some(Problem::stalled(Reason::VolumeFull, message))
 }

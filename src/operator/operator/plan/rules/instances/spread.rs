@@ -13,6 +13,7 @@ use crate::operator::plan::observed::model::Observed;
 use crate::operator::plan::observed::{nodes, pods};
 use crate::operator::plan::rules::step::Step;
 use crate::operator::types::{RedisGroup, Spread};
+use crate::types::conditions::Reason;
 
 /// The annotation of a StatefulSet with the number of nodes that its Pods were on when one was last evicted. That Pod may
 /// not get to a further node, because that is full or the volume can't move. No other Pod is evicted then.
@@ -107,7 +108,7 @@ fn steps(
 }
 
 /// The reason and the message while the loss of one node would stop failovers, or take all instances.
-pub(in crate::operator) fn warning(group: &RedisGroup, seen: &Observed) -> Option<(&'static str, String)> {
+pub(in crate::operator) fn warning(group: &RedisGroup, seen: &Observed) -> Option<(Reason, String)> {
     let of_members =
         Crowd::of_members(seen).map(|crowd| (crowd, &seen.fleet_set, "A majority of the vedettes"));
     let all = seen.set.as_ref().map_or(0, size).max(seen.pods.len());
@@ -119,18 +120,18 @@ pub(in crate::operator) fn warning(group: &RedisGroup, seen: &Observed) -> Optio
         of_members.or_else(|| Some((Crowd::of_instances(group, all, seen)?, &seen.set, &*each)))?;
     let (reason, advice) = match crowd.free.first() {
         None if seen.nodes.is_empty() => (
-            "NodesUnknown",
+            Reason::NodesUnknown,
             "The operator may not read nodes. If another one has room, delete one of these Pods".to_owned(),
         ),
-        None => ("NoOtherNode", "No other node is usable".to_owned()),
+        None => (Reason::NoOtherNode, "No other node is usable".to_owned()),
         Some(free) if set.as_ref().and_then(tried) == Some(&crowd.used.to_string()) => (
-            "Crowded",
+            Reason::Crowded,
             format!(
                 "An evicted Pod came back to a node in use. Make room on the node '{free}', or let its volume move, and delete that Pod"
             ),
         ),
         Some(free) => (
-            "Crowded",
+            Reason::Crowded,
             format!(
                 "The operator moves a Pod to the node '{free}' when all are ready, unless spec.failover.minReplicas needs it"
             ),
@@ -235,7 +236,7 @@ mod tests {
             let seen = fleet(["a", "a", "b"], &spec, None);
             assert_eq!(
                 (of_members(&group, &seen), warning(&group, &seen).unwrap().0),
-                (vec![], "NoOtherNode")
+                (vec![], Reason::NoOtherNode)
             );
         }
         let mut seen = fleet(["a", "a", "b"], &json!({}), None);

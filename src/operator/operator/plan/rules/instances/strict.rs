@@ -21,6 +21,7 @@ use crate::operator::plan::rules::source::moving::PRIORITY;
 use crate::operator::render::strict::{BACKLOG_TTL, WANTED, conflicts, settings};
 use crate::operator::render::{self, MAX_LAG, MIN_REPLICAS};
 use crate::operator::types::RedisGroup;
+use crate::types::conditions::Reason;
 use crate::types::strict::{ANNOTATION, Record};
 
 /// The server's default for [`BACKLOG_TTL`].
@@ -60,7 +61,7 @@ pub(in crate::operator) fn is_concerned(group: &RedisGroup, seen: &Observed) -> 
 }
 
 /// Why the number of the spec can't be set yet: the reason and the message.
-pub(in crate::operator) fn obstacle(group: &RedisGroup, seen: &Observed) -> Option<(&'static str, String)> {
+pub(in crate::operator) fn obstacle(group: &RedisGroup, seen: &Observed) -> Option<(Reason, String)> {
     let wanted = in_spec(group) as usize;
     if wanted <= in_use(seen) as usize {
         return None;
@@ -71,7 +72,7 @@ pub(in crate::operator) fn obstacle(group: &RedisGroup, seen: &Observed) -> Opti
     if source::is_loading(group, seen) || seen.pods.iter().any(pods::is_foreign) {
         let message =
             "Strict mode begins when the group has its own primary, and no Pod of spec.source is left";
-        return Some(("WaitingForSource", message.to_owned()));
+        return Some((Reason::WaitingForSource, message.to_owned()));
     }
     let linked = seen.servers.reports().filter(|(_, report)| report.is_linked).count();
     (linked <= wanted || data::primary(seen).is_none()).then(|| {
@@ -79,7 +80,7 @@ pub(in crate::operator) fn obstacle(group: &RedisGroup, seen: &Observed) -> Opti
             "The number {wanted} is set when a primary and {} replicas are in sync, so that no write is refused. Now {linked} are",
             wanted + 1
         );
-        ("WaitingForReplicas", message)
+        (Reason::WaitingForReplicas, message)
     })
 }
 
@@ -152,7 +153,7 @@ pub(in crate::operator) fn flaw(report: &Report, replicas: u32) -> Option<String
 /// Reports a field of the spec that contradicts strict mode.
 pub(in crate::operator) fn conflict(group: &RedisGroup) -> Option<Problem> {
     let (_, message) = conflicts(&group.spec).into_iter().next()?;
-    Some(Problem::stalled("StrictRefused", message))
+    Some(Problem::stalled(Reason::StrictRefused, message))
 }
 
 /// Whether a failover would count the server that runs in this Pod now.
@@ -222,7 +223,7 @@ pub(in crate::operator) fn waiting(
     instances: &Instances,
 ) -> Option<Problem> {
     let what = missing(group, seen, instances, removed_by(instances, instances.next()))?;
-    Some(Problem::passing("WaitingForRecord", format!("{what}. {SEE_LOG}")))
+    Some(Problem::passing(Reason::WaitingForRecord, format!("{what}. {SEE_LOG}")))
 }
 
 /// Whether the PodDisruptionBudget must stop a drain. A new Pod is ready a moment before the record counts it, and also

@@ -14,6 +14,7 @@ use crate::operator::plan::rules::instances::rollout;
 use crate::operator::render::milliseconds;
 use crate::operator::types::{BUS_PORT, PrimaryUpdate, RedisGroup};
 use crate::redis_cluster::{self, Cluster, Decision, Presence};
+use crate::types::conditions::{Kind, Status};
 
 /// The annotation by which the user accepts that slots have lost their keys.
 pub(in crate::operator) const ACCEPT_LOSS: &str = "vedette.dev/accept-loss";
@@ -93,7 +94,7 @@ fn presence(group: &RedisGroup, seen: &Observed, pod: Option<&Pod>) -> Presence 
     };
     let Some(pod) = pod else {
         // A missing Pod has no time. It matters only while slots are without a primary, and the status says since when.
-        let outage = group.status.condition("Available").filter(|available| available.status != "True");
+        let outage = group.status.get(Kind::Available).filter(|available| !available.has(Status::True));
         return down(outage.and_then(|outage| outage.last_transition_time.parse().ok()));
     };
     if let Some(report) =

@@ -15,6 +15,7 @@ use crate::operator::plan::rules::problem::Problem;
 use crate::operator::plan::rules::step::Step;
 use crate::operator::render::{self, ADOPTED};
 use crate::operator::types::{Adopted, PLAIN_PORT, RedisGroup};
+use crate::types::conditions::Reason;
 
 /// What the takeover needs next.
 #[derive(Clone, Debug, PartialEq)]
@@ -58,7 +59,7 @@ pub(in crate::operator) fn check_source(group: &RedisGroup, seen: &Observed) -> 
     }
     let message = "An earlier RedisGroup of this name took over a StatefulSet, whose volumes have the data. Create the group \
                    again with its spec.source, or delete those claims to start empty";
-    Err(Problem::stalled("SourceUnsuitable", message.to_owned()))
+    Err(Problem::stalled(Reason::SourceUnsuitable, message.to_owned()))
 }
 
 /// The directives and users of the running servers that the group lacks.
@@ -85,7 +86,8 @@ pub(in crate::operator) fn takeover(group: &RedisGroup, seen: &Observed) -> Take
     let Some(source) = group.source_set() else { return Takeover::Done };
     let (name, set_name) = (group.name(), &source.name);
     let problem = |reason, message| Takeover::Wait(Problem { reason, message, is_stalled: false });
-    let invalid = |message| Takeover::Wait(Problem { reason: "SourceUnsuitable", message, is_stalled: true });
+    let invalid =
+        |message| Takeover::Wait(Problem { reason: Reason::SourceUnsuitable, message, is_stalled: true });
     let Some(adopted) = &group.adopted else {
         return invalid(format!("The StatefulSet '{set_name}' of spec.source doesn't exist"));
     };
@@ -117,7 +119,7 @@ pub(in crate::operator) fn takeover(group: &RedisGroup, seen: &Observed) -> Take
             "The StatefulSet '{set_name}' doesn't exist. To start its instances from their volumes, run 'kubectl annotate \
              redisgroup {name} vedette.dev/cutover=yes'"
         );
-        return Takeover::Wait(Problem::stalled("WaitingForCutover", message));
+        return Takeover::Wait(Problem::stalled(Reason::WaitingForCutover, message));
     }
     if !group.may_change() {
         let left = left_behind(group, seen).join(", ");
@@ -127,7 +129,7 @@ pub(in crate::operator) fn takeover(group: &RedisGroup, seen: &Observed) -> Take
             format!(". The takeover drops what spec.config and spec.users lack: {left}")
         };
         return problem(
-            "WaitingForCutover",
+            Reason::WaitingForCutover,
             format!(
                 "The vedettes observe the instances of '{set_name}', and nothing changes. To take them over, first remove \
                  the group from its Sentinels, if it has any, and then run \
@@ -138,7 +140,7 @@ pub(in crate::operator) fn takeover(group: &RedisGroup, seen: &Observed) -> Take
     let Some(theirs) = theirs else { return Takeover::Done };
     if !data::has_recorded_primary(seen) || data::primary(seen).is_none() {
         return problem(
-            "WaitingForPrimary",
+            Reason::WaitingForPrimary,
             format!(
                 "The vedettes have not taken over the group yet. They wait while a Sentinel monitors it. If this takes \
                  long, see 'kubectl describe service {name}'"

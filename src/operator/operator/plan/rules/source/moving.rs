@@ -14,6 +14,7 @@ use crate::operator::plan::observed::{pods, secrets, source};
 use crate::operator::plan::rules::problem::{self, Problem};
 use crate::operator::render::{self, AUTHORITY, MAXMEMORY, SOURCE_CA};
 use crate::operator::types::{ALLOW_EVICTION, CUTOVER, RedisGroup, SourceAddress};
+use crate::types::conditions::Reason;
 
 /// The directive without which no instance is promoted.
 pub(in crate::operator) const PRIORITY: &str = "replica-priority";
@@ -148,7 +149,7 @@ pub(super) fn problem(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
             "Pod '{pod}' no longer replicates from '{server}', and becomes the primary. If this takes long, see 'kubectl \
              logs vedette-0'"
         );
-        ("WaitingForPrimary", message)
+        (Reason::WaitingForPrimary, message)
     } else if has_failed(group, report) {
         let message = format!(
             "Pod '{pod}' has received data of '{server}' but hasn't loaded them, so its synchronization is stopped. If \
@@ -156,11 +157,11 @@ pub(super) fn problem(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
              server's image. Otherwise delete the Pod to try again",
             report.product
         );
-        return Some(Problem::stalled("RestoreFailed", message));
+        return Some(Problem::stalled(Reason::RestoreFailed, message));
     } else if report.is_receiving || report.is_loading {
         let megabytes = report.received_bytes.max(report.data_bytes) >> 20;
         (
-            "Synchronizing",
+            Reason::Synchronizing,
             format!("Pod '{pod}' receives the data of '{server}': about {megabytes} MiB so far"),
         )
     } else if !fits(group, report) {
@@ -170,7 +171,7 @@ pub(super) fn problem(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
              redisgroup {name} {ALLOW_EVICTION}=yes'",
             report.data_bytes >> 20
         );
-        return Some(Problem::stalled("MemoryTooSmall", message));
+        return Some(Problem::stalled(Reason::MemoryTooSmall, message));
     } else if report.is_linked {
         let linked = seen.servers.reports().filter(|(_, report)| report.is_linked).count();
         let message = format!(
@@ -178,7 +179,7 @@ pub(super) fn problem(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
              server, and run 'kubectl annotate redisgroup {name} {CUTOVER}=yes'",
             report.offset, group.spec.replicas
         );
-        ("WaitingForCutover", message)
+        (Reason::WaitingForCutover, message)
     } else {
         let state = if has_data(report) {
             format!("It has the data up to offset {}, and a cutover would keep only these", report.offset)
@@ -189,7 +190,7 @@ pub(super) fn problem(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
             "Pod '{pod}' has no link to '{server}'. {state}. 'kubectl logs {pod} -c redis' shows whether the address, the \
              login, TLS or the server's version is the cause"
         );
-        ("SourceUnreachable", message)
+        (Reason::SourceUnreachable, message)
     };
     Some(Problem::passing(reason, message))
 }

@@ -15,6 +15,7 @@ use crate::operator::plan::rules::instances::order::{Instances, Next, Waiting};
 use crate::operator::plan::rules::problem::{Problem, missing_source};
 use crate::operator::render::{self, AUTHORITY, Origin, PRIVATE_KEY, RESTORE};
 use crate::operator::types::{Backup, Phase, RedisGroup, SourceObject};
+use crate::types::conditions::Reason;
 
 /// Reports shards that have restored different points, because the store has changed between their starts.
 pub(in crate::operator) fn mixed_parts(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
@@ -24,7 +25,8 @@ pub(in crate::operator) fn mixed_parts(group: &RedisGroup, seen: &Observed) -> O
          source.object.name or source.object.time",
         names.join(", ")
     );
-    (names.len() > 1 && source::is_loading(group, seen)).then(|| Problem::stalled("RestoreFailed", message))
+    (names.len() > 1 && source::is_loading(group, seen))
+        .then(|| Problem::stalled(Reason::RestoreFailed, message))
 }
 
 /// Refuses what an earlier group of this name has left: its data would take the place of the source's.
@@ -48,13 +50,13 @@ pub(in crate::operator) fn check(group: &RedisGroup, seen: &Observed) -> Result<
              another name, or delete those data by 'kubectl delete pvc {}'",
             claims.join(" ")
         );
-        Err(Problem::stalled("SourceUnsuitable", message))
+        Err(Problem::stalled(Reason::SourceUnsuitable, message))
     } else if data::has_recorded_primary(seen) {
         let message = format!(
             "The Lease '{}' of an earlier group with this name still exists. If this takes long, delete it",
             render::lease_name(group)
         );
-        Err(Problem::passing("WaitingForDeletion", message))
+        Err(Problem::passing(Reason::WaitingForDeletion, message))
     } else {
         Ok(())
     }
@@ -75,7 +77,7 @@ pub(in crate::operator) fn origin<'s>(
                 "The RedisGroup '{name}' of spec.source is a Redis Cluster. Create this group without a source, and run \
                  'vedette restore --into-group'"
             );
-            return Err(Problem::stalled("SourceUnsuitable", message));
+            return Err(Problem::stalled(Reason::SourceUnsuitable, message));
         }
         let message = format!("The RedisGroup '{name}' of spec.source doesn't exist in this namespace");
         return other.map(|other| Some(Origin::Group(other))).ok_or_else(|| missing_source(message));
@@ -115,7 +117,7 @@ pub(in crate::operator) fn claim_user<'s>(
 
 fn of_backup(group: &RedisGroup, seen: &Observed, name: &str) -> Result<SourceObject, Problem> {
     let records =
-        seen.backups.records.as_ref().map_err(|why| Problem::passing("SourceMissing", why.clone()))?;
+        seen.backups.records.as_ref().map_err(|why| Problem::passing(Reason::SourceMissing, why.clone()))?;
     let backup = records.iter().find(|backup| backup.name() == name).ok_or_else(|| {
         missing_source(format!(
             "The RedisBackup '{name}' of spec.source doesn't exist. 'kubectl get redisbackups' lists them"
@@ -127,7 +129,7 @@ fn of_backup(group: &RedisGroup, seen: &Observed, name: &str) -> Result<SourceOb
                 "The RedisBackup '{name}' has failed. Create the RedisGroup again with another source"
             ))
         } else {
-            Problem::passing("Restoring", format!("The RedisBackup '{name}' isn't complete yet"))
+            Problem::passing(Reason::Restoring, format!("The RedisBackup '{name}' isn't complete yet"))
         });
     };
     let own = group.spec.backup.as_ref().and_then(|backup| backup.identity_secret_name.as_ref());
@@ -181,7 +183,7 @@ pub(in crate::operator) fn next(group: &RedisGroup, seen: &Observed, instances: 
 
 /// Why the group doesn't have its first data. `None` if it has them, or if its Pods tell the reason.
 pub(in crate::operator) fn problem(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
-    let failed = |message: String| Some(Problem::stalled("RestoreFailed", message));
+    let failed = |message: String| Some(Problem::stalled(Reason::RestoreFailed, message));
     let first = seen.pods.iter().find(|pod| source::is_first(group, pod));
     match source::progress(group, seen)?.stage {
         Stage::Done | Stage::Copying => None,
@@ -201,7 +203,7 @@ pub(in crate::operator) fn problem(group: &RedisGroup, seen: &Observed) -> Optio
                 return failed(format!("The restore has failed, and is tried again: {why}. See {log}"));
             }
             container.state.as_ref()?.running.as_ref()?;
-            Some(Problem::passing("Restoring", format!("Pod '{name}' receives the data. See {log}")))
+            Some(Problem::passing(Reason::Restoring, format!("Pod '{name}' receives the data. See {log}")))
         }
     }
 }
