@@ -69,6 +69,8 @@ pub use self::verdict::Severity;
 #[doc(hidden)]
 pub use self::writes::WriteRefusal;
 pub use self::writes::Writes;
+#[doc(hidden)]
+pub use self::writes::{WriteObstacle, WriteState};
 
 /// For this time after a failover, in milliseconds, the group is listed among those with a new primary.
 const NEW_FOR: u64 = 60_000;

@@ -87,8 +87,12 @@ impl WriteRefusal {
     /// What one INFO of a primary shows. It doesn't say how many replicas are needed.
     #[doc(hidden)]
     pub fn of(info: &Info<'_>) -> Option<Self> {
-        let replicas = (info.good_replicas == Some(0)).then_some(Self::Replicas { good: 0 });
-        info.memory.is_exhausted(info.keys).then_some(Self::Memory { limit: info.memory.limit }).or(replicas)
+        match WriteState::of(info).obstacle(None)? {
+            WriteObstacle::Memory { limit } => Some(Self::Memory { limit }),
+            WriteObstacle::Replicas { good } => Some(Self::Replicas { good }),
+            // This enum is released, so it can't get the variant.
+            WriteObstacle::Disk => None,
+        }
     }
 
     /// The cause as a part of a sentence. `at` is the primary.
@@ -104,5 +108,45 @@ impl WriteRefusal {
                 )
             }
         }
+    }
+}
+
+/// What decides whether the primary of a group or of a shard accepts writes.
+#[derive(Clone, Copy, Debug, Default)]
+#[doc(hidden)]
+pub struct WriteState {
+    /// `maxmemory` in bytes, if the server exceeds it and can evict no key.
+    pub exhausted_limit: Option<u64>,
+    /// The replicas that count for `min-replicas-to-write`. `None` if that is 0.
+    pub good_replicas: Option<usize>,
+    /// Whether its last write to the append-only file has failed.
+    pub has_failed_write: bool,
+}
+
+/// Why a primary answers writes with an error.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum WriteObstacle {
+    Memory { limit: u64 },
+    Replicas { good: usize },
+    Disk,
+}
+
+impl WriteState {
+    pub fn of(info: &Info<'_>) -> Self {
+        Self {
+            exhausted_limit: info.memory.is_exhausted(info.keys).then_some(info.memory.limit),
+            good_replicas: info.good_replicas,
+            has_failed_write: info.has_failed_write,
+        }
+    }
+
+    /// `None` if clients can write. `needed` is `min-replicas-to-write`, if the caller knows it: INFO only shows
+    /// that it is at least 1.
+    pub fn obstacle(&self, needed: Option<usize>) -> Option<WriteObstacle> {
+        let memory = self.exhausted_limit.map(|limit| WriteObstacle::Memory { limit });
+        let too_few = self.good_replicas.filter(|good| *good < needed.unwrap_or(1));
+        let replicas = too_few.map(|good| WriteObstacle::Replicas { good });
+        memory.or(replicas).or(self.has_failed_write.then_some(WriteObstacle::Disk))
     }
 }

@@ -8,6 +8,7 @@ use super::servers::Report;
 use super::{nodes, pods, volumes};
 use crate::operator::render::{self, APPENDONLY, INSTANCES, MIN_REPLICAS, SERVER_IMAGE, directives};
 use crate::operator::types::RedisGroup;
+use crate::types::explanation::WriteObstacle;
 use crate::types::lease::PRIMARY as RECORDED_PRIMARY;
 use crate::types::objects::AWAIT_PRIMARY;
 
@@ -118,13 +119,10 @@ pub(in crate::operator) fn is_drained(seen: &Observed) -> bool {
         && linked.all(|(_, replica)| replica.offset >= primary.offset)
 }
 
-/// Whether the primary has fewer replicas than it needs for writes, or a full volume.
-pub(in crate::operator) fn refuses_writes(seen: &Observed) -> bool {
-    let needed = |report: &Report| report.setting(MIN_REPLICAS)?.parse::<usize>().ok();
-    primary(seen).is_some_and(|report| {
-        report.has_failed_write
-            || report.good_replicas.zip(needed(report)).is_some_and(|(good, needed)| good < needed)
-    })
+/// Why the primary refuses writes. Only the status may depend on it: an update or a repair can be the remedy.
+pub(in crate::operator) fn write_obstacle(seen: &Observed) -> Option<WriteObstacle> {
+    let report = primary(seen)?;
+    report.writes.obstacle(report.setting(MIN_REPLICAS).and_then(|needed| needed.parse().ok()))
 }
 
 /// The primary that the vedettes have recorded last, with its Pod and its epoch.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::protocol::info::{Info, fields};
 use crate::protocol::role::Role;
 use crate::redis_cluster;
-use crate::types::explanation::Server;
+use crate::types::explanation::{Server, WriteState};
 
 /// A command that changes a server. Repeating it does no harm.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,16 +59,13 @@ pub(in crate::operator) struct Report {
     pub(in crate::operator::plan) offset: u64,
     /// For each replica that it has, the address and the seconds since the last acknowledgement.
     pub(in crate::operator::plan) lags: BTreeMap<String, u64>,
-    /// How many of them count for `min-replicas-to-write`. `None` if that is 0.
-    pub(in crate::operator::plan) good_replicas: Option<usize>,
+    pub(in crate::operator::plan) writes: WriteState,
     /// The bytes that it compares with `maxmemory`.
     pub(in crate::operator::plan) data_bytes: u64,
     /// Whether it has an append-only file that isn't being written anew.
     pub(in crate::operator::plan) has_complete_file: bool,
     /// Whether its last attempt to write that file anew has failed.
     pub(in crate::operator::plan) has_failed_rewrite: bool,
-    /// Whether its last write to that file has failed.
-    pub(in crate::operator::plan) has_failed_write: bool,
     /// Whether it has loaded a module that is not part of the server.
     pub(in crate::operator::plan) has_modules: bool,
     /// The highest number of a database with keys, plus one.
@@ -112,11 +109,10 @@ impl Report {
             is_loading: info.loading || info.async_loading,
             offset: info.offset(),
             lags: online.filter_map(|replica| Some((replica.host.to_owned(), replica.lag?))).collect(),
-            good_replicas: info.good_replicas,
+            writes: WriteState::of(&info),
             data_bytes: info.memory.counted(),
             has_complete_file: info.appends && !info.rewrites,
             has_failed_rewrite: all.get("aof_last_bgrewrite_status") == Some(&"err"),
-            has_failed_write: info.has_failed_write,
             has_modules: modules
                 .any(|(_, line)| !["name=lua,", "name=vectorset,"].iter().any(|own| line.starts_with(own))),
             was_promoted: number("second_repl_offset") > 0,

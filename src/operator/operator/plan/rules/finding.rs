@@ -19,6 +19,9 @@ pub(in crate::operator) fn condition(
     (status, reason, message): Finding,
 ) -> Condition {
     let known = known.iter().find(|known| known.is(kind) && known.has(status));
+    // The wait before a takeover counts from this time, and a primary may have been full for days.
+    let known = known
+        .filter(|known| reason != Reason::SlotsNotServed || known.reason() != Some(Reason::WritesRefused));
     Condition {
         kind: kind.as_str().to_owned(),
         status: status.as_str().to_owned(),

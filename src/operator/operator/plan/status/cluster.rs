@@ -1,5 +1,6 @@
 //! What the status of a Redis Cluster says about its slots and shards.
 
+use super::writes;
 use crate::operator::plan::observed::model::Observed;
 use crate::operator::plan::observed::set::{self, Set};
 use crate::operator::plan::observed::{data, pods};
@@ -49,19 +50,13 @@ pub(super) fn availability(cluster: &Decision, seen: &Observed, shards: &[Set<'_
             "No instance is ready, so the Service leads to none".to_owned(),
         );
     }
-    match shards.iter().find(|shard| set::has_slots(cluster, shard) && data::refuses_writes(&shard.seen)) {
-        Some(shard) => {
-            let name = shard.group.set_name();
-            (
-                Status::False,
-                Reason::WritesRefused,
-                format!(
-                    "The primary of '{name}' has too few replicas in sync, has a full volume, or is stopping"
-                ),
-            )
-        }
-        None => (Status::True, Reason::SlotsServed, "Each slot has a primary that serves it".to_owned()),
-    }
+    let refusal = |shard: &Set<'_>| {
+        writes::refusal(&format!("The primary of '{}'", shard.group.set_name()), &shard.seen)
+    };
+    let refused = shards.iter().filter(|shard| set::has_slots(cluster, shard)).find_map(refusal);
+    refused.unwrap_or_else(|| {
+        (Status::True, Reason::SlotsServed, "Each slot has a primary that serves it".to_owned())
+    })
 }
 
 /// Why the cluster isn't at rest.

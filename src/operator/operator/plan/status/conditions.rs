@@ -1,10 +1,10 @@
 //! All conditions of a group.
 
-use super::{backups, cluster, following, protected, published};
+use super::{backups, cluster, following, protected, published, writes};
 use crate::operator::plan::observed::model::Observed;
+use crate::operator::plan::observed::pods;
 use crate::operator::plan::observed::set::Set;
 use crate::operator::plan::observed::source::{self, Stage};
-use crate::operator::plan::observed::{data, pods};
 use crate::operator::plan::rules::access::passwords;
 use crate::operator::plan::rules::finding::{Finding, condition};
 use crate::operator::plan::rules::instances::spread;
@@ -33,12 +33,10 @@ fn availability(seen: &Observed) -> Finding {
         Some(pod) if seen.servers.report(pods::name(pod)).is_some_and(|report| !report.is_primary) => {
             (Status::False, Reason::NoPrimary, "The Service leads to an instance that is not a primary")
         }
-        Some(_) if data::refuses_writes(seen) => (
-            Status::False,
-            Reason::WritesRefused,
-            "The primary has too few replicas in sync, has a full volume, or is stopping",
-        ),
-        Some(_) => (Status::True, Reason::PrimaryReady, "The Service leads to a primary that is ready"),
+        Some(_) => match writes::refusal("The primary", seen) {
+            Some(refusal) => return refusal,
+            None => (Status::True, Reason::PrimaryReady, "The Service leads to a primary that is ready"),
+        },
     };
     (status, reason, message.to_owned())
 }

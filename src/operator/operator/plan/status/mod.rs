@@ -9,3 +9,4 @@ pub(super) mod protected;
 pub(super) mod published;
 pub(super) mod ready;
 pub(super) mod refusals;
+mod writes;

@@ -37,7 +37,7 @@ fn weakness(record: &Record, seen: &Observed) -> Option<(Reason, String)> {
             "The primary '{}' has a replica that is not an instance of the group. A failover can't stop that replica from confirming writes",
             record.primary
         );
-        (data::primary(seen)?.good_replicas? >= known).then_some((Reason::UnknownReplica, message))
+        (data::primary(seen)?.writes.good_replicas? >= known).then_some((Reason::UnknownReplica, message))
     };
     of_settings.or_else(of_command).or_else(of_replicas)
 }

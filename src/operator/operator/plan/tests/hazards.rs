@@ -49,7 +49,7 @@ fn values_that_would_lock_out_the_vedettes_reach_no_server() {
 fn the_status_follows_what_the_primary_reports() {
     let (group, seen, [primary, replica]) = at_rest();
     let mut full = seen.clone();
-    report(&mut full, &primary).has_failed_write = true;
+    report(&mut full, &primary).writes.has_failed_write = true;
     assert_eq!(condition(&group, &full, "Stalled").reason, "VolumeFull");
     assert_eq!(condition(&group, &full, "Available").status, "False");
 

@@ -308,3 +308,17 @@ fn the_switchover_of_an_update_waits_until_kube_proxy_has_passed_on_the_last_rea
         );
     }
 }
+
+#[test]
+fn a_full_primary_is_not_available_and_is_still_updated() {
+    for (policy, reason) in [("noeviction", "WritesRefused"), ("allkeys-lru", "PrimaryReady")] {
+        let (group, mut seen, [primary, _]) = at_rest();
+        let info =
+            format!("role:master\nused_memory:11\nmaxmemory:10\nmaxmemory_policy:{policy}\ndb0:keys=1\n");
+        report(&mut seen, &primary).writes = Report::from_info(&info).writes;
+        assert_eq!(condition(&group, &seen, "Available").reason, reason);
+        assert_eq!(condition(&group, &seen, "Ready").status, "True");
+        seen.set.as_mut().unwrap().status.as_mut().unwrap().update_revision = Some("larger".into());
+        assert!(matches!(outcome(&group, &seen).steps[..], [Step::Evict(..)]));
+    }
+}

@@ -268,8 +268,8 @@ fn the_condition_follows_what_is_observed() {
             |seen: &mut Observed| drop(report(seen, &replica).settings.insert(name.into(), value.into()));
         assert_eq!(after(&change), "False SettingsDiffer", "{name}");
     }
-    assert_eq!(after(&|seen| report(seen, &primary).good_replicas = Some(2)), "True Protected");
-    assert_eq!(after(&|seen| report(seen, &primary).good_replicas = Some(3)), "False UnknownReplica");
+    assert_eq!(after(&|seen| report(seen, &primary).writes.good_replicas = Some(2)), "True Protected");
+    assert_eq!(after(&|seen| report(seen, &primary).writes.good_replicas = Some(3)), "False UnknownReplica");
     let command = |seen: &mut Observed| {
         seen.pods[0].spec.as_mut().unwrap().containers[0].command = typed(&json!(["redis-server"]));
     };

@@ -14,7 +14,7 @@ use crate::operator::plan::rules::instances::rollout;
 use crate::operator::render::milliseconds;
 use crate::operator::types::{BUS_PORT, PrimaryUpdate, RedisGroup};
 use crate::redis_cluster::{self, Cluster, Decision, Presence};
-use crate::types::conditions::{Kind, Status};
+use crate::types::conditions::{Kind, Reason, Status};
 
 /// The annotation by which the user accepts that slots have lost their keys.
 pub(in crate::operator) const ACCEPT_LOSS: &str = "vedette.dev/accept-loss";
@@ -95,6 +95,8 @@ fn presence(group: &RedisGroup, seen: &Observed, pod: Option<&Pod>) -> Presence 
     let Some(pod) = pod else {
         // A missing Pod has no time. It matters only while slots are without a primary, and the status says since when.
         let outage = group.status.get(Kind::Available).filter(|available| !available.has(Status::True));
+        // While writes are only refused, each slot has a primary.
+        let outage = outage.filter(|outage| outage.reason() != Some(Reason::WritesRefused));
         return down(outage.and_then(|outage| outage.last_transition_time.parse().ok()));
     };
     if let Some(report) =
@@ -105,5 +107,30 @@ fn presence(group: &RedisGroup, seen: &Observed, pod: Option<&Pod>) -> Presence 
         Presence::Silent
     } else {
         down(pods::unready_since(pod).or_else(|| Some(pod.metadata.creation_timestamp.as_ref()?.0)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::operator::plan::rules::finding::condition;
+
+    #[test]
+    fn refused_writes_do_not_shorten_the_wait_for_a_missing_pod() {
+        let mut group = RedisGroup::default();
+        for (second, reason, expected) in [
+            (0, Reason::WritesRefused, 0),
+            (900, Reason::WritesRefused, 0),
+            (1000, Reason::SlotsNotServed, 0),
+            (1007, Reason::SlotsNotServed, 7),
+        ] {
+            let seen = Observed { now: Timestamp::from_second(second).unwrap(), ..Observed::default() };
+            let found = (Status::False, reason, String::new());
+            group.status.conditions =
+                vec![condition(&group.metadata, &group.status.conditions, seen.now, Kind::Available, found)];
+            assert!(
+                matches!(presence(&group, &seen, None), Presence::Down(time) if time.as_secs() == expected)
+            );
+        }
     }
 }
