@@ -8,7 +8,8 @@ use std::cmp::Ordering;
 
 use serde::Serialize;
 
-use super::render::{self, APPENDONLY, MAXMEMORY, concerning_pods, directives};
+use super::plan::saves;
+use super::render::{self, MAXMEMORY, concerning_pods, directives};
 use super::types::{ALLOW_EVICTION, Delete, GroupSpec, Instance, PrimaryUpdate, RedisGroup};
 use crate::files::value::memory;
 use crate::types::conditions::{Kind, Reason, Status};
@@ -42,17 +43,9 @@ fn shards(spec: &GroupSpec) -> i32 {
     spec.shards.unwrap_or(1)
 }
 
-/// Whether an instance finds its data again after a restart.
-fn saves(spec: &GroupSpec) -> bool {
-    let settings = render::settings(spec);
-    let value = |name: &str| settings.get(name).map(|value| directives::argument(value).to_ascii_lowercase());
-    let appends = value(APPENDONLY).is_some_and(|value| value == "yes");
-    spec.storage.is_some() && (appends || value("save").is_none_or(|points| !points.is_empty()))
-}
-
 /// What a group with this spec doesn't survive.
 fn weakness(spec: &GroupSpec) -> Option<Effect> {
-    match (spec.replicas, saves(spec)) {
+    match (spec.replicas, saves(spec, None)) {
         (1, false) => {
             Some(warning("There is no replica and no saved file: the data are lost when an instance stops."))
         }
@@ -83,7 +76,7 @@ pub(crate) fn of_creation(spec: &GroupSpec) -> Vec<Effect> {
         }
         plain(format!("Each instance gets a volume of {size}. If an earlier group with this name has left volumes, their data are used."))
     }));
-    if is_filled && spec.replicas == 1 && saves(spec) {
+    if is_filled && spec.replicas == 1 && saves(spec, None) {
         all.push(warning(
             "Each instance restarts once after it has loaded the data. Wait until the group is ready.",
         ));
@@ -163,7 +156,7 @@ fn of_size(group: &RedisGroup, new: &GroupSpec) -> Vec<Effect> {
     let volumes = if new.storage.is_some() { " Their volumes are kept." } else { "" };
     match new.replicas.cmp(&old.replicas) {
         Ordering::Equal => {}
-        Ordering::Less if new.replicas == 0 && !saves(new) => {
+        Ordering::Less if new.replicas == 0 && !saves(new, None) => {
             all.push(warning("The instances keep running until spec.config lets them save their data."));
         }
         Ordering::Less if new.replicas == 0 => all.push(loss(
@@ -217,7 +210,7 @@ fn of_restarts(old: &GroupSpec, new: &GroupSpec) -> Vec<Effect> {
     }
     let sets = shards(old).min(shards(new));
     let instances = counted(old.replicas.min(new.replicas) * sets, "instance");
-    all.push(if new.replicas == 1 && saves(new) {
+    all.push(if new.replicas == 1 && saves(new, None) {
         warning(format!(
             "It restarts {instances} without a replica. Clients wait until the data are loaded again."
         ))
@@ -277,7 +270,8 @@ fn of_storage(old: &GroupSpec, new: &GroupSpec) -> Vec<Effect> {
         _ => {}
     }
     all.extend(
-        (saves(old) && !saves(new)).then(|| loss("The servers stop saving their data to the volumes.")),
+        (saves(old, None) && !saves(new, None))
+            .then(|| loss("The servers stop saving their data to the volumes.")),
     );
     all
 }
@@ -405,7 +399,7 @@ pub(crate) fn of_switchover(group: &RedisGroup, pod: &str) -> Vec<Effect> {
 
 pub(crate) fn of_replacement(group: &RedisGroup, instance: &Instance) -> Vec<Effect> {
     let (spec, pod) = (&group.spec, &instance.name);
-    let first = match (instance.role == "Primary", spec.replicas, saves(spec)) {
+    let first = match (instance.role == "Primary", spec.replicas, saves(spec, None)) {
         (false, _, false) if instance.lag.is_none() => loss(format!(
             "{pod} gets a new Pod. It has no link to a primary, so data that only it has are lost."
         )),
@@ -450,7 +444,7 @@ pub(crate) fn of_deletion(group: &RedisGroup) -> Vec<Effect> {
     let data = match group.spec.storage.as_ref().map(|storage| storage.on_delete) {
         None => loss("All data are lost, because the group has no volumes."),
         Some(Delete::Delete) => loss("The volumes are deleted with all data."),
-        Some(Delete::Retain) if !saves(&group.spec) => {
+        Some(Delete::Retain) if !saves(&group.spec, None) => {
             loss("The volumes are kept, but the servers don't save their data there.")
         }
         Some(Delete::Retain) if is_applied => {

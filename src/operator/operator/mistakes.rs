@@ -4,12 +4,47 @@ use std::ops::RangeInclusive;
 
 use super::render;
 use super::types::{GroupSpec, Quantity};
+use crate::types::conditions::Reason;
 
 /// No server starts with less. Such a value has mostly lost its unit, or has `m` in place of `Mi`.
 const LEAST_BYTES: u64 = 8 << 20;
+/// The failures that a wrong amount can cause.
+const BY_AMOUNTS: [Reason; 5] = [
+    Reason::WriteRefused,
+    Reason::PodRefused,
+    Reason::InstanceFails,
+    Reason::WaitingForVolume,
+    Reason::VolumeFull,
+];
 
 /// The path of each wrong field, and what is wrong with it.
 pub(crate) fn mistakes(spec: &GroupSpec) -> Vec<(String, String)> {
+    let config =
+        of_config(spec).map(|(name, why)| (format!("spec.config.{name}"), format!("'{name}': {why}")));
+    of_amounts(spec)
+        .into_iter()
+        .chain(config)
+        .chain(render::strict::conflicts(spec))
+        .chain(of_schedule(spec))
+        .collect()
+}
+
+/// Adds the mistake that may have caused a failure to its message.
+///
+/// Such a mistake alone stalls no group: `spec.template` may replace the value, or a provisioner may round it up.
+pub(super) fn explain(spec: &GroupSpec, reason: Reason, message: String) -> String {
+    let mistake = if BY_AMOUNTS.contains(&reason) {
+        of_amounts(spec).into_iter().next()
+    } else {
+        of_schedule(spec).filter(|_| reason == Reason::ScheduleRefused)
+    };
+    match mistake {
+        Some((field, why)) => format!("{message}. Check {field}: {why}"),
+        None => message,
+    }
+}
+
+fn of_amounts(spec: &GroupSpec) -> Vec<(String, String)> {
     let (requests, limits) = (&spec.resources.requests, &spec.resources.limits);
     let mut amounts: Vec<(String, &Quantity)> = Vec::new();
     for (part, all) in [("requests", requests), ("limits", limits)] {
@@ -35,24 +70,20 @@ pub(crate) fn mistakes(spec: &GroupSpec) -> Vec<(String, String)> {
             format!("The limit {} is less than resources.requests.memory, which is {}", limit.0, request.0);
         all.push(("spec.resources.limits.memory".to_owned(), text));
     }
-    for (name, value) in &spec.config {
-        all.extend(
-            render::mistake(spec, name, value)
-                .map(|why| (format!("spec.config.{name}"), format!("'{name}': {why}"))),
-        );
-    }
-    all.extend(render::strict::conflicts(spec));
-    if let Some(schedule) = spec.backup.as_ref().and_then(|backup| backup.schedule.as_ref())
-        && !is_schedule(schedule)
-    {
-        all.push((
-            "spec.backup.schedule".to_owned(),
-            format!(
-                "'{schedule}' is no schedule: it needs minute, hour, day, month and weekday, like '0 3 * * *'"
-            ),
-        ));
-    }
     all
+}
+
+/// The name of each directive that the operator refuses, and why.
+pub(super) fn of_config(spec: &GroupSpec) -> impl Iterator<Item = (&str, String)> {
+    spec.config.iter().filter_map(|(name, value)| Some((name.as_str(), render::mistake(spec, name, value)?)))
+}
+
+fn of_schedule(spec: &GroupSpec) -> Option<(String, String)> {
+    let schedule = spec.backup.as_ref()?.schedule.as_ref().filter(|schedule| !is_schedule(schedule))?;
+    let text = format!(
+        "'{schedule}' is no schedule: it needs minute, hour, day, month and weekday, like '0 3 * * *'"
+    );
+    Some(("spec.backup.schedule".to_owned(), text))
 }
 
 /// Whether it has five fields whose numbers are in range, or is a word such as `@daily`.

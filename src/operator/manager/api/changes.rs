@@ -23,6 +23,7 @@ use crate::manager::{cluster, yaml};
 use crate::operator::effects::{self, Effect};
 use crate::operator::mistakes::mistakes;
 use crate::operator::types::{GroupSpec, Instance, NEW_PASSWORD, REPLACE, SWITCHOVER};
+use crate::operator::{password_refusal, switchover_refusal};
 use crate::random;
 use crate::types::action::Level;
 use crate::types::explanation::Tone;
@@ -357,22 +358,13 @@ impl Attempt<'_> {
             ));
         }
         let id = || random::hex40()[..8].to_owned();
+        let refuse =
+            |why: Option<String>| why.map_or(Ok(()), |why| Err(cluster::refused(&cluster::sentence(&why))));
         let request = match action {
             Action::Edit | Action::Delete => None,
             Action::Switchover => {
-                let Instance { name, role, .. } = self.instance()?;
-                let set = name.rsplit_once('-').map(|(set, _)| set);
-                let is_successor = |other: &Instance| {
-                    other.role == "Replica" && other.name.rsplit_once('-').map(|(set, _)| set) == set
-                };
-                if role != "Primary" {
-                    return Err(cluster::refused(&format!("'{name}' is not a primary now.")));
-                }
-                if !group.status.instances.iter().any(is_successor) {
-                    return Err(cluster::refused(&format!(
-                        "'{name}' has no replica that is ready to take over."
-                    )));
-                }
+                let name = &self.instance()?.name;
+                refuse(switchover_refusal(group, name))?;
                 Some((SWITCHOVER, format!("{name}/{}", id())))
             }
             Action::Replace => {
@@ -390,15 +382,10 @@ impl Attempt<'_> {
                 };
                 Some((REPLACE, format!("{name}/{which}")))
             }
-            Action::NewPassword => match (&group.spec.auth.secret_name, group.spec.auth.enabled) {
-                (_, false) => return Err(cluster::refused("This group needs no password.")),
-                (Some(name), true) => {
-                    return Err(cluster::refused(&format!(
-                        "The password comes from your Secret '{name}'. Change it there."
-                    )));
-                }
-                (None, true) => Some((NEW_PASSWORD, id())),
-            },
+            Action::NewPassword => {
+                refuse(password_refusal(group))?;
+                Some((NEW_PASSWORD, id()))
+            }
         };
         let annotations = request.into_iter().map(|(name, text)| (name.to_owned(), text.into())).collect();
         Ok((self.request.patch.clone().unwrap_or_default(), annotations))

@@ -16,6 +16,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub(super) use self::observed::data::saves;
 pub(super) use self::observed::ids::id;
 pub(super) use self::observed::jobs::{ended, pods_of};
 pub(super) use self::observed::model::{NewPasswords, Observed, Obstacle};
@@ -40,6 +41,7 @@ pub(super) use self::rules::live::{Inquiry, inquiries};
 use self::rules::problem::Problem;
 pub(super) use self::rules::publishing::{Fields, Publication, further_fields, own_fields, publication};
 pub(super) use self::rules::requests::GENERATED_FOR;
+pub(crate) use self::rules::requests::{password_refusal, switchover_refusal};
 pub(super) use self::rules::rivals::other_operator;
 use self::rules::shards::{survey, turns};
 pub(super) use self::rules::source::adoption::adopted;

@@ -165,7 +165,7 @@ fn the_requests_are_carried_out(site: &Site, manager: &Manager, key: &str) {
         ok(manager.get(key, GROUP))["row"]["primary"].as_str().is_some_and(|new| new != old)
     });
     site.wait_until_ready("cache");
-    refused(ask("switchover", Some(&old)), 409, "is not a primary now");
+    refused(ask("switchover", Some(&old)), 409, &format!("', not '{old}'"));
 
     let pods = site.pods("cache");
     ok(ask("replace", Some(&old)));

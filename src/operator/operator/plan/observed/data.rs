@@ -7,7 +7,7 @@ use super::model::Observed;
 use super::servers::Report;
 use super::{nodes, pods, volumes};
 use crate::operator::render::{self, APPENDONLY, INSTANCES, MIN_REPLICAS, SERVER_IMAGE, directives};
-use crate::operator::types::RedisGroup;
+use crate::operator::types::{GroupSpec, RedisGroup};
 use crate::types::explanation::WriteObstacle;
 use crate::types::lease::PRIMARY as RECORDED_PRIMARY;
 use crate::types::objects::AWAIT_PRIMARY;
@@ -27,8 +27,8 @@ pub(in crate::operator) fn primary(seen: &Observed) -> Option<&Report> {
     seen.servers.report(seen.primary()?).filter(|report| report.is_primary)
 }
 
-pub(in crate::operator) fn wanted(group: &RedisGroup, name: &str) -> Option<String> {
-    render::settings(&group.spec).get(name).map(|value| directives::argument(value).to_ascii_lowercase())
+pub(in crate::operator) fn wanted(spec: &GroupSpec, name: &str) -> Option<String> {
+    render::settings(spec).get(name).map(|value| directives::argument(value).to_ascii_lowercase())
 }
 
 pub(in crate::operator) fn is_yes(value: &str) -> bool {
@@ -37,7 +37,7 @@ pub(in crate::operator) fn is_yes(value: &str) -> bool {
 
 /// Whether new servers are to load an append-only file from their volume. They then ignore a snapshot.
 pub(in crate::operator) fn wants_append_only(group: &RedisGroup) -> bool {
-    group.spec.storage.is_some() && wanted(group, APPENDONLY).is_some_and(|value| is_yes(&value))
+    group.spec.storage.is_some() && wanted(&group.spec, APPENDONLY).is_some_and(|value| is_yes(&value))
 }
 
 /// Whether the running servers must still write the append-only files that the next ones load.
@@ -88,18 +88,22 @@ fn leaves_usable_file(group: &RedisGroup, seen: &Observed, pod: &Pod) -> Option<
     )
 }
 
-/// Whether the primary's data outlast its Pod.
-pub(in crate::operator) fn can_restart(group: &RedisGroup, seen: &Observed) -> bool {
+/// Whether a server writes its data to a volume. Without the report of a running one, only the spec counts.
+pub(in crate::operator) fn saves(spec: &GroupSpec, running: Option<&Report>) -> bool {
     // The server may get the spec's value at any moment.
     let holds = |name, test: fn(&str) -> bool| {
-        let present = primary(seen).and_then(|report| report.setting(name));
-        wanted(group, name).is_none_or(|value| test(&value)) && present.is_none_or(test)
+        let present = running.and_then(|report| report.setting(name));
+        wanted(spec, name).is_none_or(|value| test(&value)) && present.is_none_or(test)
     };
-    let saves = holds(APPENDONLY, is_yes) || holds("save", |points| !points.is_empty());
+    spec.storage.is_some() && (holds(APPENDONLY, is_yes) || holds("save", |points| !points.is_empty()))
+}
+
+/// Whether the primary's data outlast its Pod.
+pub(in crate::operator) fn can_restart(group: &RedisGroup, seen: &Observed) -> bool {
     let foreign = seen.primary_pod().filter(|pod| pods::is_foreign(pod));
     // Such a server can't be made to refuse writes, so the whole group must not stop.
     let is_usable = |pod| group.spec.replicas > 0 && leaves_usable_file(group, seen, pod) == Some(true);
-    group.spec.storage.is_some() && saves && foreign.is_none_or(is_usable)
+    saves(&group.spec, primary(seen)) && foreign.is_none_or(is_usable)
 }
 
 /// Whether all instances may stop: the primary refuses writes, and its replicas have received the last one. A primary

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use k8s_openapi::api::core::v1::Pod;
 
 use super::problem::Problem;
+use crate::operator::mistakes;
 use crate::operator::plan::observed::model::Observed;
 use crate::operator::plan::observed::servers::{Command, Failure, Report};
 use crate::operator::plan::observed::{data, owners, pods, secrets, shards};
@@ -263,9 +264,7 @@ pub(super) fn refused(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
         );
         Problem::stalled(Reason::SettingRefused, message)
     };
-    let mistake = |(name, value): (&String, &String)| {
-        Some(describe("operator", name, &render::mistake(&group.spec, name, value)?))
-    };
+    let mistake = mistakes::of_config(&group.spec).next().map(|(name, why)| describe("operator", name, &why));
     let by_server =
         || errors(seen).find(|(.., needs_restart)| !needs_restart).map(|(name, why, _)| (name, why));
     let locks_out = || {
@@ -273,7 +272,7 @@ pub(super) fn refused(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
         seen.servers.reports().any(|(_, report)| would_lock_out(group, report)).then_some((AUTH_CLIENTS, why))
     };
     let replied = || locks_out().or_else(by_server).map(|(name, why)| describe("server", name, why));
-    group.spec.config.iter().find_map(mistake).or_else(replied)
+    mistake.or_else(replied)
 }
 
 /// Reports the first server that the operator can't reach or use.

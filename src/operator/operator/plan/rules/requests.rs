@@ -102,7 +102,9 @@ fn find<'s>(sets: &'s [Set<'s>], test: impl Fn(&Pod) -> bool) -> Option<(&'s Set
 /// Checks a new request, and adds the uid of its Pod.
 fn begin(group: &RedisGroup, sets: &[Set<'_>], request: &mut Request) -> Verdict {
     if request.annotation == NEW_PASSWORD {
-        return without_own_password(group).unwrap_or((Open, "A new password is requested".to_owned()));
+        return password_refusal(group)
+            .map(refused)
+            .unwrap_or((Open, "A new password is requested".to_owned()));
     }
     let is_switchover = request.annotation == SWITCHOVER;
     let (name, rest) = request.value.split_once('/').unwrap_or_default();
@@ -122,8 +124,8 @@ fn begin(group: &RedisGroup, sets: &[Set<'_>], request: &mut Request) -> Verdict
     };
     request.pod_uid.clone_from(&pod.metadata.uid);
     if is_switchover {
-        let is_replica = |other| (Refused, format!("The primary is '{other}', not '{name}'"));
-        let obstacle = other_primary(set, pod).map(is_replica).or_else(|| without_replica(set, name));
+        let obstacle =
+            switchover_obstacle(group, name, other_primary(set, pod), set.seen.pods.len()).map(refused);
         return obstacle.unwrap_or_else(|| (Open, format!("A switchover away from '{name}' is requested")));
     }
     let is_meant = match time {
@@ -145,7 +147,7 @@ fn end(group: &RedisGroup, seen: &Observed, sets: &[Set<'_>], request: &Request)
         let (id, secret) = binding(group, seen);
         let done = || (Done, format!("The Secret '{}' has a new password", id.name));
         let is_done = secret.is_some_and(|secret| was_generated_for(group, secret, request));
-        return is_done.then(done).or_else(|| without_own_password(group));
+        return is_done.then(done).or_else(|| password_refusal(group).map(refused));
     }
     let (name, _) = request.value.split_once('/').unwrap_or_default();
     let Some((set, pod)) = find(sets, |pod| pod.metadata.uid == request.pod_uid) else {
@@ -155,7 +157,9 @@ fn end(group: &RedisGroup, seen: &Observed, sets: &[Set<'_>], request: &Request)
         return None;
     }
     let done = |other| (Done, format!("The primary is '{other}' instead of '{name}'"));
-    other_primary(set, pod).map(done).or_else(|| without_replica(set, name))
+    other_primary(set, pod)
+        .map(done)
+        .or_else(|| without_replica(group, name, set.seen.pods.len()).map(refused))
 }
 
 /// The name of the primary, if that is certainly another Pod. A shard names one even if none answers.
@@ -164,13 +168,33 @@ fn other_primary<'s>(set: &'s Set<'_>, pod: &Pod) -> Option<&'s str> {
     set.seen.primary().filter(|primary| is_certain && *primary != pods::name(pod))
 }
 
-fn without_replica(set: &Set<'_>, name: &str) -> Option<Verdict> {
-    (set.group.spec.replicas < 2 && set.seen.pods.len() < 2).then(|| {
-        (Refused, format!("'{name}' has no replica that could take over. Raise spec.replicas first"))
-    })
+const fn refused(why: String) -> Verdict {
+    (Refused, why)
 }
 
-fn without_own_password(group: &RedisGroup) -> Option<Verdict> {
+/// `other` is the primary, if that is another Pod than `name`. `pods` counts those of their StatefulSet.
+fn switchover_obstacle(group: &RedisGroup, name: &str, other: Option<&str>, pods: usize) -> Option<String> {
+    other
+        .map(|other| format!("The primary is '{other}', not '{name}'"))
+        .or_else(|| without_replica(group, name, pods))
+}
+
+/// Why a switchover away from this Pod would be refused, as far as the status shows.
+pub(crate) fn switchover_refusal(group: &RedisGroup, name: &str) -> Option<String> {
+    let set = name.rsplit_once('-').map(|(set, _)| set);
+    let own =
+        group.status.instances.iter().filter(|one| one.name.rsplit_once('-').map(|(set, _)| set) == set);
+    let other = own.clone().find(|one| one.role == "Primary" && one.name != name);
+    switchover_obstacle(group, name, other.map(|one| one.name.as_str()), own.count())
+}
+
+fn without_replica(group: &RedisGroup, name: &str, pods: usize) -> Option<String> {
+    (group.spec.replicas < 2 && pods < 2)
+        .then(|| format!("'{name}' has no replica that could take over. Raise spec.replicas first"))
+}
+
+/// Why a request for a new password is refused.
+pub(crate) fn password_refusal(group: &RedisGroup) -> Option<String> {
     let why = match &group.spec.auth.secret_name {
         _ if !group.spec.auth.enabled => {
             "The group has no password, because spec.auth.enabled is false".to_owned()
@@ -178,7 +202,7 @@ fn without_own_password(group: &RedisGroup) -> Option<Verdict> {
         Some(name) => format!("The password comes from the Secret '{name}' of spec.auth. Change it there"),
         None => return None,
     };
-    Some((Refused, why))
+    Some(why)
 }
 
 /// The Secret `NAME-auth`.
@@ -204,7 +228,7 @@ pub(in crate::operator) fn new_password(group: &RedisGroup, seen: &Observed) -> 
     let (id, secret) = binding(group, seen);
     let secret = secret.filter(|secret| !was_generated_for(group, secret, request))?;
     // The operator doesn't change the default user of a server that another program created.
-    let is_possible = without_own_password(group).is_none() && !seen.pods.iter().any(pods::is_foreign);
+    let is_possible = password_refusal(group).is_none() && !seen.pods.iter().any(pods::is_foreign);
     (is_possible && value(group, NEW_PASSWORD).is_some()).then(|| Step::NewPassword {
         secret: id,
         version: secret["metadata"]["resourceVersion"].as_str().map(str::to_owned),

@@ -1,5 +1,6 @@
 //! The condition `BackedUp`, and `status.lastBackup`.
 
+use crate::operator::mistakes;
 use crate::operator::plan::observed::jobs::{self, Outcome};
 use crate::operator::plan::observed::model::Observed;
 use crate::operator::plan::observed::secrets;
@@ -103,9 +104,10 @@ fn failure(group: &RedisGroup, backup: &Backup, seen: &Observed) -> Option<(Reas
 }
 
 /// Reason and message of the condition after the API server has refused a step.
-pub(super) fn refusal(step: &Step, why: &str) -> (Reason, String) {
+pub(super) fn refusal(group: &RedisGroup, step: &Step, why: &str) -> (Reason, String) {
     if matches!(step, Step::Apply(_)) {
-        (Reason::ScheduleRefused, format!("The API server refuses the CronJob: {why}. Correct spec.backup"))
+        let message = format!("The API server refuses the CronJob: {why}. Correct spec.backup");
+        (Reason::ScheduleRefused, mistakes::explain(&group.spec, Reason::ScheduleRefused, message))
     } else {
         (Reason::WriteRefused, format!("The API server refuses a write for a backup: {why}"))
     }

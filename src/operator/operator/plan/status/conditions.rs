@@ -1,6 +1,7 @@
 //! All conditions of a group.
 
 use super::{backups, cluster, following, protected, published, writes};
+use crate::operator::mistakes;
 use crate::operator::plan::observed::model::Observed;
 use crate::operator::plan::observed::pods;
 use crate::operator::plan::observed::set::Set;
@@ -69,6 +70,7 @@ pub(super) fn conditions(
             "The instances are as the spec describes them",
         )),
         Some(Problem { reason, message, is_stalled }) => {
+            let message = mistakes::explain(&group.spec, reason, message);
             all.push(condition(Kind::Ready, Status::False, reason, &message));
             all.push(condition(
                 if is_stalled { Kind::Stalled } else { Kind::Reconciling },

@@ -79,7 +79,7 @@ pub(in crate::operator) fn backup_refused(
             (Reason::WriteRefused, format!("The API server refuses a write for the follower: {why}")),
         )
     } else {
-        (Kind::BackedUp, backups::refusal(step, why))
+        (Kind::BackedUp, backups::refusal(group, step, why))
     };
     let found = (Status::False, reason, message);
     status.conditions.retain(|condition| !condition.is(kind));

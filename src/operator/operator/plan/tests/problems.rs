@@ -12,10 +12,11 @@ use super::cluster::{Cluster, settings};
 use super::{settle, typed};
 use crate::operator::plan::observed::data::can_restart;
 use crate::operator::plan::{
-    Answer, Command, Failure, Observed, Plan, Report, Step, id, other_operator, plan, postpone,
+    Answer, Command, Failure, Observed, Plan, Report, Step, backup_refused, id, other_operator, plan,
+    postpone, refused, switchover_refusal,
 };
 use crate::operator::settings::Settings;
-use crate::operator::types::{Adopted, Condition, RedisGroup};
+use crate::operator::types::{Adopted, Condition, RedisGroup, RequestState};
 
 /// Three instances with volumes at rest, and the names of the primary and of a replica.
 pub(super) fn at_rest() -> (RedisGroup, Observed, [String; 2]) {
@@ -320,5 +321,33 @@ fn a_full_primary_is_not_available_and_is_still_updated() {
         assert_eq!(condition(&group, &seen, "Ready").status, "True");
         seen.set.as_mut().unwrap().status.as_mut().unwrap().update_revision = Some("larger".into());
         assert!(matches!(outcome(&group, &seen).steps[..], [Step::Evict(..)]));
+    }
+}
+
+#[test]
+fn a_mistake_explains_a_failure_and_causes_none() {
+    let (mut group, seen, _) = at_rest();
+    group.spec.storage = typed(&json!({"size": 8}));
+    group.spec.backup = typed(&json!({"destination": {"claimName": "store"}, "schedule": "0 25 * * *"}));
+    let (status, step) = (outcome(&group, &seen).status, Step::Apply(json!({})));
+    assert_eq!(status.condition("Stalled"), None);
+    let mut status = refused(&group, &seen, status, &step, "invalid");
+    backup_refused(&group, &seen, &mut status, &step, "invalid");
+    assert!(status.condition("Stalled").unwrap().message.contains("spec.storage.size: '8' is only 8 bytes"));
+    assert!(status.condition("BackedUp").unwrap().message.contains("'0 25 * * *' is no schedule"));
+}
+
+#[test]
+fn the_preview_refuses_the_same_switchovers_as_the_plan() {
+    for (replicas, is_of_primary, is_refused) in [(3, true, false), (3, false, true), (1, true, true)] {
+        let (mut group, mut seen, [primary, replica]) = at_rest();
+        let name = if is_of_primary { &primary } else { &replica };
+        group.spec.replicas = replicas;
+        seen.pods.retain(|pod| [Some(&primary), Some(name)].contains(&pod.metadata.name.as_ref()));
+        group.status = outcome(&group, &seen).status;
+        group.metadata.annotations = typed(&json!({"vedette.dev/switchover": format!("{name}/1")}));
+        let request = outcome(&group, &seen).status.requests.remove(0);
+        assert_eq!(request.state == RequestState::Refused, is_refused);
+        assert_eq!(switchover_refusal(&group, name), is_refused.then_some(request.message));
     }
 }

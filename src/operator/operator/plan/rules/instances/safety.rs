@@ -46,7 +46,7 @@ pub(in crate::operator) fn too_few_databases(group: &RedisGroup, seen: &Observed
     } else {
         primary(seen).map(|report| report.used_databases)
     };
-    let wanted = number(wanted(group, directive).as_deref()).unwrap_or(default);
+    let wanted = number(wanted(&group.spec, directive).as_deref()).unwrap_or(default);
     let needed = needed.filter(|needed| *needed > wanted && !group.says_yes(ALLOW_FEWER_DATABASES))?;
     let message = format!(
         "The instances would have {wanted} databases, but their data or files may use {needed}. They stay as they are. Set \
@@ -78,7 +78,8 @@ pub(in crate::operator) fn too_little_memory(group: &RedisGroup, seen: &Observed
     let (report, pod) = primary(seen).zip(seen.primary_pod()).filter(|_| !group.says_yes(ALLOW_EVICTION))?;
     let shrinks = |new: Option<u64>, old| new.filter(|new| is_lower(*new, old) && *new < report.data_bytes);
     let (field, limit) = memory_limit(group).unzip();
-    let by_directive = shrinks(bytes(wanted(group, MAXMEMORY).as_deref()), bytes(report.setting(MAXMEMORY)));
+    let by_directive =
+        shrinks(bytes(wanted(&group.spec, MAXMEMORY).as_deref()), bytes(report.setting(MAXMEMORY)));
     let (what, size) = match (by_directive, shrinks(limit, pods::memory_limit(pod))) {
         (Some(size), _) if group.spec.config.contains_key(MAXMEMORY) => ("maxmemory of spec.config", size),
         (Some(size), _) => ("maxmemory, which is 75 % of spec.resources.limits.memory,", size),
@@ -137,7 +138,8 @@ pub(in crate::operator) fn held(
         return BTreeMap::new();
     };
     let (is_up, recorded) = (primary(seen).is_some(), |name| render::recorded(record, name));
-    let new_limit = bytes(wanted(group, MAXMEMORY).as_deref()).filter(|_| !group.says_yes(ALLOW_EVICTION));
+    let new_limit =
+        bytes(wanted(&group.spec, MAXMEMORY).as_deref()).filter(|_| !group.says_yes(ALLOW_EVICTION));
     let shrinks = new_limit.is_some_and(|new| is_lower(new, bytes(recorded(MAXMEMORY))));
     let changes_file = recorded(APPENDONLY).is_some_and(|old| is_yes(old) != wants_append_only(group));
     let all =
