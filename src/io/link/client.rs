@@ -51,6 +51,12 @@ pub enum Refusal {
     Loading,
     UnknownCommand,
     UnknownSubcommand,
+    /// The server has reached `maxclients`.
+    TooManyClients,
+    /// Another node of the Redis Cluster has the slot.
+    Moved,
+    /// The slot is moving, and its target answers for this key.
+    Ask,
     /// Another error reply, or a reply that can't be used.
     Other,
 }
@@ -66,6 +72,9 @@ impl Refusal {
             ("noperm", Self::MissingRight),
             ("denied", Self::ProtectedMode),
             ("loading", Self::Loading),
+            ("err max number of clients", Self::TooManyClients),
+            ("moved ", Self::Moved),
+            ("ask ", Self::Ask),
             ("err unknown command", Self::UnknownCommand),
             ("err unknown subcommand", Self::UnknownSubcommand),
             ("err unknown sentinel subcommand", Self::UnknownSubcommand),
@@ -341,6 +350,9 @@ mod tests {
             ("NOPERM x", Refusal::MissingRight),
             ("DENIED x", Refusal::ProtectedMode),
             ("LOADING x", Refusal::Loading),
+            ("ERR max number of clients reached", Refusal::TooManyClients),
+            ("MOVED 1 a:1", Refusal::Moved),
+            ("ASK 1 a:1", Refusal::Ask),
             ("ERR unknown command 'subcommand'", Refusal::UnknownCommand),
             ("ERR unknown subcommand 'x'", Refusal::UnknownSubcommand),
             ("ERR Unknown sentinel subcommand 'x'", Refusal::UnknownSubcommand),

@@ -38,6 +38,9 @@ pub struct Details<'a> {
     /// The last rewrite of that file has failed.
     pub has_failed_rewrite: Option<bool>,
     pub uptime_seconds: Option<u64>,
+    /// Since its start.
+    pub commands: Option<u64>,
+    pub commands_per_second: Option<u64>,
     /// The server's time since 1970.
     pub clock_micros: Option<u64>,
     /// Bytes of the replication stream that it has produced or passed on.
@@ -91,6 +94,8 @@ impl<'a> Details<'a> {
             "aof_rewrite_scheduled" => self.is_rewrite_scheduled = flag,
             "aof_last_bgrewrite_status" => self.has_failed_rewrite = Some(value == "err"),
             "uptime_in_seconds" => self.uptime_seconds = number,
+            "total_commands_processed" => self.commands = number,
+            "instantaneous_ops_per_sec" => self.commands_per_second = number,
             "server_time_usec" => self.clock_micros = number,
             "master_repl_offset" => self.offset = number,
             "repl_backlog_first_byte_offset" => self.backlog_first_byte = number,

@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 
-use crate::link::client::{Client, Error};
+use crate::link::client::{Client, Error, Refusal};
 use crate::link::{cluster, tls};
 use crate::operator::plan::{Answer, Certificates, Command, Failure, Inquiry, Report};
 use crate::protocol::resp::Reply;
@@ -84,7 +84,7 @@ async fn ask_one(inquiry: &Inquiry) -> (Client, Answer) {
                 Error::Silent(error) => {
                     [ErrorKind::BrokenPipe, ErrorKind::ConnectionReset].contains(&error.kind())
                 }
-                Error::Refused(_, text) => text.contains("max number of clients"),
+                Error::Refused(kind, _) => *kind == Refusal::TooManyClients,
             };
             Answer { failure: Some(failure(error)), closes_connections, ..Answer::default() }
         }

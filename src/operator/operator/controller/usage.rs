@@ -16,7 +16,8 @@ use super::servers::connect;
 use super::watches::GroupKey;
 use crate::operator::plan::{Contact, Inquiry};
 use crate::operator::types::RedisGroup;
-use crate::protocol::info::fields;
+use crate::protocol::info::{Details, Info};
+use crate::protocol::role::Role;
 
 /// Time between two samples of a group, and after a failed attempt.
 const INTERVAL: Duration = Duration::from_secs(30);
@@ -60,17 +61,16 @@ struct Reading {
 impl Reading {
     /// Reads the reply to INFO. `None` unless it is that of a primary that has loaded its data.
     fn parse(info: &str) -> Option<Self> {
-        let all: BTreeMap<&str, &str> = fields(info.as_bytes()).collect();
-        let number = |name| all.get(name)?.parse().ok();
-        if all.get("role") != Some(&"master") || all.get("loading") == Some(&"1") {
+        let (details, info) = (Details::parse(info), Info::parse(info)?);
+        if info.role != Some(Role::Primary) || info.loading || info.run_id.is_empty() {
             return None;
         }
         Some(Self {
-            run_id: (*all.get("run_id")?).to_owned(),
-            memory: number("used_memory")?,
-            limit: number("maxmemory")?,
-            commands: number("total_commands_processed")?,
-            rate: number("instantaneous_ops_per_sec")?,
+            run_id: info.run_id.to_owned(),
+            memory: details.used_bytes?,
+            limit: details.memory_limit?,
+            commands: details.commands?,
+            rate: details.commands_per_second?,
         })
     }
 }

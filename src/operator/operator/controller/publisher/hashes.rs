@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
-use crate::link::client::{Client, Error};
+use crate::link::client::{Client, Error, Refusal};
 use crate::operator::controller::servers::connect;
 use crate::operator::plan::{Fields, Obstacle, Server};
 use crate::protocol::cluster::{Nodes, slot_of};
@@ -97,8 +97,8 @@ impl Hashes {
             let Some(server) = self.at(&address).cloned() else { break };
             let error = match self.write_to(&server, key, fields, is_asking).await {
                 Ok(outcome) => return outcome,
-                Err(Error::Refused(_, text)) if text.starts_with("MOVED ") || text.starts_with("ASK ") => {
-                    is_asking = text.starts_with("ASK ");
+                Err(Error::Refused(kind @ (Refusal::Moved | Refusal::Ask), _)) => {
+                    is_asking = kind == Refusal::Ask;
                     match self.redirection(&server, key, is_asking).await {
                         Ok(next) => {
                             address = next;

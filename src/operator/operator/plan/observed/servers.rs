@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::protocol::info::{Info, fields};
+use crate::protocol::info::{Details, Info};
 use crate::protocol::role::Role;
 use crate::redis_cluster;
-use crate::types::explanation::{Server, WriteState};
+use crate::types::explanation::WriteState;
 
 /// A command that changes a server. Repeating it does no harm.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -88,35 +88,36 @@ impl Report {
     /// Reads the reply to INFO.
     pub(in crate::operator) fn from_info(text: &str) -> Self {
         let info = Info::parse(text).unwrap_or_default();
-        let all: BTreeMap<&str, &str> = fields(text.as_bytes()).collect();
-        let number = |name| all.get(name).and_then(|value| value.parse::<u64>().ok()).unwrap_or_default();
-        let word = |name| all.get(name).copied().unwrap_or_default().to_owned();
+        let details = Details::parse(text);
         let online = info.replicas.iter().filter(|replica| replica.online);
-        let mut modules = fields(text.as_bytes()).filter(|(name, _)| *name == "module");
-        let databases = all.keys().filter_map(|name| name.strip_prefix("db")?.parse::<u64>().ok());
         Self {
-            product: Server::parse(text.as_bytes()).version.unwrap_or_default(),
+            product: details.product().map(|(name, version)| format!("{name} {version}")).unwrap_or_default(),
             version: info.version.unwrap_or_default(),
-            uptime_seconds: number("uptime_in_seconds"),
+            uptime_seconds: details.uptime_seconds.unwrap_or_default(),
             run_id: info.run_id.to_owned(),
             is_primary: info.role == Some(Role::Primary),
             is_linked: info.link_up,
             was_never_linked: info.was_never_linked(),
-            followed: (word("master_host"), word("master_port")),
+            followed: info
+                .primary
+                .map(|(host, port)| (host.to_owned(), port.to_string()))
+                .unwrap_or_default(),
             is_receiving: info.synchronizes,
-            received_bytes: number("master_sync_read_bytes"),
-            replicated_bytes: number("total_net_repl_input_bytes"),
+            received_bytes: details.sync_read_bytes.unwrap_or_default(),
+            replicated_bytes: details.replicated_bytes.unwrap_or_default(),
             is_loading: info.loading || info.async_loading,
             offset: info.offset(),
             lags: online.filter_map(|replica| Some((replica.host.to_owned(), replica.lag?))).collect(),
             writes: WriteState::of(&info),
             data_bytes: info.memory.counted(),
             has_complete_file: info.appends && !info.rewrites,
-            has_failed_rewrite: all.get("aof_last_bgrewrite_status") == Some(&"err"),
-            has_modules: modules
-                .any(|(_, line)| !["name=lua,", "name=vectorset,"].iter().any(|own| line.starts_with(own))),
-            was_promoted: number("second_repl_offset") > 0,
-            used_databases: databases.max().map_or(0, |highest| highest.saturating_add(1)),
+            has_failed_rewrite: details.has_failed_rewrite == Some(true),
+            has_modules: details.has_added_modules(),
+            was_promoted: info.fork.is_some(),
+            used_databases: details
+                .databases
+                .last_key_value()
+                .map_or(0, |(highest, _)| u64::from(*highest) + 1),
             ..Self::default()
         }
     }

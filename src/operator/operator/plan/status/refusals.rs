@@ -1,7 +1,6 @@
 //! The status after the API server or a server has refused a step.
 
-use super::backups;
-use super::conditions;
+use super::{backups, conditions};
 use crate::operator::plan::observed::model::Observed;
 use crate::operator::plan::observed::set::Set;
 use crate::operator::plan::rules::backups::follower;
