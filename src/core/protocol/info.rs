@@ -1,8 +1,11 @@
 //! The reply of a data node to INFO.
 
 mod details;
+mod lines;
 
 pub use self::details::{Details, Mode};
+pub use self::lines::fields;
+use self::lines::keys;
 use super::history::{History, repl_id};
 use super::role::Role;
 
@@ -250,15 +253,6 @@ impl<'a> Info<'a> {
     }
 }
 
-/// The names and values of all lines. Skips lines that aren't UTF-8: a path can contain any bytes.
-#[doc(hidden)]
-pub fn fields(info: &[u8]) -> impl Iterator<Item = (&str, &str)> {
-    info.split(|byte| *byte == b'\n').filter_map(|line| {
-        let line = std::str::from_utf8(line).ok()?;
-        line.strip_suffix('\r').unwrap_or(line).split_once(':')
-    })
-}
-
 /// The hosts of the replicas that are online and announce no port, such as `redis-cli --replica`.
 #[doc(hidden)]
 pub fn portless_replicas(info: &[u8]) -> impl Iterator<Item = &str> {
@@ -297,12 +291,6 @@ fn replica<'a>(key: &str, value: &'a str) -> Option<ListedReplica<'a>> {
         lag,
         offset,
     })
-}
-
-/// The number of keys of a database, `db0:keys=5,expires=0`.
-fn keys(key: &str, value: &str) -> Option<u64> {
-    key.strip_prefix("db")?.parse::<u32>().ok()?;
-    value.strip_prefix("keys=")?.split(',').next()?.parse().ok()
 }
 
 #[cfg(test)]

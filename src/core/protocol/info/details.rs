@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{fields, keys};
+use super::lines::{fields, keys};
 
 /// Modules that are part of a server.
 const BUILT_IN_MODULES: [&str; 2] = ["lua", "vectorset"];
