@@ -1,54 +1,24 @@
 //! Finds a group's data nodes by a daemon, and tells the daemons about a backup.
 
-use std::sync::Arc;
-use std::time::Duration;
-
-use bytes::Bytes;
 use futures_util::future::join_all;
-use rustls::ClientConfig;
 
 use super::node::Node;
 use super::{Error, Progress};
 use crate::link::client::{self, Client, Refusal};
+pub use crate::link::login::{Address, Login};
 use crate::protocol::resp::Reply;
 use crate::types::text::with_port;
 
-/// Timeout for connecting and logging in, and for a short reply.
-const TIMEOUT: Duration = Duration::from_secs(5);
 /// Most replicas or daemons of a group that are contacted.
 pub(super) const MOST_MEMBERS: usize = 32;
 /// The end of the error if a data node was taken for a daemon.
 pub(super) const NO_DAEMON: &str = "; a single server, or a node of a cluster, belongs in --node";
 
-pub type Address = (String, u16);
-
-/// How to log in to the daemons, or to the data nodes.
-#[derive(Clone, Default)]
-pub struct Login {
-    pub user: Option<String>,
-    pub passwords: Vec<Bytes>,
-    pub tls: Option<Arc<ClientConfig>>,
-}
-
-impl Login {
-    pub(super) fn client(&self, (host, port): &Address) -> Client {
-        let mut client = Client::new(host, *port, TIMEOUT);
-        client.user.clone_from(&self.user);
-        client.passwords.clone_from(&self.passwords);
-        // Without AUTH the connection would have the rights of the default user.
-        if self.user.is_some() && self.passwords.is_empty() {
-            client.passwords.push(Bytes::new());
-        }
-        client.tls.clone_from(&self.tls);
-        client
-    }
-
-    /// Connects to a data node, and reads its INFO.
-    pub(super) async fn examine(&self, address: &Address) -> Result<(Client, Node), NoInfo> {
-        let (mut client, name) = (self.client(address), with_port(&address.0, address.1));
-        let reply = client.ask(&["INFO"]).await.map_err(|error| NoInfo(name.clone(), error))?;
-        Ok((client, Node::new(&name, &reply)))
-    }
+/// Connects to a data node, and reads its INFO.
+pub(super) async fn examine(login: &Login, address: &Address) -> Result<(Client, Node), NoInfo> {
+    let (mut client, name) = (login.client(address), with_port(&address.0, address.1));
+    let reply = client.ask(&["INFO"]).await.map_err(|error| NoInfo(name.clone(), error))?;
+    Ok((client, Node::new(&name, &reply)))
 }
 
 /// A data node, and why there is no INFO from it.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 
-use super::fleet::{Address, Nodes};
+use super::fleet::{Address, Nodes, examine};
 use super::folder::Folder;
 use super::format::{Manifest, Server, Shard};
 use super::layout::{Layout, Owner, PATIENCE, abridged};
@@ -25,7 +25,7 @@ impl Source {
     /// The named node, if it belongs to a cluster.
     pub(super) async fn cluster_entry(&self) -> Result<Option<Address>, Error> {
         let Nodes::One(address) = &self.nodes else { return Ok(None) };
-        let (_, node) = self.login.examine(address).await.map_err(|error| untaken(error.into()))?;
+        let (_, node) = examine(&self.login, address).await.map_err(|error| untaken(error.into()))?;
         Ok(node.is_in_cluster().then(|| address.clone()))
     }
 
@@ -44,7 +44,7 @@ impl Source {
     pub(super) async fn of_shard(&self, owner: &Owner) -> Self {
         let (offset, start) = (owner.node.number("master_repl_offset"), Instant::now());
         while start.elapsed() < CATCH_UP {
-            let answers = join_all(owner.replicas.iter().map(|replica| self.login.examine(replica))).await;
+            let answers = join_all(owner.replicas.iter().map(|replica| examine(&self.login, replica))).await;
             let usable = answers.iter().flatten().filter(|(_, node)| node.unfit().is_none());
             if usable
                 .map(|(_, node)| node.number("master_repl_offset"))

@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use jiff::Timestamp;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::fleet::{Address, Login, Nodes, explain};
+use super::fleet::{Address, Login, Nodes, examine, explain};
 use super::format::Server;
 use super::node::{Node, Unfit};
 use super::pipe::{Reader, Sender, pipe};
@@ -113,7 +113,7 @@ impl Source {
         let primary = self.nodes.primary().await?;
         let addresses: BTreeSet<Address> =
             self.nodes.replicas().await?.into_iter().chain([primary.clone()]).collect();
-        let answers = join_all(addresses.iter().map(|address| self.login.examine(address))).await;
+        let answers = join_all(addresses.iter().map(|address| examine(&self.login, address))).await;
         let named = addresses.iter().zip(&answers).find(|(address, _)| **address == primary);
         let named = named.and_then(|(_, answer)| answer.as_ref().ok()).map(|(_, node)| node.clone());
         let (mut fit, mut misses) = (Vec::new(), Vec::new());

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::fleet::{Login, NO_DAEMON, Nodes};
+use super::fleet::{Login, NO_DAEMON, Nodes, examine};
 use super::layout::{Layout, PATIENCE};
 use super::node::Node;
 use super::peer::Peer;
@@ -30,10 +30,10 @@ impl Targets {
     /// The present primaries.
     pub(super) async fn find(nodes: &Nodes, login: &Login, progress: &dyn Progress) -> Result<Self, Error> {
         let (at, (client, node)) = match (nodes.primary().await, nodes) {
-            (Ok(at), _) => (at.clone(), login.examine(&at).await?),
+            (Ok(at), _) => (at.clone(), examine(login, &at).await?),
             // A cluster has no daemon, so --at may name one of its nodes.
             (Err(error), Nodes::OfGroup(fleet, _)) if error.to_string().ends_with(NO_DAEMON) => {
-                let found = login.examine(&fleet.at).await?;
+                let found = examine(login, &fleet.at).await?;
                 if !found.1.is_in_cluster() {
                     return Err(error);
                 }

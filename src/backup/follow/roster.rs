@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::Error;
-use crate::fleet::{Address, Fleet, Login, Nodes};
+use crate::fleet::{Address, Fleet, Login, Nodes, examine};
 use crate::layout::{Layout, Unsettled};
 
 /// How long another daemon or node stands in for the one that the user has named.
@@ -77,7 +77,7 @@ impl<'a> Finder<'a> {
             Nodes::OfGroup(fleet, group) if self.stand_in.is_none() => {
                 self.others = fleet.others(group).await?.into_iter().collect();
             }
-            Nodes::One(entry) if self.is_cluster || self.login.examine(entry).await?.1.is_in_cluster() => {
+            Nodes::One(entry) if self.is_cluster || examine(self.login, entry).await?.1.is_in_cluster() => {
                 self.is_cluster = true;
                 return self.ask_cluster(entry, at).await;
             }

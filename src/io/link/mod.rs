@@ -10,6 +10,8 @@ pub mod client;
 pub mod cluster;
 mod dial;
 mod io;
+#[doc(hidden)]
+pub mod login;
 mod pace;
 pub mod replies;
 #[doc(hidden)]
@@ -33,6 +35,8 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use tokio::task::AbortHandle;
 
+#[doc(hidden)]
+pub use self::login::Login;
 use self::pace::Pace;
 use self::tls::failure::Failure;
 use self::unanswered::UnansweredLinks;

@@ -1,18 +1,15 @@
 //! Options that `vedette ready` and `vedette leave` share: how to reach the data node and the vedettes.
 
 use std::io;
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::path::PathBuf;
 use std::time::Duration;
 
-use bytes::Bytes;
 use clap::{Args, ValueEnum};
-use rustls::ClientConfig;
 use thiserror::Error;
 
-use crate::files::{self, LARGEST_SECRET, secret};
 use crate::link::client::Client;
-use crate::link::tls::{self, TlsFiles, client_config};
+use crate::link::login::{Login, PasswordError, certificates, passwords};
+use crate::link::tls;
 
 /// Timeout for connecting and logging in, and for each reply.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -76,6 +73,12 @@ pub enum TlsWith {
     Vedettes,
 }
 
+impl TlsWith {
+    pub(crate) fn includes(self, server: Self) -> bool {
+        self == Self::Both || self == server
+    }
+}
+
 /// Why an option can't be used.
 #[derive(Debug, Error)]
 pub enum OptionsError {
@@ -96,44 +99,19 @@ pub(crate) fn address(text: &str) -> Result<(String, u16), &'static str> {
 impl ConnOptions {
     /// Clients of the data node and of the vedettes.
     pub(super) fn clients(&self) -> Result<(Client, Client), OptionsError> {
-        let node_passwords = match &self.pass_file {
-            Some(path) => passwords(path)?,
-            None => {
-                let given = std::env::var("REDISCLI_AUTH").ok().filter(|text| !text.is_empty());
-                given.map(Bytes::from).into_iter().collect()
-            }
-        };
-        let fleet_passwords = self.sentinel_pass_file.as_deref().map(passwords).transpose()?;
-        let tls = self.tls.map(|with| Ok::<_, OptionsError>((with, self.certificates()?))).transpose()?;
-        let client = |(host, port): &(String, u16), user: &Option<String>, passwords, server| {
-            let tls = tls.as_ref().filter(|(with, _)| [TlsWith::Both, server].contains(with));
-            let mut client = Client::new(host, *port, TIMEOUT);
-            client.user.clone_from(user);
-            client.passwords = passwords;
-            client.tls = tls.map(|(_, config)| config.clone());
-            client
-        };
-        let mut node = client(&self.node, &self.user, node_passwords, TlsWith::Node);
+        let unreadable = |PasswordError(path, error)| OptionsError::Password(path, error);
+        let tls = self.tls.map(|_| certificates(&self.cacert, &self.cert, &self.key)).transpose()?;
+        let tls_for = |server| tls.clone().filter(|_| self.tls.is_some_and(|with| with.includes(server)));
+        let node = Login::read(self.user.as_deref(), self.pass_file.as_deref(), tls_for(TlsWith::Node));
+        let mut node = node.map_err(unreadable)?.client_within(&self.node, TIMEOUT);
         node.socket.clone_from(&self.node_socket);
-        let fleet_passwords = fleet_passwords.unwrap_or_default();
-        Ok((node, client(&self.vedettes, &self.sentinel_user, fleet_passwords, TlsWith::Vedettes)))
-    }
-
-    fn certificates(&self) -> Result<Arc<ClientConfig>, OptionsError> {
-        let files = TlsFiles {
-            cert_file: self.cert.clone(),
-            key_file: self.key.clone(),
-            ca_cert_file: self.cacert.clone(),
-            ..TlsFiles::default()
+        // In a data node's container, REDISCLI_AUTH is not the password of the vedettes.
+        let passwords = self.sentinel_pass_file.as_ref().map(passwords).transpose().map_err(unreadable)?;
+        let fleet = Login {
+            user: self.sentinel_user.clone(),
+            passwords: passwords.unwrap_or_default(),
+            tls: tls_for(TlsWith::Vedettes),
         };
-        Ok(client_config(&files)?)
+        Ok((node, fleet.client_within(&self.vedettes, TIMEOUT)))
     }
-}
-
-/// The passwords in a file, one per line. Empty lines are skipped.
-pub(crate) fn passwords(path: impl AsRef<Path>) -> Result<Vec<Bytes>, OptionsError> {
-    let path = path.as_ref();
-    let found = files::read_file_or_pipe(path, LARGEST_SECRET).and_then(|bytes| secret::passwords(&bytes));
-    let found = found.map_err(|error| OptionsError::Password(path.to_owned(), error))?;
-    Ok(found.into_iter().map(Bytes::from).collect())
 }

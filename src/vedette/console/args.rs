@@ -6,9 +6,9 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 
 use super::Failure;
-use crate::agent::options::{address, passwords};
+use crate::agent::options::address;
 use crate::link::client::Client;
-use crate::link::tls::{TlsFiles, client_config};
+use crate::link::login::{Login, certificates};
 use crate::types::explanation::STALE_AFTER;
 
 /// Timeout for connecting and logging in, and for each reply.
@@ -202,26 +202,14 @@ impl ConnectArgs {
     }
 
     fn client_within(&self, limit: Duration) -> Result<Client, Failure> {
-        let (host, port) = self.address()?;
-        let usage = |error: &dyn std::fmt::Display| Failure::Usage(error.to_string());
-        let mut client = Client::new(&host, port, limit);
-        client.user.clone_from(&self.sentinel_user);
-        client.passwords = match &self.sentinel_pass_file {
-            Some(path) => passwords(path).map_err(|error| usage(&error))?,
-            None => {
-                let given = std::env::var("REDISCLI_AUTH").ok().filter(|text| !text.is_empty());
-                given.map(Into::into).into_iter().collect()
-            }
-        };
-        if self.cacert.is_some() {
-            let files = TlsFiles {
-                cert_file: self.cert.clone(),
-                key_file: self.key.clone(),
-                ca_cert_file: self.cacert.clone(),
-                ..TlsFiles::default()
-            };
-            client.tls = Some(client_config(&files).map_err(|error| usage(&error))?);
-        }
-        Ok(client)
+        let at = self.address()?;
+        Ok(self.login()?.client_within(&at, limit))
+    }
+
+    pub(super) fn login(&self) -> Result<Login, Failure> {
+        let tls = self.cacert.as_ref().map(|_| certificates(&self.cacert, &self.cert, &self.key));
+        let tls = tls.transpose().map_err(|error| Failure::Usage(error.to_string()))?;
+        Login::read(self.sentinel_user.as_deref(), self.sentinel_pass_file.as_deref(), tls)
+            .map_err(|error| Failure::Usage(error.to_string()))
     }
 }

@@ -4,23 +4,17 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::io::ErrorKind;
 use std::net::IpAddr;
-use std::path::PathBuf;
-use std::sync::Arc;
-use std::time::Duration;
+use std::path::Path;
 
 use bytes::Bytes;
-use rustls::ClientConfig;
 
 use super::{Error, InitArgs};
-use crate::agent::options::passwords;
 use crate::link::client::{self, Client, Refusal};
-use crate::link::tls::{TlsFiles, client_config};
+use crate::link::login::{Address, Login, certificates, passwords};
 use crate::protocol::info::fields;
 use crate::protocol::resp::Reply;
 use crate::types::text::{cut, with_port};
 
-/// Timeout for connecting and logging in, and for each reply.
-const TIMEOUT: Duration = Duration::from_secs(5);
 /// Longest error reply that is repeated, in bytes.
 const LONGEST_REPLY: usize = 200;
 
@@ -32,6 +26,10 @@ pub(super) struct Place {
 }
 
 impl Place {
+    pub(super) fn address(&self) -> Address {
+        (self.host.clone(), self.port)
+    }
+
     pub(super) fn is_name(&self) -> bool {
         self.host.parse::<IpAddr>().is_err()
     }
@@ -94,74 +92,59 @@ impl Node {
 }
 
 pub(super) struct Connector {
-    user: Option<String>,
-    node_passwords: Vec<Bytes>,
+    /// For the data nodes. The daemons have the same certificates.
+    login: Login,
     /// The password of the daemons.
     pub(super) daemon_password: Option<Bytes>,
     /// The forms that the fleet key may have. Empty without one.
     pub(super) fleet_keys: Vec<Bytes>,
-    tls: Option<Arc<ClientConfig>>,
 }
 
 impl Connector {
     pub(super) fn new(args: &InitArgs) -> Result<Self, Error> {
+        let empty = |path: &String| Error(format!("the file '{path}' is empty"));
         let read = |path: &String| match passwords(path) {
-            Ok(found) if found.is_empty() => Err(Error(format!("the file '{path}' is empty"))),
+            Ok(found) if found.is_empty() => Err(empty(path)),
             found => found.map_err(|error| Error(error.to_string())),
         };
-        let variable = std::env::var("REDISCLI_AUTH").ok().filter(|text| !text.is_empty());
-        let node_passwords = match &args.pass_file {
-            Some(path) => read(path)?,
-            None => variable.map(Bytes::from).into_iter().collect(),
-        };
-        if let Some(user) = args.user.as_ref().filter(|_| node_passwords.is_empty()) {
+        let tls = args.cacert.as_ref().map(|_| certificates(&args.cacert, &args.cert, &args.key));
+        let tls = tls.transpose().map_err(|error| Error(error.to_string()))?;
+        let login = Login::read(args.user.as_deref(), args.pass_file.as_ref().map(Path::new), tls)
+            .map_err(|error| Error(error.to_string()))?;
+        if let Some(path) = args.pass_file.as_ref().filter(|_| login.passwords.is_empty()) {
+            return Err(empty(path));
+        }
+        if let Some(user) = args.user.as_ref().filter(|_| login.passwords.is_empty()) {
             return Err(Error(format!("the user '{user}' needs a password: add --pass-file FILE")));
         }
         let fleet_keys = args.fleet_key_file.as_ref().map(read).transpose()?.unwrap_or_default();
         let daemon_passwords = args.sentinel_pass_file.as_ref().map(read).transpose()?;
-        let path = |path: &Option<String>| path.as_ref().map(PathBuf::from);
-        let files = TlsFiles {
-            cert_file: path(&args.cert),
-            key_file: path(&args.key),
-            ca_cert_file: path(&args.cacert),
-            ..TlsFiles::default()
-        };
-        let tls = args.cacert.as_ref().map(|_| client_config(&files)).transpose();
-        Ok(Self {
-            user: args.user.clone(),
-            node_passwords,
-            fleet_keys,
-            daemon_password: daemon_passwords.into_iter().flatten().next(),
-            tls: tls.map_err(|error| Error(error.to_string()))?,
-        })
+        Ok(Self { login, fleet_keys, daemon_password: daemon_passwords.into_iter().flatten().next() })
     }
 
     pub(super) const fn uses_tls(&self) -> bool {
-        self.tls.is_some()
+        self.login.tls.is_some()
     }
 
     /// A client without a login.
     pub(super) fn client(&self, place: &Place) -> Client {
-        let mut client = Client::new(&place.host, place.port, TIMEOUT);
-        client.tls.clone_from(&self.tls);
-        client
+        Login { tls: self.login.tls.clone(), ..Login::default() }.client(&place.address())
     }
 
     /// Logs in to a data node, and reads its INFO. A password is only sent if the node or `--user` requires one.
     pub(super) async fn node(&self, place: &Place) -> Result<Node, Error> {
-        let without = self.user.is_none().then_some(None);
+        let without = self.login.user.is_none().then_some(None);
         let mut refusal = None;
-        for password in without.into_iter().chain(self.node_passwords.iter().map(Some)) {
-            let mut client = self.client(place);
-            client.user.clone_from(&self.user);
-            client.passwords.extend(password.cloned());
+        for password in without.into_iter().chain(self.login.passwords.iter().map(Some)) {
+            let login = Login { passwords: Vec::from_iter(password.cloned()), ..self.login.clone() };
+            let mut client = login.client(&place.address());
             match client.ask(&["INFO"]).await {
                 Ok(reply) => return node(place, client, &reply),
                 Err(client::Error::Refused(kind, _)) if kind.is_about_login() => refusal = Some(kind),
                 Err(error) => return Err(self.failure(place, &error)),
             }
         }
-        Err(Error(if self.node_passwords.is_empty() {
+        Err(Error(if self.login.passwords.is_empty() {
             format!("{place} requires a password: add --pass-file FILE, or set REDISCLI_AUTH")
         } else if refusal == Some(Refusal::MissingRight) {
             format!(
@@ -187,7 +170,7 @@ impl Connector {
             client::Error::Refused(_, text) => format!("{place} refuses: {}", cut(text, LONGEST_REPLY)),
             client::Error::Silent(error) => {
                 let closed = [ErrorKind::ConnectionReset, ErrorKind::UnexpectedEof].contains(&error.kind());
-                let hint = match (self.tls.is_some(), closed) {
+                let hint = match (self.login.tls.is_some(), closed) {
                     (false, true) => "If it uses TLS, add --cacert, --cert and --key",
                     (true, _) => "Check that it runs, uses TLS on this port, and accepts the certificate",
                     (false, false) => {

@@ -10,6 +10,7 @@ use tokio::time::timeout;
 use super::connect::{Connector, Node, Place};
 use super::primary::Primary;
 use super::{Error, InitArgs, args};
+use crate::link::Login;
 use crate::link::client::{self, Client};
 use crate::protocol::hello::{self, CHANNEL, Hello};
 use crate::protocol::resp::Reply;
@@ -95,9 +96,7 @@ pub(super) async fn find(
 
 /// The hellos on the primary, by daemon.
 async fn listen(node: &Node, connector: &Connector) -> Result<Vec<(Place, Announcement)>, Error> {
-    let mut client = connector.client(&node.place);
-    client.user.clone_from(&node.client.user);
-    client.passwords.clone_from(&node.client.passwords);
+    let mut client = Login::of(&node.client).client(&node.place.address());
     // A user with the least rights may not count the subscribers.
     let subscribers = match client.ask(&["PUBSUB", "NUMSUB", CHANNEL]).await.as_ref().map(Reply::elements) {
         Ok(Some([_, Reply::Int(count)])) => usize::try_from(*count).unwrap_or(0).min(MOST_DAEMONS),

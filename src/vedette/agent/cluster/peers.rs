@@ -11,6 +11,7 @@ use tokio::time::timeout;
 
 use super::{text, view};
 use crate::dns;
+use crate::link::Login;
 use crate::link::client::{Client, Error};
 use crate::protocol::cluster::{Node, Nodes};
 
@@ -23,11 +24,7 @@ const VIEWS: usize = 3;
 
 /// A client of another node, with the login and the TLS settings of `own`.
 pub(super) fn client_at(own: &Client, address: SocketAddr) -> Client {
-    let mut client = Client::new(&address.ip().to_string(), address.port(), TIMEOUT);
-    client.user.clone_from(&own.user);
-    client.passwords.clone_from(&own.passwords);
-    client.tls.clone_from(&own.tls);
-    client
+    Login::of(own).client_within(&(address.ip().to_string(), address.port()), TIMEOUT)
 }
 
 pub(super) struct Peers {

@@ -308,9 +308,13 @@ impl LoginArgs {
     }
 
     fn login(&self, connect: &ConnectArgs, server: TlsWith) -> Result<Login, Failure> {
-        let client = connect.client()?;
-        let has_tls = self.tls.is_none_or(|with| [TlsWith::Both, server].contains(&with));
-        Ok(Login { user: client.user, passwords: client.passwords, tls: client.tls.filter(|_| has_tls) })
+        let mut login = connect.login()?;
+        login.tls = login.tls.filter(|_| self.tls.is_none_or(|with| with.includes(server)));
+        // Without AUTH the connection would have the rights of the default user.
+        if login.user.is_some() && login.passwords.is_empty() {
+            login.passwords.push(bytes::Bytes::new());
+        }
+        Ok(login)
     }
 }
 
