@@ -12,8 +12,8 @@ use super::fleet::{Address, Login, MOST_MEMBERS, explain};
 use super::node::Node;
 use super::{Error, Progress, Work};
 use crate::link::client::{self, Client, Refusal};
-use crate::link::cluster::MIGRATION_COUNTERS;
-use crate::protocol::cluster::{self, Nodes, Slots, ports_to_try};
+use crate::link::cluster::{Activity, Miss, Reached, addresses, view};
+use crate::protocol::cluster::{self, Slots};
 use crate::protocol::resp::Reply;
 use crate::types::text::with_port;
 
@@ -21,8 +21,6 @@ use crate::types::text::with_port;
 pub(super) const PATIENCE: Duration = Duration::from_secs(60);
 const POLL_PERIOD: Duration = Duration::from_millis(500);
 const PARALLEL_REQUESTS: usize = 16;
-/// The states in which an atomic migration has ended, in Redis or in Valkey.
-const ENDED: [&str; 5] = ["completed", "success", "failed", "canceled", "cancelled"];
 
 /// The primaries that have slots, by their lowest slot. Together they have each slot once.
 pub(super) struct Layout(pub(super) Vec<Owner>);
@@ -88,7 +86,9 @@ impl Layout {
     }
 
     pub(super) async fn read(login: &Login, entry: &Address) -> Result<Self, Unsettled> {
-        let nodes = view(&mut login.client(entry), &with_port(&entry.0, entry.1)).await?;
+        let seen = view(&mut login.client(entry)).await;
+        let (_, nodes) =
+            seen.map_err(|error| failure(&with_port(&entry.0, entry.1), "CLUSTER NODES", &error))?;
         // A primary without slots may be importing its first.
         let primaries = nodes
             .0
@@ -134,52 +134,33 @@ impl Layout {
     }
 }
 
-/// A node that has reported the expected id.
-struct Reached {
-    at: Address,
-    client: Client,
-    own: cluster::Node,
-    nodes: Nodes,
-}
-
-impl Reached {
-    async fn at(login: &Login, at: Address, id: &str) -> Result<Self, Unsettled> {
-        let (mut client, name) = (login.client(&at), with_port(&at.0, at.1));
-        let nodes = view(&mut client, &name).await?;
-        match nodes.myself().filter(|own| own.id == id).cloned() {
-            Some(own) => Ok(Self { at, client, own, nodes }),
-            None => Err(Unsettled::Absent(Error::Failed(format!("{name} is not the node {id}")))),
+/// Finds the node with this id, or says what happened at each address.
+async fn reach(login: &Login, id: &str, addresses: Vec<Address>) -> Result<Reached, Unsettled> {
+    Reached::find(login, id, addresses).await.map_err(|misses| {
+        let mut absences = Vec::new();
+        for ((host, port), miss) in misses {
+            let name = with_port(&host, port);
+            let unsettled = match miss {
+                Miss::Failed(error) => failure(&name, "CLUSTER NODES", &error),
+                Miss::OtherNode => Unsettled::Absent(Error::Failed(format!("{name} is not the node {id}"))),
+            };
+            let Unsettled::Absent(error) = unsettled else { return unsettled };
+            absences.push(error);
         }
-    }
-
-    /// Tries each address that the node may have.
-    async fn find(login: &Login, entry: &Address, listed: &cluster::Node) -> Result<Self, Unsettled> {
-        let mut absence: Option<Error> = None;
-        for at in addresses(listed, entry) {
-            match Self::at(login, at, &listed.id).await {
-                Err(Unsettled::Absent(error)) => {
-                    absence = Some(match absence {
-                        Some(first) => first.map(|why| format!("{why}, and {error}")),
-                        None => error,
-                    });
-                }
-                result => return result,
-            }
-        }
-        let unknown = || Error::Failed(format!("node {} has no address", listed.id));
-        Err(Unsettled::Absent(absence.unwrap_or_else(unknown)))
-    }
+        let all = absences.into_iter().reduce(|first, next| first.map(|why| format!("{why}, and {next}")));
+        Unsettled::Absent(all.unwrap_or_else(|| Error::Failed(format!("node {id} has no address"))))
+    })
 }
 
 impl Owner {
     async fn find(login: &Login, entry: &Address, listed: &cluster::Node) -> Result<Self, Unsettled> {
-        let mut reached = Reached::find(login, entry, listed).await?;
+        let mut reached = reach(login, &listed.id, addresses(listed, entry)).await?;
         let owner = Self::read(&mut reached).await?;
         let is_as_listed = reached.at.1 == listed.port;
         let locate = async |replica: &cluster::Node| {
             let mut all = addresses(replica, entry);
             if all.len() > 1
-                && let Ok(found) = Reached::find(login, entry, replica).await
+                && let Ok(found) = Reached::find(login, &replica.id, all.clone()).await
             {
                 return Some(found.at);
             }
@@ -199,18 +180,19 @@ impl Owner {
             return Err(unsettled(format!("slot {slot} is open on {name}, so its keys may be on two nodes")));
         }
         let node = Node::new(&name, &ask(client, &name, &["INFO"]).await?);
-        let counters = Node::new(&name, &ask(client, &name, &["CLUSTER", "INFO"]).await?);
-        let busy = MIGRATION_COUNTERS.map(|field| node.text(field).or_else(|| counters.text(field)));
-        let migrations = migrations(client, &node, busy.iter().any(Option::is_some)).await?;
-        let migrations = migrations.elements().unwrap_or_default();
-        let has_ended = |one: &Reply| one.field("state").is_some_and(|state| ENDED.contains(&state));
-        if busy.iter().flatten().any(|count| *count != "0") || !migrations.iter().all(has_ended) {
+        let state = ask(client, &name, &["CLUSTER", "INFO"]).await?;
+        let activity = Activity::ask(client, &node.info, state.text().unwrap_or_default()).await;
+        let Activity { is_running, history } = activity.map_err(|(request, error)| {
+            let explained = explain(&name, &request, &error);
+            if error.refusal() == Some(Refusal::MissingRight) {
+                Unsettled::ForGood(explained)
+            } else {
+                Unsettled::Absent(explained)
+            }
+        })?;
+        if is_running {
             return Err(unsettled(format!("a migration of slots runs on {name}")));
         }
-        let names = migrations.iter().filter_map(|one| one.field("id").or_else(|| one.field("name")));
-        let mut history: Vec<String> =
-            names.chain(node.text("total_net_cluster_slot_import_bytes")).map(str::to_owned).collect();
-        history.sort();
         Ok(Self {
             id: own.id.clone(),
             address: at.clone(),
@@ -224,7 +206,7 @@ impl Owner {
 
     /// As [`Layout::confirm`], for this node's slots.
     pub(super) async fn confirm(&self, login: &Login) -> Result<(), Error> {
-        let now = Self::read(&mut Reached::at(login, self.address.clone(), &self.id).await?).await?;
+        let now = Self::read(&mut reach(login, &self.id, vec![self.address.clone()]).await?).await?;
         let change = if now.slots != self.slots {
             "has other slots now"
         } else if (now.epoch, &now.history) != (self.epoch, &self.history) {
@@ -262,54 +244,19 @@ pub(super) fn abridged(slots: &str) -> String {
         .map_or_else(|| slots.to_owned(), |(at, _)| format!("{},...", &slots[..at]))
 }
 
-/// Where a node may answer. The announced host name may be one for clients outside, so it isn't used.
-fn addresses(node: &cluster::Node, entry: &Address) -> Vec<Address> {
-    if node.ip.is_empty() || node.has_no_address {
-        return Vec::from_iter((node.is_myself && node.is_primary).then(|| entry.clone()));
-    }
-    ports_to_try(node.port, entry.1).map(|port| (node.ip.clone(), port)).collect()
-}
-
-async fn view(client: &mut Client, name: &str) -> Result<Nodes, Unsettled> {
-    let reply = ask(client, name, &["CLUSTER", "NODES"]).await?;
-    Nodes::parse(reply.text().unwrap_or_default()).map_err(|error| {
-        Unsettled::ForGood(Error::Failed(format!("{name} gave no valid reply to CLUSTER NODES: {error}")))
-    })
-}
-
 async fn ask(client: &mut Client, name: &str, words: &[&str]) -> Result<Reply, Unsettled> {
-    client.ask(words).await.map_err(|error| {
-        let explained = explain(name, &words.join(" "), &error);
-        if error.refusal() == Some(Refusal::MissingRight) {
-            let rights = " (in a cluster the user also needs +cluster|nodes +cluster|info)";
-            Unsettled::ForGood(explained.map(|text| text + rights))
-        } else {
-            Unsettled::Absent(explained)
-        }
-    })
+    client.ask(words).await.map_err(|error| failure(name, &words.join(" "), &error))
 }
 
-/// The node's atomic migrations, also finished ones. No ACL rule for these commands loads on all servers, so the
-/// user needs none if the node `has_counters`.
-async fn migrations(client: &mut Client, node: &Node, has_counters: bool) -> Result<Reply, Unsettled> {
-    let words: &[&str] = match node.text("valkey_version") {
-        Some(_) => &["CLUSTER", "GETSLOTMIGRATIONS"],
-        None => &["CLUSTER", "MIGRATION", "STATUS", "ALL"],
-    };
-    let error = match client.ask(words).await {
-        Ok(reply) => return Ok(reply),
-        Err(error) => error,
-    };
-    let explained = explain(&node.address, &words.join(" "), &error);
-    match error {
-        client::Error::Refused(Refusal::MissingRight, _) if !has_counters => {
-            Err(Unsettled::ForGood(explained))
-        }
-        // An older server has no such migrations.
-        client::Error::Refused(kind, text) if kind == Refusal::MissingRight || text.starts_with("ERR") => {
-            Ok(Reply::Nil)
-        }
-        client::Error::Refused(..) | client::Error::Silent(_) => Err(Unsettled::Absent(explained)),
+fn failure(name: &str, request: &str, error: &client::Error) -> Unsettled {
+    let explained = explain(name, request, error);
+    if error.refusal() == Some(Refusal::MissingRight) {
+        let rights = " (in a cluster the user also needs +cluster|nodes +cluster|info)";
+        Unsettled::ForGood(explained.map(|text| text + rights))
+    } else if error.refusal() == Some(Refusal::Unreadable) {
+        Unsettled::ForGood(Error::Failed(format!("{name}: {error}")))
+    } else {
+        Unsettled::Absent(explained)
     }
 }
 

@@ -12,7 +12,7 @@ const HARMLESS_COPY: u64 = 64 << 20;
 #[derive(Clone, Debug)]
 pub(super) struct Node {
     pub(super) address: String,
-    info: String,
+    pub(super) info: String,
 }
 
 /// Why a node can't be used.

@@ -57,6 +57,8 @@ pub enum Refusal {
     Moved,
     /// The slot is moving, and its target answers for this key.
     Ask,
+    /// The reply is no error, but has a wrong format.
+    Unreadable,
     /// Another error reply, or a reply that can't be used.
     Other,
 }

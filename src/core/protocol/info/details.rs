@@ -57,6 +57,8 @@ pub struct Details<'a> {
     pub loaded_bytes: Option<u64>,
     /// Keys of the last loaded snapshot whose time had passed.
     pub expired_at_load: Option<u64>,
+    /// Valkey: what it has received in atomic migrations of slots.
+    pub imported_bytes: Option<u64>,
     pub evicted_keys: Option<u64>,
     /// `maxmemory` in bytes; 0 means no limit.
     pub memory_limit: Option<u64>,
@@ -104,6 +106,7 @@ impl<'a> Details<'a> {
             "unexpected_error_replies" => self.refused_replicated_writes = number,
             "loading_loaded_bytes" => self.loaded_bytes = number,
             "rdb_last_load_keys_expired" => self.expired_at_load = number,
+            "total_net_cluster_slot_import_bytes" => self.imported_bytes = number,
             "evicted_keys" => self.evicted_keys = number,
             "maxmemory" => self.memory_limit = number,
             "used_memory" => self.used_bytes = number,

@@ -6,8 +6,9 @@ use tokio::time::sleep;
 
 use super::report::value;
 use super::{Clients, POLL, ask, client, identify, keys, with_ranges};
-use crate::link::client::{Client, Error};
+use crate::link::client::{Client, Error, Refusal};
 use crate::protocol::cluster::Slots;
+use crate::protocol::info::{Details, fields};
 use crate::protocol::resp::Reply;
 use crate::redis_cluster::{Dialect, Migration, Peer, Progress};
 use crate::types::text::cut;
@@ -15,23 +16,71 @@ use crate::types::text::cut;
 /// Most bytes of a server's reason for a failure.
 const MAX_WORDS: usize = 300;
 /// Fields that are above 0 during an atomic migration: of CLUSTER INFO in Redis, and of INFO in Valkey.
-#[doc(hidden)]
-pub const MIGRATION_COUNTERS: [&str; 4] = [
+const MIGRATION_COUNTERS: [&str; 4] = [
     "cluster_slot_migration_active_tasks",
     "cluster_slot_migration_active_trim_running",
     "mem_cluster_slot_import",
     "mem_cluster_slot_export",
 ];
 
+/// Whether the replies to INFO and CLUSTER INFO show an atomic migration. `None` if they have no counter for it.
+pub fn is_migrating(info: &str, state: &str) -> Option<bool> {
+    let values = fields(info.as_bytes()).chain(fields(state.as_bytes()));
+    values.filter(|(name, _)| MIGRATION_COUNTERS.contains(name)).map(|(_, count)| count != "0").max()
+}
+
+/// What a node shows of its atomic migrations.
+pub struct Activity {
+    /// One of them has not ended.
+    pub is_running: bool,
+    /// What they have left, sorted. One that was cancelled changes nothing else.
+    pub history: Vec<String>,
+}
+
+impl Activity {
+    /// `info` and `state` are the node's replies to INFO and CLUSTER INFO. An error comes with its request.
+    pub async fn ask(client: &mut Client, info: &str, state: &str) -> Result<Self, (String, Error)> {
+        let (details, counted) = (Details::parse(info), is_migrating(info, state));
+        let kind = if details.valkey_version.is_some() { Dialect::Valkey } else { Dialect::Redis };
+        let reply = match ask(client, list_request(kind)).await {
+            Ok(reply) => reply,
+            // No ACL rule for these commands loads on all servers, so the counters must be enough.
+            Err(Error::Refused(Refusal::MissingRight, _)) if counted.is_some() => Reply::Nil,
+            // An older server has no such migrations.
+            Err(Error::Refused(_, text)) if text.starts_with("ERR") => Reply::Nil,
+            Err(error) => return Err((list_request(kind).join(" "), error)),
+        };
+        let rows = reply.elements().unwrap_or_default();
+        let runs = |row| {
+            let migration = match kind {
+                Dialect::Valkey => of_valkey(row, Duration::ZERO),
+                Dialect::Redis => of_redis(row, false, Duration::ZERO),
+            };
+            migration.progress == Progress::Runs
+        };
+        let names = rows.iter().filter_map(|row| row.field("id").or_else(|| row.field("name")));
+        let mut history: Vec<String> = names.map(str::to_owned).collect();
+        history.extend(details.imported_bytes.map(|bytes| bytes.to_string()));
+        history.sort();
+        Ok(Self { is_running: counted == Some(true) || rows.iter().any(runs), history })
+    }
+}
+
+const fn list_request(kind: Dialect) -> &'static [&'static str] {
+    match kind {
+        Dialect::Valkey => &["CLUSTER", "GETSLOTMIGRATIONS"],
+        Dialect::Redis => &["CLUSTER", "MIGRATION", "STATUS", "ALL"],
+    }
+}
+
 /// The migrations that a primary remembers, the newest first. `now` is the time of its own clock.
 pub(super) async fn list(client: &mut Client, kind: Dialect, now: Duration) -> Result<Vec<Migration>, Error> {
+    let reply = ask(client, list_request(kind)).await?;
     match kind {
         Dialect::Valkey => {
-            let reply = ask(client, &["CLUSTER", "GETSLOTMIGRATIONS"]).await?;
             Ok(reply.elements().unwrap_or_default().iter().map(|job| of_valkey(job, now)).collect())
         }
         Dialect::Redis => {
-            let reply = ask(client, &["CLUSTER", "MIGRATION", "STATUS", "ALL"]).await?;
             // A failed task may be active or archived. The active ones are listed first.
             let state = ask(client, &["CLUSTER", "INFO"]).await?;
             let active =

@@ -3,7 +3,9 @@
 mod functions;
 mod keys;
 mod migrations;
+mod nodes;
 mod report;
+pub mod survey;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,7 +15,9 @@ use tokio::time::sleep;
 #[doc(hidden)]
 pub use self::keys::BUDGET;
 #[doc(hidden)]
-pub use self::migrations::MIGRATION_COUNTERS;
+pub use self::migrations::{Activity, is_migrating};
+#[doc(hidden)]
+pub use self::nodes::{Miss, Reached, addresses, view};
 #[doc(hidden)]
 pub use self::report::report;
 use super::client::{Client, Error};

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{ask, migrations};
+use super::{ask, migrations, view};
 use crate::link::client::{Client, Error, Refusal};
-use crate::protocol::cluster::{Nodes, Slots};
+use crate::protocol::cluster::Slots;
 use crate::protocol::info::{Info, fields};
 use crate::protocol::resp::Reply;
 use crate::redis_cluster::{Dialect, Link, Memory, Report};
@@ -51,12 +51,7 @@ pub async fn report(client: &mut Client) -> Result<Report, Error> {
         let now = Duration::from_micros(number("server_time_usec"));
         report.migrations = migrations::list(client, kind, now).await?;
     }
-    let nodes = ask(client, &["CLUSTER", "NODES"]).await?;
-    report.nodes = Nodes::parse(nodes.text().unwrap_or_default())
-        .map_err(|error| Error::other(format!("its reply to CLUSTER NODES can't be read: {error}")))?;
-    if report.nodes.myself().is_none() {
-        return Err(Error::other("its reply to CLUSTER NODES has no line with 'myself'".to_owned()));
-    }
+    report.nodes = view(client).await?.1;
     let state = ask(client, &["CLUSTER", "INFO"]).await?;
     report.is_ok = value(&state, "cluster_state") == Some("ok");
     report.current_epoch =

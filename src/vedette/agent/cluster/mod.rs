@@ -16,6 +16,7 @@ pub(super) use self::boot::boot;
 pub use self::leave::leave_cluster;
 pub use self::ready::ready_in_cluster;
 use crate::link::client::{Client, Error};
+use crate::link::cluster::view;
 use crate::protocol::cluster::{Node, Nodes};
 use crate::protocol::info::fields;
 
@@ -24,16 +25,6 @@ async fn text(client: &mut Client, words: &[&str]) -> Result<String, Error> {
     let reply = client.ask(words).await?;
     let text = reply.text().map(str::to_owned);
     text.ok_or_else(|| Error::other(format!("the reply to {} is not text", words.join(" "))))
-}
-
-/// What a server says about itself, and about all nodes.
-async fn view(client: &mut Client) -> Result<(Node, Nodes), Error> {
-    let unreadable = |why: String| Error::other(format!("the reply to CLUSTER NODES can't be read: {why}"));
-    let nodes = Nodes::parse(&text(client, &["CLUSTER", "NODES"]).await?);
-    let nodes = nodes.map_err(|error| unreadable(error.to_string()))?;
-    let own =
-        nodes.myself().cloned().ok_or_else(|| unreadable("no node has the flag 'myself'".to_owned()))?;
-    Ok((own, nodes))
 }
 
 /// A number in a reply to INFO.

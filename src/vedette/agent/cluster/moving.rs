@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use super::{text, view};
 use crate::link::client::{Client, Error};
-use crate::link::cluster::{BUDGET, MIGRATION_COUNTERS};
+use crate::link::cluster::{BUDGET, is_migrating};
 use crate::protocol::cluster::Slots;
 use crate::protocol::info::fields;
 
@@ -75,8 +75,7 @@ impl Moves {
         let (own, _) = view(client).await?;
         // Last, so that it shows a slot that was opened meanwhile.
         let info = text(client, &["INFO", "all"]).await?;
-        let values = || fields(info.as_bytes()).chain(fields(state.as_bytes()));
-        let requests = values().find(|(name, _)| *name == "cmdstat_cluster|setslot");
+        let requests = fields(info.as_bytes()).find(|(name, _)| *name == "cmdstat_cluster|setslot");
         let traces = Traces { slots: own.slots, requests: requests.map(|(_, value)| value.to_owned()) };
         self.has_moved |= traces.requests.is_some();
         let has_changed = self.traces.as_ref().is_some_and(|old| *old != traces);
@@ -85,7 +84,7 @@ impl Moves {
         }
         Ok(if let Some(slot) = own.migrating.keys().chain(own.importing.keys()).next() {
             Some(format!("slot {slot} is open"))
-        } else if values().any(|(name, value)| MIGRATION_COUNTERS.contains(&name) && value != "0") {
+        } else if is_migrating(&info, &state) == Some(true) {
             Some("a migration of slots runs".to_owned())
         } else {
             has_changed.then(|| "slots move".to_owned())

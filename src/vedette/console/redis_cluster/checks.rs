@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use super::survey::{Address, Survey, shown};
+use crate::link::cluster::survey::{Survey, shown};
+use crate::link::login::Address;
 use crate::protocol::cluster::{Node, Slots};
 use crate::types::explanation::{Finding, Severity, shell_word};
 
@@ -323,8 +324,8 @@ impl<'a> Checks<'a> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::survey::{Answer, Listing};
     use super::*;
+    use crate::link::cluster::survey::{Answer, Listing};
 
     /// Three shards of two nodes, each on its own host. Node `n` is at 10.0.0.n.
     fn healthy() -> Survey {

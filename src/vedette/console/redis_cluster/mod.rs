@@ -1,16 +1,16 @@
 //! `vedette status` and `vedette doctor` when the address is that of a node of a Redis Cluster.
 
 mod checks;
-mod survey;
 
 use serde::Serialize;
 
 use self::checks::{Checks, Coverage, ranges};
-use self::survey::{Survey, shown};
-use super::args::{ConnectArgs, DoctorArgs, Output, StatusArgs};
+use super::args::{ConnectArgs, DoctorArgs, Output, StatusArgs, TIMEOUT};
 use super::source::is_unknown_command;
 use super::table::Terminal;
 use super::{Exit, Failure, doctor};
+use crate::link::client::{Error, Refusal};
+use crate::link::cluster::survey::{Survey, shown};
 use crate::protocol::cluster::{Node, SLOTS};
 use crate::types::explanation::{Finding, Severity, Tone, shell_word};
 
@@ -45,7 +45,16 @@ pub(super) fn is_no_daemon(failure: &Failure) -> bool {
 
 /// Asks all nodes. `refusal` is the error for a server that is not in cluster mode.
 async fn examine(connect: &ConnectArgs, refusal: Failure) -> Result<(Survey, Vec<Finding>), Failure> {
-    let survey = Survey::take(connect).await?.ok_or(refusal)?;
+    let first = connect.address()?;
+    let survey = Survey::take(&connect.login()?, &first, TIMEOUT).await.map_err(|error| match error {
+        Error::Refused(kind, text)
+            if kind == Refusal::UnknownCommand || text.contains("support disabled") =>
+        {
+            refusal
+        }
+        Error::Refused(_, text) => Failure::NoAnswer(format!("{} refuses: {text}", shown(&first))),
+        Error::Silent(error) => Failure::NoAnswer(format!("{} does not answer: {error}", shown(&first))),
+    })?;
     let mut cli = "redis-cli".to_owned();
     if let Some(user) = &connect.sentinel_user {
         cli += &format!(" --user {}", shell_word(user));
@@ -55,7 +64,7 @@ async fn examine(connect: &ConnectArgs, refusal: Failure) -> Result<(Survey, Vec
     {
         cli.extend(path.as_ref().map(|path| format!(" {option} {}", shell_word(&path.to_string_lossy()))));
     }
-    let findings = Checks::run(&survey, &shown(&connect.address()?), &cli);
+    let findings = Checks::run(&survey, &shown(&first), &cli);
     Ok((survey, findings))
 }
 

@@ -2,13 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use std::time::Duration;
 
-use futures_util::{StreamExt as _, stream};
+use tokio::task::JoinSet;
 
-use crate::console::Failure;
-use crate::console::args::ConnectArgs;
+use super::report::value;
+use super::view;
 use crate::dns;
-use crate::link::client::{Client, Error, Refusal, within};
+use crate::link::client::{Client, Error, within};
+use crate::link::login::{Address, Login};
 use crate::protocol::cluster::{Node, Nodes, ports_to_try};
 use crate::protocol::info::Info;
 use crate::types::text::with_port;
@@ -19,80 +21,62 @@ const MOST_ADDRESSES: usize = 2048;
 /// The nodes that the first one lists, then what these list, each at up to two ports, and then the host names of those
 /// that are still missing.
 const ROUNDS: usize = 5;
-const LOOKUP_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(3);
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// A host and a port.
-pub(super) type Address = (String, u16);
-
-pub(super) fn shown((host, port): &Address) -> String {
+pub fn shown((host, port): &Address) -> String {
     with_port(host, port)
 }
 
 /// What one node says about another. Smaller than a [`Node`], because each node lists all others.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Listing {
-    pub(super) address: Address,
-    pub(super) slots: String,
-    pub(super) is_unreachable: bool,
-    pub(super) has_failed: bool,
+pub struct Listing {
+    pub address: Address,
+    pub slots: String,
+    pub is_unreachable: bool,
+    pub has_failed: bool,
 }
 
 /// What a node says.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Answer {
+pub struct Answer {
     /// Where it has answered.
-    pub(super) address: Address,
+    pub address: Address,
     /// It says `cluster_state:ok`.
-    pub(super) serves: bool,
-    pub(super) keys: u64,
-    pub(super) is_linked: bool,
+    pub serves: bool,
+    pub keys: u64,
+    pub is_linked: bool,
     /// Replicas: where they replicate from.
-    pub(super) source: Option<Address>,
+    pub source: Option<Address>,
     /// By node id.
-    pub(super) listings: BTreeMap<String, Listing>,
+    pub listings: BTreeMap<String, Listing>,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Survey {
+pub struct Survey {
     /// By id: a node's own description, or else that of the first node that lists it.
-    pub(super) nodes: BTreeMap<String, Node>,
+    pub nodes: BTreeMap<String, Node>,
     /// By id.
-    pub(super) answers: BTreeMap<String, Answer>,
+    pub answers: BTreeMap<String, Answer>,
     /// The id of the node at each address that was tried, or the error.
-    pub(super) replies: BTreeMap<Address, Result<String, String>>,
+    pub replies: BTreeMap<Address, Result<String, String>>,
     /// The port at which the first node has answered.
     entry_port: u16,
 }
 
 impl Survey {
-    /// `None` if the server at the address is not in cluster mode.
-    pub(super) async fn take(connect: &ConnectArgs) -> Result<Option<Self>, Failure> {
-        let (first, template) = (connect.address()?, connect.client()?);
+    /// Fails only if the first node can't be asked. `limit` is the timeout for each request.
+    pub async fn take(login: &Login, first: &Address, limit: Duration) -> Result<Self, Error> {
         let mut survey = Self { entry_port: first.1, ..Self::default() };
-        match ask(&template, &first).await {
-            Ok((nodes, answer)) => survey.add(nodes, answer),
-            Err(Error::Refused(kind, text))
-                if text.contains("support disabled") || kind == Refusal::UnknownCommand =>
-            {
-                return Ok(None);
-            }
-            Err(Error::Refused(_, text)) => {
-                return Err(Failure::NoAnswer(format!("{} refuses: {text}", shown(&first))));
-            }
-            Err(Error::Silent(error)) => {
-                return Err(Failure::NoAnswer(format!("{} does not answer: {error}", shown(&first))));
-            }
-        }
+        let (nodes, answer) = ask(login.client_within(first, limit), first).await?;
+        survey.add(nodes, answer);
         for round in 1..=ROUNDS {
             let mut addresses = if round < ROUNDS { survey.listed() } else { survey.resolved().await };
             addresses.retain(|address| !address.0.is_empty() && !survey.replies.contains_key(address));
-            let template = &template;
-            let asked = stream::iter(addresses).take(MOST_ADDRESSES).map(|address| async move {
-                let answer = ask(template, &address).await;
-                (address, answer)
+            let asked = addresses.into_iter().take(MOST_ADDRESSES).map(|address| {
+                let client = login.client_within(&address, limit);
+                async move { (ask(client, &address).await, address) }
             });
-            let mut asked = std::pin::pin!(asked.buffer_unordered(AT_ONCE));
-            while let Some((address, answer)) = asked.next().await {
+            run_all(asked, |(answer, address)| {
                 let id = answer.map_err(|error| error.to_string()).map(|(nodes, answer)| {
                     let id = nodes.myself().map(|node| node.id.clone()).unwrap_or_default();
                     // Any other node belongs to another cluster.
@@ -102,9 +86,10 @@ impl Survey {
                     id
                 });
                 survey.replies.insert(address, id);
-            }
+            })
+            .await;
         }
-        Ok(Some(survey))
+        Ok(survey)
     }
 
     fn add(&mut self, nodes: Nodes, answer: Answer) {
@@ -146,30 +131,33 @@ impl Survey {
     /// The addresses that DNS gives for the nodes that have not answered.
     async fn resolved(&self) -> BTreeSet<Address> {
         let missing = self.nodes.values().filter(|node| !self.answers.contains_key(&node.id));
-        let names = missing.filter_map(|node| Some((node.hostname.as_ref()?, node.port)));
-        let lookups = stream::iter(names).map(|(name, port)| async move {
-            let lookup = async { Ok(dns::lookup(name, port).await?) };
+        let names = missing.filter_map(|node| Some((node.hostname.clone()?, node.port)));
+        let lookups = names.map(|(name, port)| async move {
+            let lookup = async { Ok(dns::lookup(&name, port).await?) };
             within(LOOKUP_TIMEOUT, lookup).await.unwrap_or_default()
         });
-        let found: Vec<_> = lookups.buffer_unordered(AT_ONCE).collect().await;
-        let found = found.into_iter().flatten();
-        found.flat_map(|address| self.to_try(&(address.ip().to_string(), address.port()))).collect()
+        let mut found = Vec::new();
+        run_all(lookups, |addresses| found.extend(addresses)).await;
+        found
+            .into_iter()
+            .flat_map(|address| self.to_try(&(address.ip().to_string(), address.port())))
+            .collect()
     }
 
     /// Where the node has answered, or else where it is listed.
-    pub(super) fn address(&self, node: &Node) -> Address {
+    pub fn address(&self, node: &Node) -> Address {
         let answered = || self.answers.get(&node.id).map(|answer| answer.address.clone());
         self.proven(node).or_else(answered).unwrap_or_else(|| (node.ip.clone(), node.port))
     }
 
     /// How messages name a node.
-    pub(super) fn label(&self, node: &Node) -> String {
+    pub fn label(&self, node: &Node) -> String {
         let address = self.address(node);
         if address.0.is_empty() { format!("node {}", node.id) } else { shown(&address) }
     }
 
     /// Why a node has not answered.
-    pub(super) fn silence(&self, node: &Node) -> String {
+    pub fn silence(&self, node: &Node) -> String {
         match self.replies.get(&(node.ip.clone(), node.port)) {
             Some(Ok(id)) => format!("the node {id} answers at its address"),
             Some(Err(error)) => error.clone(),
@@ -178,36 +166,43 @@ impl Survey {
     }
 
     /// Whether the node doesn't answer, and the cluster has marked it as failed.
-    pub(super) fn has_failed(&self, node: &Node) -> bool {
+    pub fn has_failed(&self, node: &Node) -> bool {
         let mut listings = self.answers.values().filter_map(|answer| answer.listings.get(&node.id));
         !self.answers.contains_key(&node.id) && listings.any(|listing| listing.has_failed)
     }
 
-    pub(super) fn replicas<'a>(&'a self, primary: &'a Node) -> impl Iterator<Item = &'a Node> {
+    pub fn replicas<'a>(&'a self, primary: &'a Node) -> impl Iterator<Item = &'a Node> {
         self.nodes.values().filter(|node| node.primary.as_ref() == Some(&primary.id))
     }
 
     /// The primaries with slots.
-    pub(super) fn owners(&self) -> impl Iterator<Item = &Node> {
+    pub fn owners(&self) -> impl Iterator<Item = &Node> {
         self.nodes.values().filter(|node| !node.slots.is_empty())
     }
 
     /// The IP address of a node that has answered there.
-    pub(super) fn proven_ip(&self, node: &Node) -> Option<IpAddr> {
+    pub fn proven_ip(&self, node: &Node) -> Option<IpAddr> {
         self.proven(node)?.0.parse().ok()
     }
 }
 
-async fn ask(template: &Client, address: &Address) -> Result<(Nodes, Answer), Error> {
-    let mut client = Client::new(&address.0, address.1, crate::console::args::TIMEOUT);
-    client.user.clone_from(&template.user);
-    client.passwords.clone_from(&template.passwords);
-    client.tls.clone_from(&template.tls);
-    let unreadable = |why: String| Error::other(format!("the reply to CLUSTER NODES can't be read: {why}"));
-    let nodes = client.ask(&["CLUSTER", "NODES"]).await?;
-    let nodes =
-        Nodes::parse(nodes.text().unwrap_or_default()).map_err(|error| unreadable(error.to_string()))?;
-    nodes.myself().ok_or_else(|| unreadable("no node has the flag 'myself'".to_owned()))?;
+/// Runs [`AT_ONCE`] jobs at a time, and passes on each result when it is there.
+async fn run_all<T: Send + 'static>(
+    mut jobs: impl Iterator<Item = impl Future<Output = T> + Send + 'static>,
+    mut take: impl FnMut(T),
+) {
+    let mut running = JoinSet::new();
+    loop {
+        for job in jobs.by_ref().take(AT_ONCE - running.len()) {
+            running.spawn(job);
+        }
+        let Some(ended) = running.join_next().await else { return };
+        ended.into_iter().for_each(&mut take);
+    }
+}
+
+async fn ask(mut client: Client, address: &Address) -> Result<(Nodes, Answer), Error> {
+    let (_, nodes) = view(&mut client).await?;
     let state = client.ask(&["CLUSTER", "INFO"]).await?;
     let info = client.ask(&["INFO"]).await?;
     let info = info.text().and_then(Info::parse).unwrap_or_default();
@@ -220,7 +215,7 @@ async fn ask(template: &Client, address: &Address) -> Result<(Nodes, Answer), Er
     let known = nodes.0.iter().filter(|node| !node.is_handshake);
     let answer = Answer {
         address: address.clone(),
-        serves: state.text().is_some_and(|text| text.contains("cluster_state:ok")),
+        serves: value(&state, "cluster_state") == Some("ok"),
         keys: info.keys,
         is_linked: info.link_up,
         source: info.primary.map(|(host, port)| (host.to_owned(), port)),
