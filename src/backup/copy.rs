@@ -215,7 +215,7 @@ impl<'a> Copier<'a> {
             let modules = target.before.server().modules;
             let lacks_module = own.modules.iter().any(|name| !modules.contains(name));
             let types = lacks_module.then(|| BTreeSet::from(CORE_TYPES.map(str::to_owned)));
-            checks.push((target.before.number("maxmemory"), types));
+            checks.push((target.before.memory_limit(), types));
         }
         screen.begin("Comparing", Work::Keys(own.keys()));
         for &database in own.databases.keys() {
@@ -236,7 +236,7 @@ impl<'a> Copier<'a> {
                     if let Some(types) = types {
                         transfer.check_types(keys, types).await?;
                     }
-                    if *limit > 0 {
+                    if limit.is_some() {
                         needed[index] += transfer.growth(keys, &exist).await?;
                     }
                     screen.advance(keys.len() as u64);
@@ -248,8 +248,9 @@ impl<'a> Copier<'a> {
 
     fn check_memory(&self, needed: &[u64]) -> Result<(), Error> {
         for (node, &needed) in self.targets.primaries.iter().map(|target| &target.before).zip(needed) {
-            let used = node.number("used_memory").saturating_sub(node.number("mem_not_counted_for_evict"));
-            let free = node.number("maxmemory").saturating_sub(used);
+            let Some(limit) = node.memory_limit() else { continue };
+            // If the use is unknown, the limit is still an upper bound.
+            let free = node.details().counted_bytes().map_or(limit, |used| limit.saturating_sub(used));
             if needed > free {
                 return Err(Error::Failed(format!(
                     "the keys need about {} of memory, but {} has only {} below its maxmemory, and would evict keys or \

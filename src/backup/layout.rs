@@ -37,6 +37,8 @@ pub(super) struct Owner {
     pub(super) replicas: Vec<Address>,
     /// Its INFO, which is newer than `slots`.
     pub(super) node: Node,
+    /// The replication offset in that INFO.
+    pub(super) offset: u64,
 }
 
 /// Why there is no layout.
@@ -193,7 +195,9 @@ impl Owner {
         if is_running {
             return Err(unsettled(format!("a migration of slots runs on {name}")));
         }
+        let no_offset = || Error::Failed(format!("{name} has no master_repl_offset in its INFO"));
         Ok(Self {
+            offset: node.details().offset.ok_or_else(|| Unsettled::ForGood(no_offset()))?,
             id: own.id.clone(),
             address: at.clone(),
             slots: if own.is_primary { own.slots.clone() } else { Slots::default() },

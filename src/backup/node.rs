@@ -1,8 +1,9 @@
 //! What a backup needs to know of a data node, from its INFO.
 
 use super::format::Server;
-use crate::protocol::info::{Info, fields};
+use crate::protocol::info::{Details, Info, Mode};
 use crate::protocol::resp::Reply;
+use crate::protocol::role::Role;
 use crate::types::explanation::size;
 
 /// The memory that a fork may always cost, in bytes.
@@ -28,84 +29,66 @@ impl Node {
         Self { address: address.to_owned(), info: info.into_owned() }
     }
 
-    pub(super) fn text(&self, name: &str) -> Option<&str> {
-        fields(self.info.as_bytes()).find(|(key, _)| *key == name).map(|(_, value)| value)
-    }
-
     pub(super) fn parsed(&self) -> Info<'_> {
         Info::parse(&self.info).unwrap_or_default()
     }
 
-    /// 0 if the field is missing.
-    pub(super) fn number(&self, name: &str) -> u64 {
-        self.text(name).and_then(|value| value.parse().ok()).unwrap_or(0)
+    pub(super) fn details(&self) -> Details<'_> {
+        Details::parse(&self.info)
+    }
+
+    /// `maxmemory` in bytes, if it reports a limit.
+    pub(super) fn memory_limit(&self) -> Option<u64> {
+        self.details().memory_limit.filter(|limit| *limit > 0)
     }
 
     pub(super) fn is_primary(&self) -> bool {
-        self.text("role") == Some("master")
+        self.parsed().role == Some(Role::Primary)
     }
 
     pub(super) fn server(&self) -> Server {
-        let (product, version) = match self.text("valkey_version") {
-            Some(version) => ("valkey", version),
-            None => ("redis", self.text("redis_version").unwrap_or("unknown")),
-        };
-        let values = |start: &'static str| {
-            fields(self.info.as_bytes())
-                .filter_map(move |(key, value)| Some((key, value.strip_prefix(start)?.split(',').next()?)))
-        };
-        let database =
-            |(key, keys): (&str, &str)| Some((key.strip_prefix("db")?.parse().ok()?, keys.parse().ok()?));
-        let others =
-            ["used_memory_startup", "mem_clients_normal", "mem_total_replication_buffers", "mem_aof_buffer"];
+        let details = self.details();
+        let (product, version) = details.product().unwrap_or(("Redis", "unknown"));
         Server {
             address: self.address.clone(),
             role: if self.is_primary() { "primary" } else { "replica" }.to_owned(),
-            product: product.to_owned(),
+            product: product.to_ascii_lowercase(),
             version: version.to_owned(),
-            modules: values("name=")
-                .filter(|(key, _)| *key == "module")
-                .map(|(_, name)| name.to_owned())
-                .collect(),
-            databases: values("keys=").filter_map(database).collect(),
-            memory: others
-                .iter()
-                .fold(self.number("used_memory"), |rest, name| rest.saturating_sub(self.number(name))),
+            modules: details.modules.iter().map(|name| (*name).to_owned()).collect(),
+            // The stored format requires a number. With 0, a restore skips its checks of memory.
+            memory: details.data_bytes().unwrap_or(0),
+            databases: details.databases,
         }
     }
 
     /// Whether a replica with this port waits for a snapshot or receives one. A follower is online, and stays.
     pub(super) fn sends_snapshot_to(&self, port: &str) -> bool {
-        let mut replicas = fields(self.info.as_bytes()).filter(|(key, _)| key.starts_with("slave"));
-        replicas.any(|(_, value)| {
-            let has =
-                |name, wanted| value.split(',').any(|pair| pair.split_once('=') == Some((name, wanted)));
-            has("port", port) && !has("state", "online")
-        })
+        self.details().synchronizing_ports.contains(&port)
     }
 
     pub(super) fn is_in_cluster(&self) -> bool {
-        self.number("cluster_enabled") > 0
+        self.details().mode == Some(Mode::Cluster)
     }
 
     /// Why it is no data node.
     pub(super) fn wrong_kind(&self) -> Option<&'static str> {
-        if [self.text("redis_mode"), self.text("server_mode")].contains(&Some("sentinel")) {
+        if self.details().mode == Some(Mode::Sentinel) {
             Some("is a Sentinel, and has no data: name it in --at")
         } else {
-            self.text("role").is_none().then_some("has no role in its INFO")
+            self.parsed().role.is_none().then_some("has no role in its INFO")
         }
     }
 
     /// Why no snapshot should be requested from it.
     pub(super) fn unfit(&self) -> Option<Unfit> {
+        let info = self.parsed();
         if let Some(why) = self.wrong_kind() {
             Some(Unfit::ForGood(why))
-        } else if self.number("loading") + self.number("async_loading") > 0 {
+        } else if info.loading || info.async_loading {
             Some(Unfit::ForNow("is loading its data"))
-        } else if !self.is_primary() && self.text("master_link_status") != Some("up") {
+        } else if !self.is_primary() && !info.link_up {
             Some(Unfit::ForNow("has no link to its primary"))
-        } else if self.text("slave_read_only") == Some("0") {
+        } else if self.details().is_read_only == Some(false) {
             Some(Unfit::ForGood("has 'replica-read-only no', so its data may differ from the primary's"))
         } else {
             self.is_needed().map(Unfit::ForNow)
@@ -116,7 +99,7 @@ impl Node {
     pub(super) fn is_needed(&self) -> Option<&'static str> {
         // Connections that only fetch a snapshot have no port, and so aren't listed.
         let replicas = self.parsed().replicas;
-        if self.text("shutdown_in_milliseconds").is_some() {
+        if self.details().is_shutting_down {
             Some("is shutting down")
         } else {
             replicas.iter().any(|replica| !replica.online).then_some("has to synchronize a replica")
@@ -125,11 +108,12 @@ impl Node {
 
     /// How a fork harms it that lives long.
     pub(super) fn suffers(&self) -> Option<String> {
-        let copied = self.number("current_cow_size");
-        if self.number("aof_rewrite_scheduled") > 0 {
+        let details = self.details();
+        if details.is_rewrite_scheduled == Some(true) {
             Some("waits to rewrite its AOF".to_owned())
         } else {
-            let is_much = copied > HARMLESS_COPY.max(self.number("used_memory") / 4);
+            let copied = details.copied_bytes?;
+            let is_much = copied > HARMLESS_COPY && details.used_bytes.is_none_or(|used| copied > used / 4);
             is_much.then(|| format!("needs {} more memory for the snapshot", size(copied)))
         }
     }

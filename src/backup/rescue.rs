@@ -102,7 +102,7 @@ async fn begin(request: &Request, client: &Client) -> Result<(Node, Snapshot), E
             return Err(client::Error::other("it is no primary any more".to_owned()));
         }
         let snapshot =
-            Snapshot::request_uncounted(wire, node.text("valkey_version"), node.parsed().version).await?;
+            Snapshot::request_uncounted(wire, node.details().valkey_version, node.parsed().version).await?;
         Ok((node, snapshot))
     };
     let mut result = attempt().await;

@@ -218,8 +218,7 @@ impl Loader {
                 last + 1
             )));
         }
-        let limit = empty.node.number("maxmemory");
-        if limit > 0 && limit < origin.memory {
+        if let Some(limit) = empty.node.memory_limit().filter(|limit| *limit < origin.memory) {
             let (needed, limit) = (size(origin.memory), size(limit));
             return Err(Error::Failed(format!(
                 "the snapshot needs about {needed} of memory, but maxmemory is {limit}"
@@ -249,7 +248,7 @@ async fn export(scratch: &Scratch, folder: &Folder, screen: &Screen) -> Result<(
     let sending = async {
         let wire = scratch.client.wire(scratch::STALL).await?;
         let mut snapshot =
-            link::snapshot::Snapshot::request(wire, scratch.node.text("valkey_version")).await?;
+            link::snapshot::Snapshot::request(wire, scratch.node.details().valkey_version).await?;
         loop {
             let piece = snapshot.next().await?;
             let is_end = piece.is_none();

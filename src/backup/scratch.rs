@@ -164,9 +164,9 @@ impl Scratch {
         last_words(self.folder.path())
     }
 
-    /// The keys whose time had passed when they were loaded.
+    /// The keys whose time had passed when they were loaded, as far as the server counts them: from Redis 7 on.
     pub(super) fn expired(&self) -> u64 {
-        self.node.number("rdb_last_load_keys_expired")
+        self.node.details().expired_at_load.unwrap_or(0)
     }
 }
 
@@ -187,13 +187,13 @@ pub fn run_server(parent: i32, command: &[OsString]) -> io::Error {
 
 /// Waits until the server has loaded its file.
 async fn loaded(client: &mut Client, program: &Path) -> Result<Node, Error> {
-    let (mut bytes, mut since) = (0, Instant::now());
+    let (mut bytes, mut since) = (None, Instant::now());
     loop {
         let why = match client.ask(&["INFO"]).await.map(|reply| Node::new("the scratch server", &reply)) {
-            Ok(node) if node.number("loading") == 0 => return Ok(node),
+            Ok(node) if !node.parsed().loading => return Ok(node),
             Ok(node) => {
-                if node.number("loading_loaded_bytes") != bytes {
-                    (bytes, since) = (node.number("loading_loaded_bytes"), Instant::now());
+                if node.details().loaded_bytes != bytes {
+                    (bytes, since) = (node.details().loaded_bytes, Instant::now());
                 }
                 "it loads no more".to_owned()
             }

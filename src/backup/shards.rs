@@ -42,15 +42,11 @@ impl Source {
 
     /// The source of one shard. Waits a moment if all its usable replicas are behind.
     pub(super) async fn of_shard(&self, owner: &Owner) -> Self {
-        let (offset, start) = (owner.node.number("master_repl_offset"), Instant::now());
+        let (offset, start) = (owner.offset, Instant::now());
         while start.elapsed() < CATCH_UP {
             let answers = join_all(owner.replicas.iter().map(|replica| examine(&self.login, replica))).await;
             let usable = answers.iter().flatten().filter(|(_, node)| node.unfit().is_none());
-            if usable
-                .map(|(_, node)| node.number("master_repl_offset"))
-                .max()
-                .is_none_or(|best| best >= offset)
-            {
+            if usable.filter_map(|(_, node)| node.details().offset).max().is_none_or(|best| best >= offset) {
                 break;
             }
             sleep(POLL_PERIOD).await;

@@ -128,15 +128,14 @@ impl Source {
                 Err(error) => misses.push(Miss::ForGood(error.into())),
             }
         }
-        fit.sort_by_key(|(_, node)| Reverse(node.number("master_repl_offset")));
+        fit.sort_by_cached_key(|(_, node)| Reverse(node.details().offset));
         Ok((fit, misses))
     }
 
     /// `named` is the INFO of the daemon's primary, if that answers.
     fn judge(&self, node: &Node, (host, port): &Address, named: Option<&Node>) -> Option<Unfit> {
-        let follows_address =
-            || node.text("master_host") == Some(host) && node.number("master_port") == u64::from(*port);
-        let id = |node: &Node| node.text("master_replid").map(str::to_owned);
+        let follows_address = || node.parsed().primary == Some((host.as_str(), *port));
+        let id = |node: &Node| node.parsed().replication_id.to_owned();
         let least = if let Nodes::Shard { offset, .. } = self.nodes { Some(offset) } else { None };
         if node.is_in_cluster() && least.is_none() {
             Some(Unfit::ForGood("belongs to a Redis Cluster, and has only a part of the keys"))
@@ -146,7 +145,7 @@ impl Source {
             Some(Unfit::ForNow("is a primary, but not the group's"))
         } else if !named.map_or_else(follows_address, |named| id(named) == id(node)) {
             Some(Unfit::ForNow("doesn't follow the group's primary"))
-        } else if !node.is_primary() && node.number("master_repl_offset") < least.unwrap_or(0) {
+        } else if !node.is_primary() && node.details().offset < least {
             Some(Unfit::ForNow("is behind its primary"))
         } else {
             (node.is_primary() && self.only_replicas)
@@ -203,7 +202,7 @@ async fn transfer<T>(
     let wire = client.wire(STALL).await.map_err(|error| Miss::refused(node, error))?;
     let waited = Cell::new(Duration::ZERO);
     let request = async {
-        let (valkey_version, info) = (node.text("valkey_version"), node.parsed());
+        let (valkey_version, info) = (node.details().valkey_version, node.parsed());
         // A replica shows the number too, and may be promoted during the transfer.
         if info.good_replicas.is_some() {
             Snapshot::request_uncounted(wire, valkey_version, info.version).await
@@ -219,8 +218,7 @@ async fn transfer<T>(
     let reply = client.ask(&["INFO"]).await.map_err(|error| Miss::refused(node, error))?;
     let present = Node::new(&node.address, &reply);
     // The node was chosen for the data that it had seconds ago. It may have become a replica of something else since.
-    if node.text("master_replid") != Some(&snapshot.replication_id)
-        && !(node.is_primary() && present.is_primary())
+    if node.parsed().replication_id != snapshot.replication_id && !(node.is_primary() && present.is_primary())
     {
         return Err(Miss::unfit(node, &Unfit::ForNow("has changed its role or its primary")));
     }
@@ -294,7 +292,7 @@ mod tests {
         let mut source = Source { nodes, login: Login::default(), only_replicas: false, timeout: STALL };
         let primary = node("p", "role:master master_replid:a");
         let replica =
-            |more: &str| node("r", &format!("{more} role:slave master_link_status:up master_replid:a"));
+            |more: &str| node("r", &format!("role:slave master_link_status:up master_replid:a {more}"));
         assert_eq!(source.judge(&primary, &at, Some(&primary)), None);
         assert_eq!(source.judge(&replica(""), &at, Some(&primary)), None);
         assert_eq!(source.judge(&replica("master_host:p master_port:1"), &at, None), None);

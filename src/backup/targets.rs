@@ -82,9 +82,9 @@ impl Targets {
     /// Fails unless the same processes have the same slots in `present`.
     pub(super) fn check_unchanged(&self, present: &Self) -> Result<(), Error> {
         for (index, old) in self.primaries.iter().enumerate() {
-            let run_id = old.before.text("run_id");
+            let run_id = old.before.parsed().run_id;
             let why = match present.primaries.get(index) {
-                Some(new) if new.slots == old.slots && new.before.text("run_id") == run_id => continue,
+                Some(new) if new.slots == old.slots && new.before.parsed().run_id == run_id => continue,
                 Some(new) if new.slots == old.slots => "has restarted, or is no longer the primary",
                 Some(_) | None => "has other slots now",
             };

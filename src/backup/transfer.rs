@@ -119,13 +119,14 @@ impl Transfer<'_> {
 
     /// Fails as soon as the copy costs the primary a key.
     pub(super) async fn check_evictions(&mut self) -> Result<(), Error> {
-        if self.target.before.number("maxmemory") == 0 {
+        if self.target.before.memory_limit().is_none() {
             return Ok(());
         }
         let present = Node::new(&self.to.name.clone(), &self.to.ask(&[b"INFO", b"stats"]).await?);
-        match present.number("evicted_keys").saturating_sub(self.target.before.number("evicted_keys")) {
-            0 => Ok(()),
-            _ => Err(Error::Failed(format!(
+        let counts = present.details().evicted_keys.zip(self.target.before.details().evicted_keys);
+        match counts.map(|(now, before)| now.saturating_sub(before)) {
+            None | Some(0) => Ok(()),
+            Some(_) => Err(Error::Failed(format!(
                 "{} has reached its maxmemory and evicts keys: raise it",
                 present.address
             ))),

@@ -60,29 +60,28 @@ impl Sight {
         if node.server().is_before_7() {
             return Err(TOO_OLD);
         }
+        let (info, details) = (node.parsed(), node.details());
         let id =
-            node.text("master_replid").filter(|id| is_id(id)).ok_or("has no replication id in its INFO")?;
-        let time_ms = Some(node.number("server_time_usec").div_ceil(1000)).filter(|time| *time > 0);
-        let parent = node.text("master_replid2").filter(|parent| is_id(parent) && *parent != id);
-        let parent = parent.zip(node.number("second_repl_offset").checked_sub(1));
-        let (is_primary, is_loading) =
-            (node.is_primary(), node.number("loading") + node.number("async_loading") > 0);
-        let is_linked = is_primary || node.text("master_link_status") == Some("up");
+            Some(info.replication_id).filter(|id| is_id(id)).ok_or("has no replication id in its INFO")?;
+        let time_ms = details.clock_micros.map(|micros| micros.div_ceil(1000)).filter(|time| *time > 0);
+        let parent = Some(info.previous_id).filter(|parent| is_id(parent) && *parent != id).zip(info.fork);
+        let (is_primary, is_loading) = (node.is_primary(), info.loading || info.async_loading);
+        let is_linked = is_primary || info.link_up;
         let bars = [
-            (is_primary && node.text("min_slaves_good_slaves").is_some(), Bar::Counts),
-            (node.text("shutdown_in_milliseconds").is_some(), Bar::ShutsDown),
+            (is_primary && info.good_replicas.is_some(), Bar::Counts),
+            (details.is_shutting_down, Bar::ShutsDown),
             (is_primary && only_replicas, Bar::IsPrimary),
             (is_loading, Bar::Loads),
             (!is_linked, Bar::HasNoLink),
         ];
-        let has_backlog = node.number("repl_backlog_active") > 0;
+        let first_byte = details.backlog_first_byte.filter(|_| details.has_backlog == Some(true));
         Ok(Self {
             at,
             time_ms: time_ms.ok_or("has no server_time_usec in its INFO")?,
             id: id.to_owned(),
-            offset: node.number("master_repl_offset"),
+            offset: details.offset.ok_or("has no master_repl_offset in its INFO")?,
             parent: parent.map(|(id, fork)| Parent { id: id.to_owned(), fork }),
-            backlog: has_backlog.then(|| node.number("repl_backlog_first_byte_offset").saturating_sub(1)),
+            backlog: first_byte.map(|first| first.saturating_sub(1)),
             is_primary,
             is_current: is_linked && !is_loading,
             bar: bars.into_iter().find_map(|(applies, bar)| applies.then_some(bar)),

@@ -14,10 +14,11 @@ fn id(letter: char) -> String {
 
 fn parsed(info: &str) -> Result<Sight, &'static str> {
     let defaults = format!(
-        "redis_version:7.0.0 role:master master_replid:{} server_time_usec:1000001 repl_backlog_active:1",
+        "redis_version:7.0.0 role:master master_replid:{} server_time_usec:1000001 repl_backlog_active:1 \
+         master_repl_offset:0 repl_backlog_first_byte_offset:1",
         id('a')
     );
-    Sight::new(&node("n", &format!("{info} {defaults}")), false, Instant::now())
+    Sight::new(&node("n", &format!("{defaults} {info}")), false, Instant::now())
 }
 
 pub(super) fn sight(letter: char, time_ms: u64, offset: u64) -> Sight {
@@ -46,6 +47,12 @@ fn forked(fork: u64) -> Lineage {
     let mut lineage = Lineage::default();
     lineage.add(&id('b'), &Parent { id: id('a'), fork });
     lineage
+}
+
+#[test]
+fn an_unknown_offset_is_not_the_start_of_the_stream() {
+    assert!(parsed("master_repl_offset:").is_err());
+    assert!(parsed("").unwrap().holds(0) && !parsed("repl_backlog_first_byte_offset:").unwrap().holds(0));
 }
 
 #[test]

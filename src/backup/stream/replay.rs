@@ -130,18 +130,19 @@ async fn applied(scratch: &mut Scratch, offset: u64) -> Result<(), Error> {
     loop {
         scratch.refresh().await?;
         let (node, before) = (&scratch.node, reached);
-        reached = node.number("master_repl_offset");
+        let details = node.details();
+        reached = details.offset.unwrap_or(before);
         if reached != before {
             since = Instant::now();
         }
-        let why = match node.text("unexpected_error_replies") {
+        let why = match details.refused_replicated_writes {
             None => "is older than Redis 7.0; name another one in --server".to_owned(),
-            Some(count) if count != "0" => format!(
+            Some(count) if count > 0 => format!(
                 "has refused {count} of the writes. It may lack a module ('-- --loadmodule FILE') or a renamed command \
                  ('-- --rename-command OLD NEW'), or be older than the group's servers (--server)"
             ),
-            Some(_) if reached == offset => return Ok(()),
-            Some(_) if node.text("master_link_status") == Some("up") && since.elapsed() < STALL => {
+            Some(_) if details.offset == Some(offset) => return Ok(()),
+            Some(_) if node.parsed().link_up && since.elapsed() < STALL => {
                 sleep(POLL_PERIOD).await;
                 continue;
             }

@@ -1,6 +1,5 @@
 //! Connections to data nodes and daemons, with the passwords and certificates of the arguments.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::io::ErrorKind;
 use std::net::IpAddr;
@@ -11,8 +10,9 @@ use bytes::Bytes;
 use super::{Error, InitArgs};
 use crate::link::client::{self, Client, Refusal};
 use crate::link::login::{Address, Login, certificates, passwords};
-use crate::protocol::info::fields;
+use crate::protocol::info::{Details, Info, Mode};
 use crate::protocol::resp::Reply;
+use crate::protocol::role::Role;
 use crate::types::text::{cut, with_port};
 
 /// Longest error reply that is repeated, in bytes.
@@ -61,33 +61,32 @@ pub(super) struct Node {
     pub(super) place: Place,
     /// Its connection. `passwords` has the password that it accepted, or none if it needs none.
     pub(super) client: Client,
-    info: BTreeMap<String, String>,
+    info: String,
 }
 
 impl Node {
-    /// A field of INFO. Empty if it is missing.
-    pub(super) fn info(&self, field: &str) -> &str {
-        self.info.get(field).map_or("", String::as_str)
+    pub(super) fn info(&self) -> Info<'_> {
+        Info::parse(&self.info).unwrap_or_default()
+    }
+
+    pub(super) fn details(&self) -> Details<'_> {
+        Details::parse(&self.info)
     }
 
     pub(super) fn is_same(&self, other: &Self) -> bool {
-        self.info("run_id") == other.info("run_id")
+        self.info().run_id == other.info().run_id
     }
 
     /// The primary that it replicates from, as its own configuration names it.
     pub(super) fn follows(&self) -> Option<Place> {
-        let port = self.info("master_port").parse().ok().filter(|_| self.info("role") != "master")?;
-        Some(Place { host: self.info("master_host").to_owned(), port })
+        let info = self.info();
+        let (host, port) = info.primary.filter(|_| info.role != Some(Role::Primary))?;
+        Some(Place { host: host.to_owned(), port })
     }
 
     /// The addresses that its replicas announce.
     pub(super) fn replicas(&self) -> Vec<Place> {
-        let lines = (0..).map_while(|number| self.info.get(&format!("slave{number}")));
-        let place = |line: &String| {
-            let value = |key: &str| line.split(',').find_map(|pair| pair.strip_prefix(key));
-            Some(Place { host: value("ip=")?.to_owned(), port: value("port=")?.parse().ok()? })
-        };
-        lines.filter_map(place).collect()
+        self.info().replicas.iter().map(|one| Place { host: one.host.to_owned(), port: one.port }).collect()
     }
 }
 
@@ -184,19 +183,18 @@ impl Connector {
 }
 
 fn node(place: &Place, client: Client, reply: &Reply) -> Result<Node, Error> {
-    let text = reply.text().unwrap_or_default();
-    let info = fields(text.as_bytes()).map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
+    let info = reply.text().unwrap_or_default().to_owned();
     let node = Node { place: place.clone(), client, info };
-    let has_mode = |mode| [node.info("redis_mode"), node.info("server_mode")].contains(&mode);
-    if has_mode("sentinel") {
+    let mode = node.details().mode;
+    if mode == Some(Mode::Sentinel) {
         return Err(Error(format!("{place} is a Sentinel or a vedette. Name the primary that it monitors")));
     }
-    if has_mode("cluster") || node.info("cluster_enabled") == "1" {
+    if mode == Some(Mode::Cluster) {
         return Err(Error(format!(
             "{place} is in cluster mode. A cluster fails over by itself, without vedette"
         )));
     }
-    if node.info("role").is_empty() || node.info("run_id").is_empty() {
+    if node.info().role.is_none() || node.info().run_id.is_empty() {
         return Err(Error(format!(
             "{place} is no Redis or Valkey server: its INFO has no role or no run_id"
         )));

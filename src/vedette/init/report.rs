@@ -228,7 +228,7 @@ impl Report<'_> {
 
     /// The start of a command for a data node.
     fn client(&self, host: &str, port: &str) -> String {
-        let is_valkey = !self.survey.primary.node.info("valkey_version").is_empty();
+        let is_valkey = self.survey.primary.node.details().valkey_version.is_some();
         let program = if is_valkey { "valkey-cli" } else { "redis-cli" };
         let tls = if self.args.cacert.is_some() { " --tls" } else { "" };
         let user =

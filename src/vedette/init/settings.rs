@@ -38,13 +38,13 @@ pub(super) async fn check(primary: &mut Primary, strict: u32, connector: &Connec
     let mut missing = Vec::new();
     for node in std::iter::once(&mut primary.node).chain(&mut primary.replicas) {
         let place = node.place.clone();
-        let has_file = !node.info("config_file").is_empty();
+        let has_file = node.details().config_file.is_some();
         if !has_file {
             primary.notes.push(format!(
                 "{place} runs without a configuration file. After a restart it has its old role and settings again."
             ));
         }
-        if node.info("slave_priority") == "0" {
+        if node.info().priority == Some(0) {
             primary.notes.push(format!("{place} has replica-priority 0, so it is never promoted."));
         }
         match lacks(node, strict, connector).await {

@@ -32,11 +32,15 @@ pub struct Details<'a> {
     pub is_read_only: Option<bool>,
     /// It waits for its replicas before it stops.
     pub is_shutting_down: bool,
+    /// The ports of the replicas that wait for a snapshot or receive one. A backup announces one above 65535.
+    pub synchronizing_ports: Vec<&'a str>,
     pub has_backlog: Option<bool>,
     /// A rewrite of the append-only file waits for another fork to end.
     pub is_rewrite_scheduled: Option<bool>,
     /// The last rewrite of that file has failed.
     pub has_failed_rewrite: Option<bool>,
+    /// The port that it listens on, whichever it announces.
+    pub port: Option<u16>,
     pub uptime_seconds: Option<u64>,
     /// Since its start.
     pub commands: Option<u64>,
@@ -95,6 +99,7 @@ impl<'a> Details<'a> {
             "repl_backlog_active" => self.has_backlog = flag,
             "aof_rewrite_scheduled" => self.is_rewrite_scheduled = flag,
             "aof_last_bgrewrite_status" => self.has_failed_rewrite = Some(value == "err"),
+            "tcp_port" => self.port = value.parse().ok(),
             "uptime_in_seconds" => self.uptime_seconds = number,
             "total_commands_processed" => self.commands = number,
             "instantaneous_ops_per_sec" => self.commands_per_second = number,
@@ -117,6 +122,9 @@ impl<'a> Details<'a> {
             | "mem_clients_normal"
             | "mem_cluster_links" => {
                 self.overheads.extend(number);
+            }
+            _ if key.starts_with("slave") && !value.contains(",state=online") => {
+                self.synchronizing_ports.extend(value.split(',').find_map(|pair| pair.strip_prefix("port=")));
             }
             _ => {
                 let database = key.strip_prefix("db").and_then(|index| index.parse::<u32>().ok());

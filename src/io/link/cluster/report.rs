@@ -1,12 +1,11 @@
 //! Asks one instance for its state.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::{ask, migrations, view};
 use crate::link::client::{Client, Error, Refusal};
 use crate::protocol::cluster::Slots;
-use crate::protocol::info::{Info, fields};
+use crate::protocol::info::{Details, Info, fields};
 use crate::protocol::resp::Reply;
 use crate::redis_cluster::{Dialect, Link, Memory, Report};
 
@@ -21,16 +20,11 @@ pub async fn report(client: &mut Client) -> Result<Report, Error> {
     let reply = ask(client, &["INFO"]).await?;
     let text = if let Reply::Bulk(text) = &reply { &text[..] } else { &[] };
     let info = Info::parse(text).filter(|info| info.role.is_some());
-    let info = info.ok_or_else(|| Error::other("its reply to INFO has no role".to_owned()))?;
+    let info = info.ok_or_else(|| lacks("role"))?;
     if info.loading {
         return Err(Error::Refused(Refusal::Loading, "it loads its data".to_owned()));
     }
-    let values: BTreeMap<&str, &str> = fields(text).collect();
-    let number = |name| values.get(name).and_then(|value| value.parse::<u64>().ok()).unwrap_or(0);
-    let others =
-        ["used_memory_startup", "mem_replication_backlog", "mem_clients_normal", "mem_cluster_links"];
-    let used = info.memory.counted();
-    let data = used.saturating_sub(others.into_iter().map(number).sum());
+    let details = Details::parse(text);
     let mut report = Report {
         keys: info.keys,
         link: info.primary.map(|(ip, port)| Link {
@@ -42,13 +36,13 @@ pub async fn report(client: &mut Client) -> Result<Report, Error> {
         offset: info.offset(),
         history: info.replication_id.to_owned(),
         previous_history: info.previous_id.to_owned(),
-        memory: Memory { limit: info.memory.limit, used, data },
-        atomic: atomic(info.version, values.get("valkey_version").copied()),
+        memory: memory(&details).ok_or_else(|| lacks("used_memory or maxmemory"))?,
+        atomic: atomic(info.version, details.valkey_version),
         ..Report::default()
     };
     // Before the nodes: the slots of a migration that is listed as ended must show at their new owner.
     if let Some(kind) = report.atomic.filter(|_| report.link.is_none()) {
-        let now = Duration::from_micros(number("server_time_usec"));
+        let now = Duration::from_micros(details.clock_micros.ok_or_else(|| lacks("server_time_usec"))?);
         report.migrations = migrations::list(client, kind, now).await?;
     }
     report.nodes = view(client).await?.1;
@@ -58,6 +52,14 @@ pub async fn report(client: &mut Client) -> Result<Report, Error> {
         value(&state, "cluster_current_epoch").and_then(|text| text.parse().ok()).unwrap_or(0);
     report.strays = with_keys(client, &report.slots_to_search()).await?;
     Ok(report)
+}
+
+fn lacks(field: &str) -> Error {
+    Error::other(format!("its reply to INFO has no {field}"))
+}
+
+fn memory(details: &Details<'_>) -> Option<Memory> {
+    Some(Memory { limit: details.memory_limit?, used: details.counted_bytes()?, data: details.data_bytes()? })
 }
 
 /// A field of CLUSTER INFO.
@@ -94,4 +96,18 @@ async fn with_keys(client: &mut Client, slots: &Slots) -> Result<Slots, Error> {
         }
     }
     Ok(slots.iter().zip(replies).filter(|(_, count)| *count != Reply::Int(0)).map(|(slot, _)| slot).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unknown_memory_is_not_free_memory() {
+        let used = |info: &str| memory(&Details::parse(info)).map(|memory| memory.used);
+        assert_eq!(
+            ["maxmemory:9", "used_memory:5", "maxmemory:0\nused_memory:5"].map(used),
+            [None, None, Some(5)]
+        );
+    }
 }

@@ -11,12 +11,12 @@ use tokio::time::{Instant, sleep};
 
 use super::moving::{Moves, Verdict};
 use super::peers::client_at;
-use super::{is_majority, label, number, text, view};
+use super::{is_majority, label, text, view};
 use crate::agent::block_on;
 use crate::agent::leave::{LeaveArgs, Log, Outcome, wait_until_stoppable};
 use crate::link::client::{Client, Error, Refusal};
 use crate::protocol::cluster::{Node, Nodes};
-use crate::protocol::info::Info;
+use crate::protocol::info::{Details, Info};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long to wait while no failover can succeed. When all Pods are deleted, none must wait for its grace period.
@@ -193,7 +193,7 @@ async fn prospect<'a>(
         ));
     }
     // CLUSTER NODES may list a port for clients outside, or 0 for a node that has only TLS. INFO has the real ports.
-    let own_port = number(&own_info, "tcp_port").unwrap_or_default();
+    let own_port = Details::parse(&own_info).port.unwrap_or_default();
     let port_of = |node: &Node| {
         let listed = attached.iter().find(|replica| replica.port == node.port);
         listed

@@ -18,18 +18,12 @@ pub use self::ready::ready_in_cluster;
 use crate::link::client::{Client, Error};
 use crate::link::cluster::view;
 use crate::protocol::cluster::{Node, Nodes};
-use crate::protocol::info::fields;
 
 /// The reply to a command, as text.
 async fn text(client: &mut Client, words: &[&str]) -> Result<String, Error> {
     let reply = client.ask(words).await?;
     let text = reply.text().map(str::to_owned);
     text.ok_or_else(|| Error::other(format!("the reply to {} is not text", words.join(" "))))
-}
-
-/// A number in a reply to INFO.
-fn number<T: std::str::FromStr>(info: &str, name: &str) -> Option<T> {
-    fields(info.as_bytes()).find(|(key, _)| *key == name)?.1.parse().ok()
 }
 
 /// Whether more than half of the primaries with slots pass `test`. A failover needs the votes of so many.

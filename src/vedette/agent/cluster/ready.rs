@@ -1,11 +1,11 @@
 //! `vedette ready --cluster`: whether a node has its shard's data, and can redirect clients to the other shards.
 
-use super::{number, text, view};
+use super::{text, view};
 use crate::agent::block_on;
 use crate::agent::ready::{Readiness, ReadyArgs, TIMEOUT, judge};
 use crate::link::client::{Client, Error, within};
 use crate::protocol::cluster::{Node, Nodes, SLOTS};
-use crate::protocol::info::Info;
+use crate::protocol::info::{Details, Info};
 
 /// For so many seconds after its start, a primary may not know that another node has its slots.
 const STARTING: u64 = 5;
@@ -26,7 +26,7 @@ pub fn ready_in_cluster(args: &ReadyArgs) -> Result<String, String> {
 async fn check(client: &mut Client) -> Result<Result<String, String>, Error> {
     let info = text(client, &["INFO"]).await?;
     let (own, nodes) = view(client).await?;
-    let is_starting = number(&info, "uptime_in_seconds").is_some_and(|seconds: u64| seconds < STARTING)
+    let is_starting = Details::parse(&info).uptime_seconds.is_some_and(|seconds| seconds < STARTING)
         && !text(client, &["CLUSTER", "INFO"]).await?.contains("cluster_state:ok");
     Ok(decide(&own, &nodes, &Info::parse(&info).unwrap_or_default(), is_starting))
 }
