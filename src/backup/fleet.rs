@@ -11,8 +11,6 @@ use crate::types::text::with_port;
 
 /// Most replicas or daemons of a group that are contacted.
 pub(super) const MOST_MEMBERS: usize = 32;
-/// The end of the error if a data node was taken for a daemon.
-pub(super) const NO_DAEMON: &str = "; a single server, or a node of a cluster, belongs in --node";
 
 /// Connects to a data node, and reads its INFO.
 pub(super) async fn examine(login: &Login, address: &Address) -> Result<(Client, Node), NoInfo> {
@@ -47,6 +45,19 @@ pub(super) fn explain(server: &str, command: &str, error: &client::Error) -> Err
     if kind.is_about_login() { Error::NoAnswer(text) } else { Error::Failed(text) }
 }
 
+/// Why a question to a daemon has no answer.
+pub(super) enum AskError {
+    /// The server doesn't know SENTINEL, so it may be a data node.
+    NoDaemon(Error),
+    Other(Error),
+}
+
+impl From<AskError> for Error {
+    fn from((AskError::NoDaemon(error) | AskError::Other(error)): AskError) -> Self {
+        error
+    }
+}
+
 /// One daemon: a vedette or a Sentinel.
 #[derive(Clone)]
 pub struct Fleet {
@@ -69,7 +80,7 @@ pub enum Nodes {
 
 impl Nodes {
     /// The primary that the daemon names, or the one node.
-    pub(super) async fn primary(&self) -> Result<Address, Error> {
+    pub(super) async fn primary(&self) -> Result<Address, AskError> {
         let (fleet, group) = match self {
             Self::OfGroup(fleet, group) => (fleet, group),
             Self::One(address) | Self::Shard { primary: address, .. } => return Ok(address.clone()),
@@ -79,7 +90,9 @@ impl Nodes {
             let [host, port] = words else { return None };
             Some((host.text()?.to_owned(), port.text()?.parse().ok()?))
         });
-        named.ok_or_else(|| Error::Usage(format!("{} monitors no group '{group}'", fleet.name())))
+        named.ok_or_else(|| {
+            AskError::Other(Error::Usage(format!("{} monitors no group '{group}'", fleet.name())))
+        })
     }
 
     /// The replicas that aren't down for the daemon.
@@ -97,11 +110,15 @@ impl Fleet {
         format!("the daemon {}", with_port(&self.at.0, self.at.1))
     }
 
-    async fn ask(&self, subcommand: &str, group: &str) -> Result<Reply, Error> {
+    async fn ask(&self, subcommand: &str, group: &str) -> Result<Reply, AskError> {
         self.login.client(&self.at).ask(&["SENTINEL", subcommand, group]).await.map_err(|error| {
-            let is_unknown = error.refusal() == Some(Refusal::UnknownCommand);
-            let hint = if is_unknown { NO_DAEMON } else { "" };
-            explain(&self.name(), &format!("SENTINEL {subcommand}"), &error).map(|text| text + hint)
+            let explained = explain(&self.name(), &format!("SENTINEL {subcommand}"), &error);
+            if error.refusal() == Some(Refusal::UnknownCommand) {
+                let hint = "; a single server, or a node of a cluster, belongs in --node";
+                AskError::NoDaemon(explained.map(|text| text + hint))
+            } else {
+                AskError::Other(explained)
+            }
         })
     }
 

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::fleet::{Login, NO_DAEMON, Nodes, examine};
+use super::fleet::{AskError, Login, Nodes, examine};
 use super::layout::{Layout, PATIENCE};
 use super::node::Node;
 use super::peer::Peer;
@@ -32,14 +32,14 @@ impl Targets {
         let (at, (client, node)) = match (nodes.primary().await, nodes) {
             (Ok(at), _) => (at.clone(), examine(login, &at).await?),
             // A cluster has no daemon, so --at may name one of its nodes.
-            (Err(error), Nodes::OfGroup(fleet, _)) if error.to_string().ends_with(NO_DAEMON) => {
+            (Err(AskError::NoDaemon(error)), Nodes::OfGroup(fleet, _)) => {
                 let found = examine(login, &fleet.at).await?;
                 if !found.1.is_in_cluster() {
                     return Err(error);
                 }
                 (fleet.at.clone(), found)
             }
-            (Err(error), _) => return Err(error),
+            (Err(error), _) => return Err(error.into()),
         };
         let (address, is_cluster) = (node.address.clone(), node.is_in_cluster());
         let is_replica = !is_cluster && !node.is_primary();

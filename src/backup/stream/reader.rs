@@ -22,13 +22,13 @@ const READ_AHEAD: u32 = 8 << 20;
 type Fetched = Result<(Bytes, Option<OwnedSemaphorePermit>), Error>;
 
 /// Runs `consume` on a thread, with the bytes of the pieces. `store` is the folder of the timelines.
-pub(super) async fn feed<T: Send + 'static>(
+pub(super) async fn feed<T: Send + 'static, E: From<Error> + Send + 'static>(
     store: &Store,
     pieces: &[Piece],
     identities: &Arc<Identities>,
     screen: &Screen,
-    consume: impl FnOnce(pipe::Reader) -> Result<T, Error> + Send + 'static,
-) -> Result<T, Error> {
+    consume: impl FnOnce(pipe::Reader) -> Result<T, E> + Send + 'static,
+) -> Result<T, E> {
     let ((queue, fetched), (sender, reader)) = (mpsc::channel(PARALLEL_READS), pipe());
     let placed: Vec<_> =
         pieces.iter().map(|piece| (piece.clone(), locate(store, &piece.id, &piece.segment))).collect();
@@ -43,7 +43,9 @@ pub(super) async fn feed<T: Send + 'static>(
         Ok(())
     });
     let fetching = fetch_ahead(store, pieces, queue).map(Ok);
-    tokio::try_join!(fetching, unpacking, blocking(move || consume(reader))).map(|((), (), result)| result)
+    let unpacking = unpacking.map(|ended| ended.map_err(E::from));
+    let consuming = blocking(move || Ok(consume(reader))).map(|ended| -> Result<T, E> { ended? });
+    tokio::try_join!(fetching, unpacking, consuming).map(|((), (), result)| result)
 }
 
 /// Ends when nobody reads the queue.

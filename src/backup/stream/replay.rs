@@ -53,6 +53,20 @@ impl std::fmt::Debug for Replay {
     }
 }
 
+/// Where a replay has failed.
+enum Fault {
+    /// In the scratch server, so its log may have the cause.
+    Server(Error),
+    /// In the store, or in the stream that was selected.
+    Stream(Error),
+}
+
+impl From<Error> for Fault {
+    fn from(error: Error) -> Self {
+        Self::Stream(error)
+    }
+}
+
 impl Replay {
     pub(super) fn bytes(&self) -> u64 {
         self.pieces.iter().map(|piece| piece.to - piece.from).sum()
@@ -78,10 +92,10 @@ impl Replay {
         let mut scratch = loader.program.start(program, rdb, databases.max(DATABASES), &directives).await?;
         match self.play(&mut scratch, &listener, loader, screen).await {
             Ok(()) => Ok(scratch),
-            Err(Error::Failed(why) | Error::NoAnswer(why)) if why.contains("scratch server") => {
+            Err(Fault::Server(why)) => {
                 Err(Error::Failed(format!("{why}; its log says: {}", scratch.last_words())))
             }
-            Err(error) => Err(error),
+            Err(Fault::Stream(error)) => Err(error),
         }
     }
 
@@ -91,12 +105,16 @@ impl Replay {
         listener: &TcpListener,
         loader: &Loader,
         screen: &Screen,
-    ) -> Result<(), Error> {
+    ) -> Result<(), Fault> {
         // Any local user can connect to the port. The server waits for the reply to its PING meanwhile.
         let password = hex(&rand::random::<[u8; 20]>());
-        command(scratch, &["CONFIG", "SET", "masterauth", &password]).await?;
+        command(scratch, &["CONFIG", "SET", "masterauth", &password]).await.map_err(Fault::Server)?;
         let late = |_| Error::Failed("the scratch server doesn't connect to 127.0.0.1".to_owned());
-        let link = timeout(LOGIN_TIMEOUT, accept(listener, &password, &self.start)).await.map_err(late)??;
+        let link = timeout(LOGIN_TIMEOUT, accept(listener, &password, &self.start))
+            .await
+            .map_err(late)
+            .flatten()
+            .map_err(Fault::Server)?;
         screen.begin("Replaying", Work::Bytes(Some(self.bytes())));
         let start = self.start.offset;
         let send = move |input| {
@@ -105,18 +123,21 @@ impl Replay {
                 .and_then(|sent| output.flush().map(|()| sent));
             drop(output.into_parts());
             let broken = |error| Error::Failed(format!("the scratch server takes no more writes ({error})"));
-            sent.map(|sent| (sent, link)).map_err(|error| Error::from_io(error, broken))
+            let fault = |error: io::Error| {
+                error.downcast().map_or_else(|error| Fault::Server(broken(error)), Fault::Stream)
+            };
+            sent.map(|sent| (sent, link)).map_err(fault)
         };
         let ((boundary, sent), _link) =
             reader::feed(&self.store, &self.pieces, &loader.identities, screen, send).await?;
         if let Some(last) = self.pieces.last().filter(|last| self.is_exact && last.to != boundary) {
-            return Err(Error::Failed(format!(
+            return Err(Fault::Stream(Error::Failed(format!(
                 "offset {} is inside a command or a transaction; the nearest earlier one that works is {boundary}",
                 last.to
-            )));
+            ))));
         }
-        applied(scratch, start + sent).await?;
-        command(scratch, &["REPLICAOF", "NO", "ONE"]).await
+        applied(scratch, start + sent).await.map_err(Fault::Server)?;
+        command(scratch, &["REPLICAOF", "NO", "ONE"]).await.map_err(Fault::Server)
     }
 }
 

@@ -33,7 +33,6 @@ pub use self::args::{
 use self::backup::{BackupArgs, RestoreArgs};
 use self::change_args::{AddArgs, PauseArgs, RemoveArgs, ResumeArgs, SetArgs};
 pub use self::kubectl::run_as_plugin;
-use self::redis_cluster::is_no_daemon;
 use self::table::{Terminal, WIDTH, wrap};
 
 /// The exit codes of all these commands.
@@ -130,6 +129,9 @@ pub(crate) enum Failure {
     /// The daemon refuses.
     #[error("{0}")]
     Refused(String),
+    /// The server doesn't know the command SENTINEL, so it may be a node of a cluster.
+    #[error("{0}")]
+    NoDaemon(String),
     /// The time limit is over.
     #[error("{0}")]
     Timeout(String),
@@ -143,7 +145,7 @@ impl Failure {
         match self {
             Self::NoAnswer(_) => Exit::NoAnswer,
             Self::Usage(_) => Exit::Usage,
-            Self::Refused(_) | Self::Output(_) => Exit::Found,
+            Self::Refused(_) | Self::NoDaemon(_) | Self::Output(_) => Exit::Found,
             Self::Timeout(_) => Exit::Timeout,
         }
     }
@@ -175,17 +177,13 @@ async fn execute(command: &Command) -> Result<Exit, Failure> {
     let mut terminal = Terminal::standard();
     match command {
         Command::Status(args) => match status::run(args, &mut terminal).await {
-            Err(refusal) if is_no_daemon(&refusal) => {
-                redis_cluster::status(args, refusal, &mut terminal).await
-            }
+            Err(refusal @ Failure::NoDaemon(_)) => redis_cluster::status(args, refusal, &mut terminal).await,
             result => result,
         },
         Command::Watch(args) => watch::run(args, &mut terminal).await,
         Command::Explain(args) => explain::run(args, &mut terminal).await,
         Command::Doctor(args) => match doctor::run(args, &mut terminal).await {
-            Err(refusal) if is_no_daemon(&refusal) => {
-                redis_cluster::doctor(args, refusal, &mut terminal).await
-            }
+            Err(refusal @ Failure::NoDaemon(_)) => redis_cluster::doctor(args, refusal, &mut terminal).await,
             result => result,
         },
         Command::History(args) => history::run(args, &mut terminal).await,

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use super::Failure;
 use super::source::Source;
+use crate::link::client::Refusal;
 use crate::protocol::info::{Info, fields};
 use crate::protocol::resp::Reply;
 use crate::types::explanation::{
@@ -84,7 +85,11 @@ pub(super) async fn explain(source: &mut Source, group: Option<&str>) -> Result<
 }
 
 async fn list(source: &mut Source, words: &[&str]) -> Result<Vec<Fields>, Failure> {
-    source.ask(words).await?.map(|reply| rows(&reply)).map_err(Failure::Refused)
+    match source.ask(words).await? {
+        Ok(reply) => Ok(rows(&reply)),
+        Err(text) if Refusal::of(&text).is_unknown() => Err(Failure::NoDaemon(text)),
+        Err(text) => Err(Failure::Refused(text)),
+    }
 }
 
 /// The time of the report on the clock of the explanation. A Sentinel reports ages only, so any value works that is

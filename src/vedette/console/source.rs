@@ -57,7 +57,7 @@ impl Source {
             let words = ["SENTINEL", "EXPLAIN", group.unwrap_or_default()];
             match self.ask(&words[..2 + usize::from(group.is_some())]).await? {
                 Ok(reply) => return self.explanations(&reply),
-                Err(text) if is_unknown_command(&text) => self.is_genuine = true,
+                Err(text) if Refusal::of(&text).is_unknown() => self.is_genuine = true,
                 Err(text) => return Err(self.unknown_group(group, &text).await),
             }
         }
@@ -92,7 +92,7 @@ impl Source {
                 let records = texts.map(serde_json::from_str).collect::<Result<_, _>>();
                 records.map(Some).map_err(|error| self.unreadable(&error))
             }
-            Err(text) if is_unknown_command(&text) => Ok(None),
+            Err(text) if Refusal::of(&text).is_unknown() => Ok(None),
             Err(text) => Err(Failure::Refused(text)),
         }
     }
@@ -128,9 +128,4 @@ impl Source {
         };
         Failure::Usage(format!("no group is named '{group}'; {names}"))
     }
-}
-
-/// Whether an error says that the command doesn't exist. The servers have several texts for it.
-pub(super) fn is_unknown_command(text: &str) -> bool {
-    Refusal::of(text).is_unknown()
 }

@@ -6,7 +6,6 @@ use serde::Serialize;
 
 use self::checks::{Checks, Coverage, ranges};
 use super::args::{ConnectArgs, DoctorArgs, Output, StatusArgs, TIMEOUT};
-use super::source::is_unknown_command;
 use super::table::Terminal;
 use super::{Exit, Failure, doctor};
 use crate::link::client::{Error, Refusal};
@@ -36,11 +35,6 @@ struct Member {
     slots: String,
     state: &'static str,
     keys: Option<u64>,
-}
-
-/// Whether the server doesn't know the command SENTINEL, so that it may be a node of a cluster.
-pub(super) fn is_no_daemon(failure: &Failure) -> bool {
-    matches!(failure, Failure::Refused(text) if is_unknown_command(text))
 }
 
 /// Asks all nodes. `refusal` is the error for a server that is not in cluster mode.
