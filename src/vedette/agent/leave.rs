@@ -13,7 +13,7 @@ use std::time::Duration;
 use clap::Args;
 use tokio::time::{Instant, sleep};
 
-use super::options::{ConnOptions, OptionsError};
+use super::options::{ConnOptions, OptionsError, seconds};
 use crate::link::client::{Client, Error};
 use crate::protocol::info::Info;
 use crate::protocol::instance_flags::is_unreachable;
@@ -51,9 +51,9 @@ pub struct LeaveArgs {
     /// How to reach the data node and the vedettes.
     #[command(flatten)]
     pub conn: ConnOptions,
-    /// Longest time to wait. Set it a few seconds below the Pod's terminationGracePeriodSeconds. After 30
-    /// seconds the wait continues only while a replica synchronizes.
-    #[arg(long, value_name = "SECONDS", default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    /// Longest time to wait, in seconds or with a unit, such as 5m. Set it a few seconds below the Pod's
+    /// terminationGracePeriodSeconds. After 30 seconds the wait continues only while a replica synchronizes.
+    #[arg(long, value_name = "TIME", default_value_t = 20, value_parser = |text: &str| seconds(text, 1..=86_400))]
     pub within: u64,
     /// Also write progress and result to this file. Kubernetes discards the output of a preStop hook; with
     /// /proc/1/fd/1 the lines appear in the container's log.

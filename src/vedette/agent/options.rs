@@ -1,6 +1,7 @@
 //! Options that `vedette ready` and `vedette leave` share: how to reach the data node and the vedettes.
 
 use std::io;
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -18,7 +19,7 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 #[derive(Args, Clone, Debug)]
 pub struct ConnOptions {
     /// Address of the vedettes, usually their Service.
-    #[arg(long, value_name = "HOST:PORT", default_value = "vedette:26379", value_parser = address)]
+    #[arg(long = "at", visible_alias = "vedettes", value_name = "HOST:PORT", default_value = "vedette:26379", value_parser = address)]
     pub vedettes: (String, u16),
     /// Address of the data node.
     #[arg(long, value_name = "HOST:PORT", default_value = "localhost:6379", value_parser = address)]
@@ -28,11 +29,11 @@ pub struct ConnOptions {
     #[arg(long, value_name = "FILE", conflicts_with = "node")]
     pub node_socket: Option<PathBuf>,
     /// User on the data node. It needs the right to run INFO.
-    #[arg(long, value_name = "NAME")]
+    #[arg(long = "node-user", visible_alias = "user", value_name = "NAME")]
     pub user: Option<String>,
     /// File with the data node's password. A second line may hold the previous one. [default: the environment
     /// variable REDISCLI_AUTH]
-    #[arg(long, value_name = "FILE")]
+    #[arg(long = "node-pass-file", visible_alias = "pass-file", value_name = "FILE")]
     pub pass_file: Option<PathBuf>,
     /// User on the vedettes.
     #[arg(long, value_name = "NAME")]
@@ -94,6 +95,31 @@ pub(crate) fn address(text: &str) -> Result<(String, u16), &'static str> {
     let (host, port) = text.rsplit_once(':').unwrap_or_default();
     let port = port.parse().ok().filter(|_| !host.is_empty()).ok_or("expected HOST:PORT")?;
     Ok((host.replace(['[', ']'], ""), port))
+}
+
+/// Reads numbers with units, such as `1h30m`.
+pub(crate) fn duration(text: &str) -> Result<Duration, &'static str> {
+    let seconds = |part: &str| {
+        let units = [("s", 1), ("m", 60), ("h", 3600), ("d", 86_400)];
+        let (count, unit) =
+            units.into_iter().find_map(|(name, unit)| Some((part.strip_suffix(name)?, unit)))?;
+        Some(u64::from(count.parse::<u32>().ok()?) * unit)
+    };
+    let parts = text.split_inclusive(char::is_alphabetic).map(seconds);
+    let all = parts.sum::<Option<u64>>().ok_or("expected a number with s, m, h or d, such as 30m")?;
+    Ok(Duration::from_secs(all))
+}
+
+/// Reads a [`duration`] or a bare number, as seconds.
+pub(crate) fn seconds(text: &str, allowed: RangeInclusive<u64>) -> Result<u64, String> {
+    let with_units = || duration(text).ok().filter(|_| !text.is_empty()).map(|time| time.as_secs());
+    let seconds = text.parse().ok().or_else(with_units);
+    let seconds = seconds.ok_or("expected whole seconds, or a number with s, m, h or d, such as 30s")?;
+    if allowed.contains(&seconds) {
+        Ok(seconds)
+    } else {
+        Err(format!("expected {} to {} seconds", allowed.start(), allowed.end()))
+    }
 }
 
 impl ConnOptions {

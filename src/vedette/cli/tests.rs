@@ -143,3 +143,43 @@ fn manual_and_completions_name_the_tools() {
         }
     }
 }
+
+/// The values that a command gets. `None` if the line is refused.
+fn values(line: &str) -> Option<String> {
+    let args: Vec<&str> = ["vedette"].into_iter().chain(line.split(' ')).collect();
+    if let Invocation::Tool(tool) = run(&args) { Some(format!("{tool:?}")) } else { None }
+}
+
+#[test]
+fn old_and_new_spellings_mean_the_same() {
+    for (old, new) in [
+        ("ready g --vedettes h:1 --user u --pass-file f", "ready g --at h:1"),
+        ("leave g --vedettes h:1 --user u --pass-file f", "leave g --at h:1"),
+        ("init h --user u --pass-file f", "init h"),
+        ("add g h:1 --auth-user u --auth-pass-file f", "add g h:1"),
+        ("status --sentinel-user u --sentinel-pass-file f", "status"),
+    ] {
+        assert_eq!(values(old).unwrap(), values(&format!("{new} --node-user u --node-pass-file f")).unwrap());
+    }
+}
+
+#[test]
+fn a_time_is_whole_seconds_with_or_without_units() {
+    for start in [
+        "switchover g --timeout",
+        "backup take g --timeout",
+        "leave g --within",
+        "reset g --stale --gone-for",
+    ] {
+        let with = |time: &str| values(&format!("{start}={time}"));
+        assert_eq!(with("90").unwrap(), with("1m30s").unwrap());
+        assert!(with("90").unwrap().contains(": 90"), "{start}");
+        for wrong in ["", "1500ms", "1.5s", "-1", "1m30"] {
+            assert_eq!(with(wrong), None, "{start} {wrong}");
+        }
+        for extreme in ["0", "0s", "86401", "2d"] {
+            assert_eq!(with(extreme).is_some(), start.starts_with("reset"), "{start} {extreme}");
+        }
+    }
+    assert_eq!(values("switchover g --timeout 61m"), None);
+}

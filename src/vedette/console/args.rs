@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 
 use super::Failure;
-use crate::agent::options::address;
+use crate::agent::options::{address, seconds};
 use crate::link::client::Client;
 use crate::link::login::{Login, certificates};
 use crate::types::explanation::STALE_AFTER;
@@ -156,8 +156,8 @@ pub struct SwitchoverArgs {
     /// Don't ask for confirmation.
     #[arg(short, long)]
     pub yes: bool,
-    /// How long to wait for the switchover to finish.
-    #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=3600))]
+    /// How long to wait for the switchover to finish, in seconds or with a unit, such as 2m.
+    #[arg(long, value_name = "TIME", default_value_t = 60, value_parser = |text: &str| seconds(text, 1..=3600))]
     pub timeout: u64,
     /// Which daemon to ask.
     #[command(flatten)]
@@ -172,8 +172,9 @@ pub struct ResetArgs {
     /// Forget the replicas and daemons that are gone, and nothing else. The command has no other effect yet.
     #[arg(long, required = true)]
     pub stale: bool,
-    /// A member is gone if it has been down and silent for this time.
-    #[arg(long, value_name = "SECONDS", default_value_t = STALE_AFTER.as_secs())]
+    /// A member is gone if it has been down and silent for this time, in seconds or with a unit, such as 1h.
+    #[arg(long, value_name = "TIME", default_value_t = STALE_AFTER.as_secs())]
+    #[arg(value_parser = |text: &str| seconds(text, 0..=u64::MAX))]
     pub gone_for: u64,
     /// Which daemon to ask first. It names the others.
     #[command(flatten)]

@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::Args;
 
 use super::args::ConnectArgs;
-use crate::agent::options::address;
+use crate::agent::options::{address, duration};
 use crate::types::maintenance::LONGEST_PAUSE;
 
 /// Arguments of `vedette pause`.
@@ -73,10 +73,10 @@ pub struct AddArgs {
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) quorum: Option<u16>,
     /// The daemons' user on the data nodes.
-    #[arg(long, value_name = "NAME", requires = "auth_pass_file")]
+    #[arg(long = "node-user", visible_alias = "auth-user", value_name = "NAME", requires = "auth_pass_file")]
     pub(crate) auth_user: Option<String>,
     /// File with the password for the data nodes.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long = "node-pass-file", visible_alias = "auth-pass-file", value_name = "FILE")]
     pub(crate) auth_pass_file: Option<PathBuf>,
     /// A further daemon. Daemons know each other only by a group that they share. Can be repeated.
     #[arg(long, value_name = "HOST:PORT", value_parser = address)]
@@ -105,19 +105,6 @@ pub struct RemoveArgs {
 fn length(text: &str) -> Result<Duration, &'static str> {
     let length = duration(text)?;
     if length.is_zero() || length > LONGEST_PAUSE { Err("a pause lasts from 1s to 7d") } else { Ok(length) }
-}
-
-/// Reads numbers with units, such as `1h30m`.
-pub(super) fn duration(text: &str) -> Result<Duration, &'static str> {
-    let seconds = |part: &str| {
-        let units = [("s", 1), ("m", 60), ("h", 3600), ("d", 86_400)];
-        let (count, unit) =
-            units.into_iter().find_map(|(name, unit)| Some((part.strip_suffix(name)?, unit)))?;
-        Some(u64::from(count.parse::<u32>().ok()?) * unit)
-    };
-    let parts = text.split_inclusive(char::is_alphabetic).map(seconds);
-    let all = parts.sum::<Option<u64>>().ok_or("expected a number with s, m, h or d, such as 30m")?;
-    Ok(Duration::from_secs(all))
 }
 
 #[cfg(test)]

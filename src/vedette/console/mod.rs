@@ -57,7 +57,10 @@ pub enum Command {
     ///
     /// Exit status: 0 if all groups are healthy, 1 if a group has no primary or a failover would fail.
     ///
-    /// If --at names a node of a Redis Cluster, it shows that cluster's shards and slots.
+    /// If --at names a node of a Redis Cluster, it shows that cluster's shards and slots. The user and the
+    /// password are then those of its nodes.
+    #[command(mut_arg("sentinel_user", |arg| arg.visible_alias("node-user")))]
+    #[command(mut_arg("sentinel_pass_file", |arg| arg.visible_alias("node-pass-file")))]
     Status(StatusArgs),
     /// Show the events of a failover as they happen
     Watch(WatchArgs),

@@ -39,10 +39,10 @@ pub struct InitArgs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(0..=i64::from(MAX_STRICT)))]
     pub(super) strict: Option<u32>,
     /// User on the data nodes.
-    #[arg(long, value_name = "NAME", value_parser = line)]
+    #[arg(long = "node-user", visible_alias = "user", value_name = "NAME", value_parser = line)]
     pub(super) user: Option<String>,
     /// File with the password of the data nodes. [default: the environment variable REDISCLI_AUTH]
-    #[arg(long, value_name = "FILE", value_parser = line)]
+    #[arg(long = "node-pass-file", visible_alias = "pass-file", value_name = "FILE", value_parser = line)]
     pub(super) pass_file: Option<String>,
     /// File with a password that the daemons require from clients and from each other.
     #[arg(long, value_name = "FILE", value_parser = line)]

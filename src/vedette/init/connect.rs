@@ -114,7 +114,7 @@ impl Connector {
             return Err(empty(path));
         }
         if let Some(user) = args.user.as_ref().filter(|_| login.passwords.is_empty()) {
-            return Err(Error(format!("the user '{user}' needs a password: add --pass-file FILE")));
+            return Err(Error(format!("the user '{user}' needs a password: add --node-pass-file FILE")));
         }
         let fleet_keys = args.fleet_key_file.as_ref().map(read).transpose()?.unwrap_or_default();
         let daemon_passwords = args.sentinel_pass_file.as_ref().map(read).transpose()?;
@@ -130,7 +130,7 @@ impl Connector {
         Login { tls: self.login.tls.clone(), ..Login::default() }.client(&place.address())
     }
 
-    /// Logs in to a data node, and reads its INFO. A password is only sent if the node or `--user` requires one.
+    /// Logs in to a data node, and reads its INFO. A password is only sent if the node or `--node-user` requires one.
     pub(super) async fn node(&self, place: &Place) -> Result<Node, Error> {
         let without = self.login.user.is_none().then_some(None);
         let mut refusal = None;
@@ -144,13 +144,13 @@ impl Connector {
             }
         }
         Err(Error(if self.login.passwords.is_empty() {
-            format!("{place} requires a password: add --pass-file FILE, or set REDISCLI_AUTH")
+            format!("{place} requires a password: add --node-pass-file FILE, or set REDISCLI_AUTH")
         } else if refusal == Some(Refusal::MissingRight) {
             format!(
                 "{place} doesn't allow this user to run INFO. config/acl.conf lists the rights that it needs"
             )
         } else {
-            format!("{place} refuses the password: check --user, and --pass-file or REDISCLI_AUTH")
+            format!("{place} refuses the password: check --node-user, and --node-pass-file or REDISCLI_AUTH")
         }))
     }
 

@@ -35,7 +35,8 @@ impl Primary {
 
 pub(super) async fn find(given: &Place, connector: &Connector) -> Result<Primary, Error> {
     if given.host.is_empty() {
-        let text = "name the primary as HOST:PORT, not by a URL or a path. A password belongs in --pass-file";
+        let text =
+            "name the primary as HOST:PORT, not by a URL or a path. A password belongs in --node-pass-file";
         return Err(Error(text.to_owned()));
     }
     let mut notes = Vec::new();

@@ -8,14 +8,13 @@ use std::time::Duration;
 use clap::{ArgGroup, Args, Subcommand, ValueEnum};
 
 use super::stream_args::{FindArgs, FollowArgs, PointArgs, positive};
-use crate::agent::options::{TlsWith, address};
+use crate::agent::options::{TlsWith, address, duration, seconds};
 use crate::backup::fleet::{Address, Fleet, Login, Nodes};
 use crate::backup::keys::Identities;
 use crate::backup::restore::Loader;
 use crate::backup::scratch::Program;
 use crate::backup::source::Source;
 use crate::backup::store::{Allowed, Location, Store};
-use crate::console::change_args::duration;
 use crate::console::{ConnectArgs, Failure, Output};
 
 const DEFAULT_STORE: &str = "/var/lib/vedette/backups";
@@ -209,7 +208,7 @@ pub(super) struct SourceArgs {
     /// Fail rather than take the snapshot from the primary.
     #[arg(long)]
     only_replicas: bool,
-    /// The longest time for receiving and storing the snapshot. At most 1d.
+    /// The longest time for receiving and storing the snapshot, in seconds or with a unit. At most 1d.
     #[arg(long, value_name = "TIME", default_value = "1h", value_parser = timeout)]
     timeout: Duration,
 }
@@ -341,8 +340,6 @@ pub(super) fn owner(text: &str) -> Result<String, &'static str> {
     if (1..=253).contains(&text.len()) { Ok(text.to_owned()) } else { Err("expected 1 to 253 bytes") }
 }
 
-fn timeout(text: &str) -> Result<Duration, &'static str> {
-    Some(duration(text)?)
-        .filter(|time| !time.is_zero() && *time <= LONGEST_TIMEOUT)
-        .ok_or("expected 1s to 1d")
+fn timeout(text: &str) -> Result<Duration, String> {
+    seconds(text, 1..=LONGEST_TIMEOUT.as_secs()).map(Duration::from_secs)
 }

@@ -8,10 +8,10 @@ use std::time::Duration;
 use clap::Args;
 
 use super::args::{LoginArgs, SourceArgs, StoreArgs, owner};
+use crate::agent::options::duration;
 use crate::backup;
 use crate::backup::stream::Position;
 use crate::backup::stream::point::Point;
-use crate::console::change_args::duration;
 
 const LONGEST_INTERVAL: Duration = Duration::from_hours(1);
 const MOST_LISTED: usize = 100_000;
