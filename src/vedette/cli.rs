@@ -4,6 +4,7 @@ use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
+use clap::error::{ContextKind, ContextValue};
 use clap::{Arg, ArgAction, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 use crate::agent::{BootArgs, LeaveArgs, ReadyArgs};
@@ -42,12 +43,6 @@ pub enum Invocation {
 #[derive(Debug, Parser)]
 #[command(name = "vedette", disable_version_flag = true, disable_help_subcommand = true)]
 #[command(args_conflicts_with_subcommands = true, subcommand_precedence_over_arg = true)]
-#[command(
-    override_usage = "vedette FILE [--DIRECTIVE VALUE...]... [-]\n       vedette status|watch|explain|doctor|history|switchover|reset [OPTIONS]\n       \
-                            vedette backup take|list|verify|prune [OPTIONS]\n       vedette restore [OPTIONS]\n       \
-                            vedette init|demo|boot|ready|leave|operator|ui|manager|record|repair|man|completions [OPTIONS]\n       \
-                            vedette -v|--version\n       vedette -h|--help"
-)]
 #[command(after_help = "Every directive of the configuration file can also be given as an option, such as\n\
                         --port 26380 or --sentinel monitor mymaster 127.0.0.1 6379 2. An option overrides\n\
                         the file. The daemon writes it into the file when it next saves its state.\n\
@@ -171,21 +166,37 @@ fn parse_tool(args: &[OsString]) -> Result<Option<Tool>, clap::Error> {
     })
 }
 
-impl Tool {
-    const NAMES: [&str; 12] = [
-        "init",
-        "demo",
-        "boot",
-        "ready",
-        "leave",
-        "operator",
-        "ui",
-        "manager",
-        "record",
-        "repair",
-        "man",
-        "completions",
-    ];
+/// The definition with `vedette help`. Inner commands don't get that word, because it may be an argument there.
+fn with_help() -> clap::Command {
+    Cli::command().disable_help_subcommand(false).mut_subcommands(|tool| tool.disable_help_subcommand(true))
+}
+
+/// Whether a first argument is meant as a command: it looks like one, and no file has this name.
+fn is_meant_as_command(word: &str) -> bool {
+    word.starts_with(|letter: char| letter.is_ascii_alphabetic())
+        && word.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '-')
+        && Path::new(word).symlink_metadata().is_err_and(|error| error.kind() == std::io::ErrorKind::NotFound)
+}
+
+/// The answer to `vedette help`, or to a first word that is neither a command nor a file.
+fn help(word: &str, args: &[OsString]) -> Invocation {
+    if word == "help"
+        && let Err(error) = with_help().try_get_matches_from(args)
+    {
+        return Invocation::Print { text: error.render().to_string(), error: error.use_stderr() };
+    }
+    // clap suggests a command only where the word can't be a file.
+    let tools = Tool::augment_subcommands(clap::Command::new("vedette"));
+    let error = tools.try_get_matches_from(["vedette", word]).err();
+    let nearest = match error.as_ref().and_then(|error| error.get(ContextKind::SuggestedSubcommand)) {
+        // The most similar name is the last.
+        Some(ContextValue::Strings(names)) => names.last(),
+        Some(_) | None => None,
+    };
+    let tip = nearest.map(|name| format!("Did you mean 'vedette {name}'? ")).unwrap_or_default();
+    refuse(&format!(
+        "vedette: no command or configuration file is named '{word}'.\n{tip}'vedette help' lists the commands."
+    ))
 }
 
 /// Parses a command line that begins with the program's name. `identity` is the value of the environment
@@ -204,20 +215,20 @@ pub fn parse(args: &[OsString], identity: Option<&OsStr>) -> Invocation {
         None => Identity::default(),
     };
     if has_tools(&name) && rest.is_empty() {
-        return Invocation::Print { text: Cli::command().render_help().to_string(), error: true };
+        return Invocation::Print { text: with_help().render_help().to_string(), error: true };
     }
     let first = rest.first().map(|arg| arg.to_string_lossy().into_owned()).unwrap_or_default();
     match first.as_str() {
         "-v" | "--version" => return Invocation::Print { text: version(identity), error: false },
         "-h" | "--help" => {
-            let text = Cli::command().render_long_help().to_string();
+            let text = with_help().render_long_help().to_string();
             // redis-sentinel prints its help to standard error and exits with status 1.
             return Invocation::Print { text, error: name.contains("redis-") || name.contains("valkey-") };
         }
         "--test-memory" | "--check-system" => {
             return refuse(&format!("{first} is an option of redis-server, and this is a Sentinel"));
         }
-        tool if has_tools(&name) && (Tool::NAMES.contains(&tool) || console::has_command(tool)) => {
+        tool if has_tools(&name) && Tool::has_subcommand(tool) => {
             return match parse_tool(args) {
                 Ok(Some(tool)) => Invocation::Tool(tool),
                 Ok(None) => refuse("no command is given"),
@@ -226,6 +237,7 @@ pub fn parse(args: &[OsString], identity: Option<&OsStr>) -> Invocation {
                 }
             };
         }
+        word if has_tools(&name) && is_meant_as_command(word) => return help(word, args),
         _ => {}
     }
     if name.contains("-server") && !rest.iter().any(|arg| arg == "--sentinel") {

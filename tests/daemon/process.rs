@@ -113,7 +113,7 @@ fn the_command_line_tools_print_their_texts() {
         (&["man"][..], ".TH vedette"),
         (&["completions", "bash"], "_vedette()"),
         (&["--version"], "Redis server v=8.0."),
-        (&["--help"], "Usage: vedette FILE"),
+        (&["--help"], "Usage: vedette [FILE]"),
     ] {
         let output = Program::subject().named("vedette").command().args(arguments).output().unwrap();
         assert!(output.status.success(), "{output:?}");
@@ -132,7 +132,7 @@ fn startup_errors_show_hints_only_if_the_program_is_named_vedette() {
         String::from_utf8(output.stderr).unwrap()
     };
     let vedette = || Program::subject().named("vedette");
-    assert!(errors(vedette(), &[]).contains("Usage: vedette FILE"));
+    assert!(errors(vedette(), &[]).contains("Usage: vedette [FILE]"));
     assert!(errors(vedette(), &["/no/such.conf"]).contains("sentinel monitor mymaster 127.0.0.1 6379 2"));
     for arguments in [&[][..], &["/no/such.conf"]] {
         assert_eq!(errors(Program::subject(), arguments), errors(Program::genuine(), arguments));

@@ -57,7 +57,7 @@ fn file_and_standard_input_are_recognized() {
 #[test]
 fn without_arguments_only_vedette_prints_its_help() {
     let (text, error) = printed(&["/usr/bin/vedette"]);
-    assert!(error && text.contains("Usage: vedette FILE"), "{text}");
+    assert!(error && text.contains("Usage: vedette [FILE]"), "{text}");
     for name in ["redis-sentinel", "valkey-sentinel"] {
         assert_eq!(daemon(&[name]).file, None);
     }
@@ -118,7 +118,7 @@ fn version_help_and_server_tools() {
     assert!(text.starts_with("Redis server v=8.0.") && !error, "{text}");
     assert!(printed(&["valkey-sentinel", "-v"]).0.starts_with("Valkey server v=8.0."));
     let (text, error) = printed(&["redis-sentinel", "-h"]);
-    assert!(text.contains("vedette FILE") && error, "{text}");
+    assert!(text.contains("vedette [FILE]") && error, "{text}");
     assert!(!printed(&["vedette", "--help"]).1);
     assert!(printed(&["vedette", "--test-memory", "5"]).1);
 }
@@ -127,7 +127,7 @@ fn version_help_and_server_tools() {
 fn manual_and_completions_name_the_tools() {
     let mut page = Vec::new();
     manual(&mut page).unwrap();
-    let manual = String::from_utf8(page.clone()).unwrap();
+    let manual = String::from_utf8(page).unwrap();
     assert!(manual.contains(concat!("\"vedette ", env!("CARGO_PKG_VERSION"), "\"")), "{manual}");
     assert!(manual.contains(".SH \"VEDETTE DEMO\"") && manual.contains("\\-\\-once"), "{manual}");
     assert!(!manual.contains("vedette\\-demo(1)"), "refers to a page that doesn't exist: {manual}");
@@ -136,11 +136,10 @@ fn manual_and_completions_name_the_tools() {
     assert!(!manual.contains(".SH EXTRA"), "{manual}");
     let mut script = Vec::new();
     completions(clap_complete::Shell::Bash, &mut script);
-    for text in [page, script] {
-        let text = String::from_utf8(text).unwrap();
-        for tool in Tool::NAMES {
-            assert!(text.contains(tool), "{tool}");
-        }
+    let script = String::from_utf8(script).unwrap();
+    for tool in Cli::command().get_subcommands().map(clap::Command::get_name) {
+        let heading = format!(".SH \"VEDETTE {}\"", tool.to_uppercase());
+        assert!(manual.contains(&heading) && script.contains(tool), "{tool}");
     }
 }
 
@@ -182,4 +181,36 @@ fn a_time_is_whole_seconds_with_or_without_units() {
         }
     }
     assert_eq!(values("switchover g --timeout 61m"), None);
+}
+
+#[test]
+fn help_is_a_command() {
+    let (text, error) = printed(&["vedette", "help"]);
+    assert!(!error && text.contains("vedette <COMMAND>") && text.contains("\n  help "), "{text}");
+    for words in [&["status"][..], &["backup"], &["backup", "take"]] {
+        assert_eq!(
+            printed(&[&["vedette", "help"], words].concat()),
+            printed(&[&["vedette"], words, &["--help"]].concat())
+        );
+    }
+    assert!(printed(&["vedette", "help", "stauts"]).1);
+}
+
+#[test]
+fn a_word_that_is_no_file_gets_the_nearest_command() {
+    let (text, error) = printed(&["vedette", "stauts", "--all"]);
+    assert!(error && text.contains("'vedette status'"), "{text}");
+    let (text, error) = printed(&["vedette", "xyz"]);
+    assert!(error && text.contains("'vedette help'") && !text.contains("Did you mean"), "{text}");
+    assert_eq!(usage_status(&["vedette", "stauts"].map(OsString::from)), 1);
+    // Tests run in the folder that has the Makefile.
+    for args in [
+        ["vedette", "Makefile"],
+        ["vedette", "status.conf"],
+        ["vedette", "./stauts"],
+        ["redis-sentinel", "help"],
+        ["valkey-sentinel", "stauts"],
+    ] {
+        assert_eq!(daemon(&args).file, Some(PathBuf::from(args[1])));
+    }
 }
