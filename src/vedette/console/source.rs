@@ -34,14 +34,17 @@ impl Source {
     /// Sends a command. The inner error is the daemon's error reply. The outer error is a failure of the
     /// connection, the login or an ACL check.
     pub(super) async fn ask(&mut self, words: &[&str]) -> Result<Result<Reply, String>, Failure> {
-        match self.client.ask(words).await {
+        let answer = self.client.ask(words).await;
+        let hint = answer.as_ref().err().and_then(|error| error.hint("--sentinel-pass-file"));
+        let hint = hint.map(|hint| format!(" ({hint})")).unwrap_or_default();
+        match answer {
             Ok(reply) => Ok(Ok(reply)),
             Err(Error::Refused(kind, text)) if kind.is_about_login() || kind == Refusal::Tls => {
-                Err(Failure::NoAnswer(format!("{} refuses: {text}", self.at)))
+                Err(Failure::NoAnswer(format!("{} refuses: {text}{hint}", self.at)))
             }
             Err(Error::Refused(_, text)) => Ok(Err(text)),
             Err(Error::Silent(error)) => {
-                Err(Failure::NoAnswer(format!("no daemon answers at {}: {error}", self.at)))
+                Err(Failure::NoAnswer(format!("no daemon answers at {}: {error}{hint}", self.at)))
             }
         }
     }
@@ -127,5 +130,28 @@ impl Source {
             known => format!("known: {}", known.join(", ")),
         };
         Failure::Usage(format!("no group is named '{group}'; {names}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::AsyncWriteExt as _;
+    use tokio::net::TcpListener;
+
+    use super::*;
+    use crate::link::Login;
+
+    #[tokio::test]
+    async fn a_missing_password_gets_a_hint() {
+        let server = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let client = Login::default().client(&("127.0.0.1".to_owned(), server.local_addr().unwrap().port()));
+        let mut source = Source { client, at: String::new(), is_genuine: false, access: Access::default() };
+        let serve = async {
+            let (mut stream, _) = server.accept().await.unwrap();
+            stream.write_all(b"-NOAUTH\r\n").await.unwrap();
+            stream
+        };
+        let (_stream, answer) = tokio::join!(serve, source.ask(&["PING"]));
+        assert!(matches!(answer, Err(Failure::NoAnswer(text)) if text.contains("--sentinel-pass-file")));
     }
 }
