@@ -112,7 +112,7 @@ impl Driver {
         let shards = decision.shards.into_iter();
         round.shards = shards.map(|shard| (shard.primary, shard.slots.len(), shard.is_removable)).collect();
         if let Some(trouble) = decision.trouble {
-            (round.reason, round.message) = (trouble.reason, trouble.message);
+            (round.reason, round.message) = (trouble.reason.as_str(), trouble.message);
             (round.is_stalled, round.loss) = (trouble.is_stalled, trouble.loss);
         }
         Ok(round)
