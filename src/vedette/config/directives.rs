@@ -30,11 +30,11 @@ pub struct Directives {
     /// `admin-token-file`: the file with the tokens that allow actions on the web page. `None` disables actions.
     pub admin_tokens: Option<PathBuf>,
     /// `admin-token-from`: addresses from which tokens are accepted, besides loopback.
-    pub(crate) admin_token_sources: Vec<IpAddr>,
+    pub admin_token_sources: Vec<IpAddr>,
     /// `history`.
     pub history: KeepHistory,
     /// `rescue-dir`: the folder for snapshots of old primaries.
-    pub(crate) rescue_dir: Option<PathBuf>,
+    pub rescue_dir: Option<PathBuf>,
     /// `notify-file`: the receivers of the message after a failover.
     pub receivers: Vec<MessageReceiver>,
     /// `log-format`.
@@ -52,9 +52,9 @@ pub struct Directives {
     /// `switchover-pause-milliseconds` by group.
     pub switchover_pause: BTreeMap<GroupName, Duration>,
     /// `empty-replica-wait-milliseconds` by group.
-    pub(crate) empty_replica_wait: BTreeMap<GroupName, Duration>,
+    pub empty_replica_wait: BTreeMap<GroupName, Duration>,
     /// `strict` by group.
-    pub(crate) strict: BTreeMap<GroupName, u32>,
+    pub strict: BTreeMap<GroupName, u32>,
     /// `coordination` and the lines about the fleet. [`super::Config::coordination`] has the result.
     pub fleet: FleetLines,
 }

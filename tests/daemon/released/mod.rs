@@ -8,6 +8,7 @@ mod kubernetes;
 mod list;
 mod metrics;
 mod resp;
+mod rust;
 mod schema;
 mod stored_files;
 mod stored_objects;

@@ -256,7 +256,7 @@ pub struct Server {
     pub config_file: Option<String>,
     /// `repl-backlog-size`, in bytes.
     #[serde(default)]
-    pub(crate) backlog_bytes: Option<u64>,
+    pub backlog_bytes: Option<u64>,
 }
 
 /// A replica, or another data node that is not the primary.
