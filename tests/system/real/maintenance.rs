@@ -155,13 +155,15 @@ fn the_api_pauses_and_changes_all_daemons() {
     expect("POST", "resumptions", "", r#""missed":[]"#);
     assert!(!group.running().any(is_paused));
 
-    expect("PATCH", "settings", r#"{"quorum": 4}"#, "problems/high-quorum");
+    expect("PATCH", "settings", r#"{"quorum": 4, "accept_high_quorum": false}"#, "problems/high-quorum");
     expect("PATCH", "settings", r#"{"quorum": 3, "parallel_syncs": 0}"#, "Invalid argument '0'");
     assert!(group.running().all(|sentinel| sentinel.master_field(NAME, "quorum") == "2"));
     group.sentinels[2].kill();
     let missed = format!(r#""missed":[{{"address":"127.0.0.1:{}""#, group.sentinels[2].port());
     expect("PATCH", "settings", r#"{"quorum": 4, "accept_high_quorum": true}"#, &missed);
     assert!(group.running().all(|sentinel| sentinel.master_field(NAME, "quorum") == "4"));
+    expect("PATCH", "settings", r#"{"quorum": 5}"#, &missed);
+    assert!(group.running().all(|sentinel| sentinel.master_field(NAME, "quorum") == "5"));
 }
 
 #[test]

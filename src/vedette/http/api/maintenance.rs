@@ -101,8 +101,9 @@ pub(super) struct Settings {
     failover_timeout_ms: Option<u32>,
     /// How many replicas synchronize with a new primary at the same time.
     parallel_syncs: Option<u32>,
-    /// Accept a quorum above the number of daemons, with which no failover can begin.
-    accept_high_quorum: bool,
+    /// With `false`, a quorum above the number of daemons is refused, because no failover could begin. Default: `true`.
+    #[schema(nullable = false, default = true)]
+    accept_high_quorum: Option<bool>,
 }
 
 /// Change settings of a group, on all daemons
@@ -125,7 +126,7 @@ pub(super) async fn change_settings(
     let Settings { quorum, down_after_ms, failover_timeout_ms, parallel_syncs, accept_high_quorum } = wanted;
     let daemons = facts.daemons.len();
     let is_high = |quorum: &u32| usize::try_from(*quorum).is_ok_and(|quorum| quorum > daemons);
-    if let Some(quorum) = quorum.filter(|quorum| is_high(quorum) && !accept_high_quorum) {
+    if let Some(quorum) = quorum.filter(|quorum| is_high(quorum) && accept_high_quorum == Some(false)) {
         return Err(problem::high_quorum(&format!(
             "the quorum {quorum} is above the number of daemons, {daemons}; confirm it with 'accept_high_quorum'"
         )));
