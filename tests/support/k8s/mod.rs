@@ -25,7 +25,6 @@ pub mod site;
 mod task;
 mod volumes;
 pub mod world;
-pub mod writer;
 
 pub use account::Account;
 pub use admin::Admin;

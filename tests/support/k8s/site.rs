@@ -23,8 +23,8 @@ use super::container::PORT;
 use super::kubelet::TLS_PORT;
 use super::operator::Operator;
 use super::world::POD;
-use super::writer::Writer;
 use super::{Admin, ControlPlane, Kubelet, manifests};
+use crate::writer::Writer;
 use crate::{Certs, Client, Host, Login, Network, poll};
 
 /// The namespace of the groups.
@@ -202,7 +202,7 @@ impl Site {
             let (plane, certs) = (Arc::clone(&self.plane), Arc::clone(&self.certs));
             let (group, password) = (group.to_owned(), self.password(group));
             let connect = move || log_in(&ask(plane.admin(), &group)?, &certs, &password).ok();
-            Writer::confirmed(self.client(), key, replicas, connect)
+            Writer::confirmed(Some(self.client()), key, replicas, connect)
         };
         let writers = Writers([start("through-service", ask_service), start("through-sentinel", ask_fleet)]);
         writers.wait_for_writes();
@@ -376,7 +376,7 @@ impl Writers {
     fn expect_no_loss(&self, site: &Site, group: &str) {
         let mut primary = site.connect(group, &site.primary(group).expect("a primary"));
         for writer in &self.0 {
-            assert_eq!(writer.missing_on(&mut primary), 0, "lost writes");
+            assert_eq!(writer.missing_on(&mut primary).len(), 0, "lost writes");
         }
     }
 

@@ -16,11 +16,11 @@ use serde_json::json;
 
 use super::layout::{CLAIMS, REPLICA_SERVICE};
 pub use super::layout::{GUARD, Layout, REDIS, REPLICAS};
-use super::writer::Writer;
 use crate::hosts::Family;
 use crate::k8s::gate::FaultProxy;
 use crate::k8s::member::FLEET;
 use crate::k8s::{Admin, ControlPlane, Kubelet, Member, manifests};
+use crate::writer::Writer;
 use crate::{Client, Host, Network, Value, eventually, poll};
 
 /// The group's name.
@@ -354,12 +354,23 @@ impl World {
         }
     }
 
+    /// A client that writes to the address that `resolve` returns.
+    fn writer(&self, key: &str, mut resolve: impl FnMut() -> Option<String> + Send + 'static) -> Writer {
+        let connect = move || Client::connect(&resolve()?, super::container::PORT).ok();
+        Writer::confirmed(Some(self.client()), key, 0, connect)
+    }
+
+    /// Stops a client. Returns how many of its acknowledged writes a Pod lacks.
+    pub fn lost(&self, writer: Writer, pod: &str) -> usize {
+        writer.lost_on(self.kubelet.connect(pod).unwrap())
+    }
+
     /// A client that connects to the Service. While the API server doesn't answer it keeps the last
     /// address, as kube-proxy does.
     pub fn service_writer(&self) -> Writer {
         let (plane, namespace) = (Arc::clone(&self.plane), self.namespace.clone());
         let mut last = None;
-        Writer::start(self.client(), "through-service", move || {
+        self.writer("through-service", move || {
             if let Ok(found) = endpoints(plane.admin(), &namespace, SERVICE) {
                 last = found.into_iter().next();
             }
@@ -370,7 +381,7 @@ impl World {
     /// A client that asks the members for the primary.
     pub fn sentinel_writer(&self) -> Writer {
         let members: Vec<String> = self.members.iter().map(|member| member.address().to_owned()).collect();
-        Writer::start(self.client(), "through-sentinel", move || {
+        self.writer("through-sentinel", move || {
             members.iter().find_map(|member| {
                 let mut client = Client::connect(member, crate::k8s::member::PORT).ok()?;
                 match client.command(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", GROUP]) {

@@ -1,21 +1,17 @@
-//! A client that records every acknowledged write, so that lost writes can be counted.
+//! Sorts the lost writes of a client by the phases of a network partition.
 
-use std::collections::BTreeSet;
 use std::io;
 use std::net::{SocketAddr, TcpStream};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
-use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use crate::support::group::NAME;
-use crate::support::{Client, Host, Node, Value, eventually};
+use crate::support::writer::{PAUSE, set_bit};
+use crate::support::{Client, Host, Node, Value, Writer};
 
 /// Timeout of a client's connection attempts and requests.
 const TIMEOUT: Duration = Duration::from_millis(500);
 /// A client that follows the daemons asks them at this interval.
 const ASKED_AGAIN: Duration = Duration::from_millis(100);
-const PAUSE: Duration = Duration::from_millis(5);
 
 /// How a client notices a new primary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,15 +20,6 @@ pub(crate) enum ClientKind {
     Stays,
     /// It also asks the daemons regularly.
     Follows,
-}
-
-/// An acknowledged write.
-#[derive(Clone, Copy, Debug)]
-struct Write {
-    number: u64,
-    at: Instant,
-    /// The port of the data node that acknowledged it.
-    node: u16,
 }
 
 /// The acknowledged writes that a client lost.
@@ -50,14 +37,9 @@ pub(crate) struct Loss {
     pub(crate) last: Option<Duration>,
 }
 
-/// Adds numbers to a set until it is dropped.
+/// A client that notes which port acknowledged each write.
 #[derive(Debug)]
-pub(crate) struct Ledger {
-    key: String,
-    writes: Arc<Mutex<Vec<Write>>>,
-    stop: Arc<AtomicBool>,
-    thread: Option<JoinHandle<()>>,
-}
+pub(crate) struct Ledger(Writer<u16>);
 
 impl Ledger {
     /// Starts a client on `host`. It asks `daemons` in turn for the primary. Each client needs its own `key`.
@@ -67,85 +49,39 @@ impl Ledger {
         client_kind: ClientKind,
         daemons: Vec<(String, u16)>,
     ) -> Self {
-        let (writes, stop) = (Arc::new(Mutex::new(Vec::new())), Arc::new(AtomicBool::new(false)));
-        let (record, ended, host) = (Arc::clone(&writes), Arc::clone(&stop), host.clone());
-        let name = key.to_owned();
-        let thread = thread::spawn(move || {
-            host.enter();
-            let mut number = 0;
-            while !ended.load(Ordering::SeqCst) {
-                let Some((mut client, node)) = primary(&daemons) else {
-                    thread::sleep(PAUSE);
-                    continue;
-                };
-                let mut asked = Instant::now();
-                while !ended.load(Ordering::SeqCst) {
-                    number += 1;
-                    let Ok(Value::Int(_)) = client.command(&["SADD", &name, &u64::to_string(&number)]) else {
-                        break;
-                    };
-                    record.lock().unwrap().push(Write { number, at: Instant::now(), node });
-                    if client_kind == ClientKind::Follows && asked.elapsed() > ASKED_AGAIN {
-                        if named(&daemons).is_some_and(|(_, port)| port != node) {
-                            break;
-                        }
-                        asked = Instant::now();
-                    }
-                    thread::sleep(PAUSE);
-                }
+        let (mut open, mut asked) = (None, Instant::now());
+        Self(Writer::repeat(Some(host.clone()), key, PAUSE, move |key, number| {
+            if client_kind == ClientKind::Follows && asked.elapsed() > ASKED_AGAIN {
+                open.take_if(|(_, node)| named(&daemons).is_some_and(|(_, port)| port != *node));
+                asked = Instant::now();
             }
-        });
-        Self { key: key.to_owned(), writes, stop, thread: Some(thread) }
-    }
-
-    /// The number of writes that `node`, or any data node, has acknowledged.
-    pub(crate) fn acknowledged(&self, node: Option<u16>) -> usize {
-        self.writes.lock().unwrap().iter().filter(|write| node.is_none_or(|node| node == write.node)).count()
+            let (mut client, node) = open.take().or_else(|| primary(&daemons))?;
+            set_bit(&mut client, key, number).then(|| open.insert((client, node)).1)
+        }))
     }
 
     /// Waits until `node`, or any data node, has acknowledged twenty more writes.
     #[track_caller]
     pub(crate) fn wait_for_writes(&self, node: Option<u16>) {
-        let before = self.acknowledged(node);
-        eventually("the client's writes are acknowledged", || self.acknowledged(node) > before + 20);
+        self.0.wait_for(|port| node.is_none_or(|node| node == port));
     }
 
     /// Ends the client and compares its record with the data of `primary`. Writes that `primary` itself
     /// acknowledged after the cut must not be lost.
     #[track_caller]
     pub(crate) fn lost(mut self, primary: &Node, cut: Instant, healed: Instant) -> Loss {
-        self.end();
-        let kept: BTreeSet<u64> = primary
-            .call(&["SMEMBERS", &self.key])
-            .items()
-            .iter()
-            .map(|member| member.text().parse().unwrap())
-            .collect();
-        let writes = self.writes.lock().unwrap();
-        let lost: Vec<&Write> = writes.iter().filter(|write| !kept.contains(&write.number)).collect();
-        let own = lost.iter().filter(|write| write.node == primary.port() && write.at > cut).count();
+        self.0.end();
+        let lost = self.0.missing_on(&mut primary.connect().unwrap());
+        let own = lost.iter().filter(|write| write.note == primary.port() && write.at > cut).count();
         assert_eq!(own, 0, "the final primary lost writes that it acknowledged itself");
         let count = |keep: &dyn Fn(Instant) -> bool| lost.iter().filter(|write| keep(write.at)).count();
         Loss {
-            acknowledged: writes.len(),
+            acknowledged: self.0.acknowledged().len(),
             before: count(&|at| at <= cut),
             during: count(&|at| at > cut && at <= healed),
             after: count(&|at| at > healed),
             last: lost.last().and_then(|write| write.at.checked_duration_since(healed)),
         }
-    }
-
-    fn end(&mut self) {
-        self.stop.store(true, Ordering::SeqCst);
-        if let Some(thread) = self.thread.take() {
-            let _ = thread.join();
-        }
-    }
-}
-
-impl Drop for Ledger {
-    fn drop(&mut self) {
-        self.end();
     }
 }
 

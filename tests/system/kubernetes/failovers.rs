@@ -127,7 +127,7 @@ fn a_primary_whose_pod_is_deleted_hands_over_without_loss() {
     let second = world.wait_for_other_primary(&first);
     writer.wait_for_writes();
     world.wait_for_switches(&switches, 1);
-    assert_eq!(writer.lost(&world, &second), 0, "the switchover must finish before the process ends");
+    assert_eq!(world.lost(writer, &second), 0, "the switchover must finish before the process ends");
 }
 
 #[test]
@@ -291,5 +291,5 @@ fn the_primary_leaves_a_cordoned_node() {
     world.cordon(&world.node(&first), true);
     let second = world.wait_for_other_primary(&first);
     writer.wait_for_writes();
-    assert_eq!(writer.lost(&world, &second), 0, "nothing is lost in a switchover");
+    assert_eq!(world.lost(writer, &second), 0, "nothing is lost in a switchover");
 }

@@ -155,8 +155,8 @@ fn a_rolling_restart_of_redis_loses_no_write() {
     });
     by_service.wait_for_writes();
     by_sentinel.wait_for_writes();
-    assert_eq!(by_service.lost(&world, &primary), 0, "writes lost through the Service");
-    assert_eq!(by_sentinel.lost(&world, &primary), 0, "writes lost through the Sentinel protocol");
+    assert_eq!(world.lost(by_service, &primary), 0, "writes lost through the Service");
+    assert_eq!(world.lost(by_sentinel, &primary), 0, "writes lost through the Sentinel protocol");
 }
 
 #[test]

@@ -26,7 +26,7 @@ fn replace(world: &mut World, member: usize, program: &Path) {
     let second = world.wait_for_other_primary(&first);
     for writer in writers {
         writer.wait_for_writes();
-        let lost = writer.lost(world, &second);
+        let lost = world.lost(writer, &second);
         assert_eq!(lost, 0, "{lost} acknowledged writes are lost");
     }
 

@@ -2,8 +2,8 @@
 
 use std::rc::Rc;
 
+use super::lists;
 use super::site::{KEYS, Site};
-use super::writer::Writer;
 use crate::support::node::{REDIS, VALKEY, newest_redis, newest_valkey, redis_8_8};
 use crate::support::{Certs, Value, eventually};
 
@@ -20,7 +20,8 @@ fn grow_and_shrink(program: &'static str, most: usize, key_by_key: bool) -> Site
         let primary = site.roles(shard).0;
         site.ok(&primary, &["FUNCTION", "LOAD", LIBRARY]);
     }
-    let writer = Writer::start(site.node("cache-0-0").port());
+    let seed = site.node("cache-0-0").port();
+    let writer = lists::write(seed);
     site.grow(most, 2);
     // As from an old volume.
     site.ok("cache-3-0", &["FUNCTION", "LOAD", &LIBRARY.replace("42", "41")]);
@@ -45,7 +46,7 @@ fn grow_and_shrink(program: &'static str, most: usize, key_by_key: bool) -> Site
     removed.iter().for_each(|(_, index)| site.servers.nodes[*index].kill());
     assert!(site.settle().shards.iter().all(|shard| !shard.2));
     assert_eq!(site.servers.view(0).lines().count(), 6);
-    writer.verify();
+    lists::verify(writer, seed);
     assert_eq!(site.readable(), KEYS);
     let statistics = site.pods.iter().map(|(pod, _)| site.ok(&pod.name, &["INFO", "commandstats"]).text());
     assert_eq!(statistics.collect::<String>().contains("cmdstat_migrate:"), key_by_key);

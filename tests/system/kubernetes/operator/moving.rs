@@ -4,8 +4,8 @@ use serde_json::json;
 
 use super::backups::{certificate, digest, secret, wait_for, with_debug};
 use crate::k8s::site::Site;
-use crate::k8s::writer::Writer;
 use crate::support::node::{NodeSpec, REDIS};
+use crate::support::writer::Writer;
 use crate::support::{Certs, Client, Node, Port, eventually, poll};
 
 #[test]
@@ -33,7 +33,7 @@ fn a_server_with_tls_and_a_user_moves_in_under_writes() {
     });
     old.call(&["DEBUG", "POPULATE", "2000"]);
     let (host, port) = (old.host().to_owned(), old.port());
-    let writer = Writer::with_connections(place, "moved", move || Client::connect(&host, port).ok());
+    let writer = Writer::confirmed(Some(place), "moved", 0, move || Client::connect(&host, port).ok());
 
     certificate(&site, "certificate");
     secret(&site, "old-ca", &json!({"ca.crt": std::fs::read_to_string(certs.ca()).unwrap()}));
