@@ -8,6 +8,7 @@ mod demo;
 mod documents;
 mod files;
 mod imports;
+mod manifests;
 mod packing;
 mod pod;
 mod process;

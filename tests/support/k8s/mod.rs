@@ -7,6 +7,7 @@
 pub mod account;
 pub mod admin;
 mod agreement;
+pub mod charts;
 pub mod cluster;
 pub mod container;
 pub mod control_plane;

@@ -7,7 +7,8 @@ use kube::api::{ApiResource, DynamicObject, GroupVersionKind, ListParams};
 use kube::{Api, ResourceExt};
 use tempfile::TempDir;
 
-use super::manifests::{output_of, pods, tool};
+use super::manifests::pods;
+use crate::k8s::charts::{output_of, tool};
 use crate::k8s::{Admin, ControlPlane};
 use crate::support::{poll, printed};
 

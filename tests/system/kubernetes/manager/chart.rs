@@ -7,7 +7,7 @@ use std::process::Command;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::super::manifests::{output_of, render, tool};
+use crate::k8s::charts::{output_of, render, tool};
 use crate::k8s::{Shared, manifests};
 
 const ENABLED: &str = "manager.enabled=true,definition=false";

@@ -8,7 +8,7 @@ use kube::api::{ApiResource, DeleteParams, DynamicObject, GroupVersionKind, Patc
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::super::manifests::render;
+use crate::k8s::charts::render;
 use crate::k8s::manager::person;
 use crate::k8s::{Account, Cluster, manifests, site};
 use crate::support::{Process, poll};
