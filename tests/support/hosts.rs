@@ -187,6 +187,10 @@ impl Network {
         &self.hosts[index]
     }
 
+    pub(crate) fn namespaces(&self) -> impl Iterator<Item = &str> {
+        self.hosts.iter().map(|host| host.namespace.as_str()).chain([self.switch.as_str()])
+    }
+
     pub fn len(&self) -> usize {
         self.hosts.len()
     }
@@ -276,7 +280,7 @@ impl Network {
 
 impl Drop for Network {
     fn drop(&mut self) {
-        for name in self.hosts.iter().map(|host| host.namespace.as_str()).chain([self.switch.as_str()]) {
+        for name in self.namespaces() {
             let _ = Command::new("ip").args(["netns", "del", name]).stderr(Stdio::null()).status();
         }
     }

@@ -6,7 +6,7 @@
 //! The program under test is `vedette`. `VEDETTE_TEST_SENTINEL` names another one, for example
 //! the genuine `redis-sentinel`, to check the tests themselves.
 
-#![allow(missing_docs)]
+#![allow(missing_docs, clippy::new_without_default, clippy::len_without_is_empty)]
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stderr)]
 #![allow(clippy::disallowed_methods, clippy::wildcard_enum_match_arm)]
 

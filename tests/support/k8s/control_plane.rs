@@ -4,6 +4,7 @@ use std::fs;
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use rustix::process::Signal;
@@ -54,6 +55,7 @@ pub struct ControlPlane {
     place: Option<Host>,
     dir: TempDir,
     _ports: [Port; 3],
+    was_disturbed: AtomicBool,
 }
 
 impl ControlPlane {
@@ -114,6 +116,7 @@ impl ControlPlane {
             place: place.cloned(),
             dir,
             _ports: ports,
+            was_disturbed: AtomicBool::new(false),
         };
         plane.start_api();
         plane
@@ -169,11 +172,13 @@ impl ControlPlane {
 
     /// kill -9 of the API server. etcd keeps running.
     pub fn kill_api(&self) {
+        self.was_disturbed.store(true, Ordering::Relaxed);
         self.api().take().expect("a running API server").kill();
     }
 
     /// SIGSTOP of the API server: connections stay open, nothing is answered.
     pub fn pause_api(&self) {
+        self.was_disturbed.store(true, Ordering::Relaxed);
         self.api().as_ref().expect("a running API server").pause();
     }
 
@@ -184,12 +189,22 @@ impl ControlPlane {
 
     /// SIGSTOP of the controllers: EndpointSlices and StatefulSets aren't updated.
     pub fn pause_controllers(&self) {
+        self.was_disturbed.store(true, Ordering::Relaxed);
         self.controllers.as_ref().expect("controllers").pause();
     }
 
     /// SIGCONT.
     pub fn resume_controllers(&self) {
         self.controllers.as_ref().expect("controllers").signal(Signal::CONT);
+    }
+
+    /// Whether a test has killed or paused one of its processes.
+    pub(super) fn was_disturbed(&self) -> bool {
+        self.was_disturbed.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn dir(&self) -> &Path {
+        self.dir.path()
     }
 
     fn api(&self) -> MutexGuard<'_, Option<Process>> {

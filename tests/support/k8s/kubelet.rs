@@ -109,6 +109,12 @@ impl Kubelet {
         Self { shared, thread: Some(thread) }
     }
 
+    /// Gives Pods only the first of the free hosts, so that new Pods get used addresses.
+    pub(super) fn use_only(&self, count: usize) {
+        let free = &mut self.shared.state().free;
+        free.drain(..free.len() - count);
+    }
+
     /// Writes changed ConfigMaps and Secrets into a running Pod. A real kubelet does so within about a minute.
     pub fn refresh_volumes(&self, pod: &str) {
         let name = pod.to_owned();

@@ -20,6 +20,7 @@ pub mod manifests;
 pub mod member;
 mod operator;
 mod pod;
+mod pool;
 mod root;
 pub mod shards;
 pub mod site;

@@ -16,6 +16,7 @@ use serde_json::json;
 
 use super::layout::{CLAIMS, REPLICA_SERVICE};
 pub use super::layout::{GUARD, Layout, REDIS, REPLICAS};
+use super::pool::Loan;
 use crate::hosts::Family;
 use crate::k8s::gate::FaultProxy;
 use crate::k8s::member::FLEET;
@@ -48,6 +49,7 @@ pub struct World {
     pub gate: Option<FaultProxy>,
     pub plane: Arc<ControlPlane>,
     pub network: Arc<Network>,
+    _loan: Loan,
 }
 
 impl World {
@@ -127,10 +129,9 @@ impl World {
 
     /// Starts everything except the members, so that no data node gets a role yet.
     pub fn without_members(layout: &Layout<'_>) -> Self {
-        let network = Arc::new(Network::of(layout.family, PODS + layout.others + 3 + layout.spare));
-        let place = Some(network.host(API));
-        let plane = if layout.audited { ControlPlane::audited(place) } else { ControlPlane::start(place) };
-        let plane = Arc::new(plane.with_controllers());
+        let hosts = PODS + layout.others + 3 + layout.spare;
+        let loan = Loan::new(layout.family, hosts, layout.audited);
+        let (plane, network) = loan.parts();
         let account = plane.account();
         let namespace = account.namespace().to_owned();
         let members: Vec<Member> = (0..MEMBERS)
@@ -142,11 +143,12 @@ impl World {
         drop(account);
         let first = PODS + layout.others;
         let kubelet = Kubelet::start(&plane, &network, first, &namespace, &["one", "two", "three"]);
+        kubelet.use_only(hosts - first);
         for mut object in manifests::parse(&layout.objects) {
             manifests::into_namespace(&mut object, &namespace);
             plane.admin().apply(object);
         }
-        Self { members, kubelet, namespace, gate: None, plane, network }
+        Self { members, kubelet, namespace, gate: None, plane, network, _loan: loan }
     }
 
     /// Succeeds if the Service selects a Pod other than `pod`.
