@@ -182,6 +182,9 @@ pub fn decide(cluster: &Cluster) -> Decision {
             moves::begin(&world, &owners, &transfers, &mut plan);
         }
         replicas::report_missing(&world, &mut plan);
+        if !is_busy && plan.trouble.is_none() && plan.commands.is_empty() {
+            open_slots::close_on_replicas(&world, &mut plan);
+        }
     }
     summary::decision(&world, &owners, &heads, &transfers, plan)
 }

@@ -32,6 +32,19 @@ pub(super) fn finish(world: &World, owners: &Owners, heads: &Heads, plan: &mut P
     !slots.is_empty()
 }
 
+/// Valkey replicates SETSLOT only while a replica is online. A replica that misses the end of a move keeps the slot open,
+/// until its primary closes the slot once more. Call this only while no primary has an open slot.
+pub(super) fn close_on_replicas(world: &World, plan: &mut Plan) {
+    for replica in &world.members {
+        let primary = replica.me.primary.as_deref().and_then(|id| world.member(id));
+        let Some(primary) = primary.filter(|primary| replica.is_linked_to(primary)) else { continue };
+        for &slot in replica.me.migrating.keys().chain(replica.me.importing.keys()).take(MAX_SLOTS) {
+            plan.wait("Settling", format!("Closing slot {slot} on {}", replica.name));
+            plan.commands.push(primary.command(Action::Close(slot)));
+        }
+    }
+}
+
 /// The next command for an open slot with its description, or why there is none.
 fn step(world: &World, owners: &Owners, heads: &Heads, slot: u16) -> Result<(Command, String), String> {
     let id = owners.of(slot).ok_or("it has no owner")?;

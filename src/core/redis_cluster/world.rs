@@ -89,7 +89,7 @@ impl<'a> Member<'a> {
     }
 
     /// Its open slots, each with the id of the other node. Valkey's replicas show those of their primary, and may
-    /// keep them for ever, so they don't count.
+    /// keep them after the move, so they don't count.
     pub(super) fn open_slots(&self) -> impl Iterator<Item = (u16, &'a str)> {
         let me = self.me;
         let marks = me.migrating.iter().chain(&me.importing).filter(|_| me.is_primary);

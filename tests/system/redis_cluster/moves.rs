@@ -120,6 +120,28 @@ fn a_move_is_completed_after_the_loss_of_both_ends() {
 }
 
 #[test]
+fn a_replica_that_missed_the_end_of_a_move_closes_the_slot() {
+    let mut site = Site::start(VALKEY, [3, 2]);
+    let (target, replica) = site.roles(0);
+    open_slot(&mut site);
+    // The slot stays on shard 2, so that no later move closes it.
+    let source = site.roles(2).0;
+    site.ok(&target, &["ACL", "SETUSER", "replica", "off"]);
+    site.ok(&target, &["CLIENT", "KILL", "TYPE", "replica"]);
+    site.ok(&source, &["CLUSTER", "SETSLOT", "16383", "STABLE"]);
+    let mut client = site.node(&target).connect().unwrap();
+    client.call(&["ASKING"]);
+    assert_eq!(client.call(&["DEL", &format!("{TAG}moved")]).text(), "1");
+    site.ok(&target, &["CLUSTER", "SETSLOT", "16383", "STABLE"]);
+    site.ok(&target, &["ACL", "SETUSER", "replica", "on"]);
+    site.wait_for_replicas();
+    let is_open = |site: &Site| site.ok(&replica, &["CLUSTER", "NODES"]).text().contains("[16383-<-");
+    assert!(is_open(&site) && site.servers.check().is_err());
+    site.settle();
+    assert!(!is_open(&site));
+}
+
+#[test]
 fn odd_keys_and_all_databases_move_over_tls() {
     let mut site = Site::unformed(newest_valkey(), [3, 1], Some(Rc::new(Certs::new())));
     for (_, index) in site.pods.clone() {
