@@ -25,10 +25,12 @@ TESTS ?=
 OPTIONS ?=
 # Tests that start processes run in parallel, because they mostly wait.
 TEST_THREADS ?= 4
-# Nearly each of these tests starts a control plane, which takes seconds of CPU time.
+# These tests run a control plane, which needs much CPU time.
 KUBERNETES_TESTS := kubernetes:: guides::
 KUBERNETES_THREADS ?= 2
-TEST_BUILD = test $(PACKAGES)
+# The tests in tests/daemon that `make check` runs.
+DOCUMENTS := documents:: imports:: manifests:: packing:: released:: source_rules::
+TEST_BUILD = test $(PACKAGES) --no-fail-fast
 # The same sources get the same cases. `make soak` sets another seed.
 export PROPTEST_RNG_SEED ?= 1
 REPEAT ?= 1
@@ -44,6 +46,10 @@ RUNNER = --config 'target."cfg(unix)".runner="$(1)"'
 RUN = $(call RUNNER,tests/run $(1))
 TEST = $(MEMORY) $(CARGO) $(call RUN,$(1) tests/harness) $(TEST_BUILD)
 
+# Outside the gate, a wait of a test ends after a minute. These targets have longer waits.
+soak bench packaging: export VEDETTE_TEST_POLL_SECONDS ?= 300
+bench-% system-%: export VEDETTE_TEST_POLL_SECONDS ?= 300
+
 HOST = $(shell rustc -vV | sed -n 's/^host: //p')
 # Paths of the build machine would make each machine's program different.
 RELEASE_FLAGS = $(foreach folder,$(CURDIR)=vedette $(or $(CARGO_HOME),$(HOME)/.cargo)=cargo,--remap-path-prefix=$(folder))
@@ -58,18 +64,37 @@ STATIC = $(TARGET)/$(HOST)/release/vedette
 PREFIX ?= /usr/local
 DESTDIR ?=
 
-.PHONY: help build test soak fmt fmt-check lint lint-scripts doc deny unit daemon simulation system system-servers system-kubernetes packaging conformance fuzz static-build static dynamic-build dist bench bench-table bench-backup bench-continuous bench-partitions bench-console bench-static bench-kubernetes demo install clean
+.PHONY: help build build-check external check retest stress documents record test soak fmt fmt-check lint lint-scripts doc deny unit daemon simulation system system-servers system-kubernetes packaging conformance fuzz static-build static dynamic-build dist bench bench-table bench-backup bench-continuous bench-partitions bench-console bench-static bench-kubernetes demo install clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 # Without a test, Cargo chooses other features of some libraries, and compiles the daemon a second time.
 build: ## build the daemon with debug assertions, and the tests that start it
-	$(CARGO) $(TEST_BUILD) --no-run --test daemon --test system
+	$(CARGO) $(TEST_BUILD) --no-run --test daemon --test system --test simulation
+
+build-check:
+	$(CARGO) $(TEST_BUILD) --no-run --lib --test daemon
+
+external:
+	tests/external/get all
+
+check: ## before each commit: format, lints, unit tests, documents, released lists, rendered manifests
+	tests/needs test
+	tests/gate check
 
 test: ## all checks that a change must pass; installs missing packages, NO_INSTALL=1 only lists them
 	tests/needs test
-	tests/gate
+	tests/gate test
+
+retest: ## repeat what failed in the last `make check` or `make test`
+	tests/gate retest
+
+stress: REPEAT = 10
+stress: ## run the system tests that TESTS names ten times, beside a busy core
+	$(if $(TESTS),,$(error name the tests, as in 'make stress TESTS=real::failover'))
+	$(MAKE) build
+	tests/stress $(REPEAT) $(MAKE) --no-print-directory system
 
 fmt: ## format the sources
 	$(CARGO) fmt --all
@@ -92,19 +117,31 @@ doc: ## API documentation, warnings are errors
 deny: ## licences, sources and banned crates of all dependencies
 	command -v cargo-deny >/dev/null || PATH=$$(tests/external/get cargo-deny)/bin:$$PATH; \
 	$(CARGO) deny --log-level error check bans licenses sources; \
-	$(CARGO) deny --log-level error --manifest-path tests/fuzz/Cargo.toml --config deny.toml check bans licenses sources
+	$(CARGO) deny --log-level error --manifest-path tests/fuzz/Cargo.toml check bans licenses sources
 
 unit: ## unit tests; CRATE=engine builds only those of one folder of src/
 	$(TEST) --lib -- $(TESTS) --skip sim:: $(OPTIONS)
 
-daemon: ## test one daemon (server, process, file, demo), the documents, and the fuzz corpus
-	$(TEST) --test daemon -- $(TESTS) --test-threads $(TEST_THREADS) $(OPTIONS)
+documents: ## test the documents, the manifests, the rules for the sources, and what the releases offered and stored
+	$(TEST) --test daemon -- $(or $(TESTS),$(DOCUMENTS)) --test-threads $(TEST_THREADS) $(OPTIONS)
+
+daemon: ## test one daemon (server, process, file, demo), and the fuzz corpus
+	$(TEST) --test daemon -- $(or $(TESTS),$(addprefix --skip=,$(DOCUMENTS))) --test-threads $(TEST_THREADS) $(OPTIONS)
+
+# rustdoc writes JSON only with this variable, which changes the build of some libraries.
+record: ## at a release: add what it offers to tests/released
+	RUSTC_BOOTSTRAP=1 RUSTDOCFLAGS="-Z unstable-options --output-format json --document-hidden-items" \
+		$(CARGO) doc --lib $(PACKAGES) --no-deps --profile demo --target-dir "$(TARGET)/record"
+	node tests/released/record-rust.mjs "$(TARGET)"/record/doc/vedette*.json >"$(TARGET)/record/items.rs"
+	mv "$(TARGET)/record/items.rs" tests/released/offered/rust/$$(git rev-parse --short=7 HEAD).rs
+	VEDETTE_RECORD=1 $(MAKE) documents TESTS=released::
+	VEDETTE_RECORD=1 $(MAKE) system TESTS=operator::shards::a_cluster_in_memory
 
 # `make unit` runs the other tests of the library.
 SIMULATE = $(CARGO) $(call RUNNER,tests/harness) $(TEST_BUILD)
 simulation: ## simulate several daemons with faults, check that it detects deliberate mistakes, check models
-	$(SIMULATE) --lib -- $(or $(TESTS),sim::) --show-output $(OPTIONS)
-	$(SIMULATE) --test simulation -- $(TESTS) --show-output $(OPTIONS)
+	$(SIMULATE) --lib -- $(or $(TESTS),sim::) --show-output $(OPTIONS) || status=1; \
+	$(SIMULATE) --test simulation -- $(TESTS) --show-output $(OPTIONS) && exit $${status:-0}
 
 system: ## test with real servers, with a Kubernetes API server, and with client libraries
 ifeq ($(TESTS),)
@@ -159,7 +196,7 @@ static-build: ## build a static program; takes minutes
 static: static-build ## also test it without shared libraries; needs root, not part of `make test`
 	tests/static $(STATIC)
 
-dynamic-build: ## build the dynamically linked program of the Debian package; takes minutes
+dynamic-build: ## build the dynamically linked program of `make install` and the Debian package; takes minutes
 	RUSTFLAGS="$(RELEASE_FLAGS)" $(CARGO) build --locked --release --bin vedette
 
 bench-static: static-build ## compare the CPU time per query of the static and the dynamic program
@@ -182,9 +219,8 @@ demo: ## show a failover of a real group in the terminal; installs a server if t
 	tests/needs demo
 	$(CARGO) run --locked --profile demo --bin vedette -- demo $$([ -t 0 ] || echo --once)
 
-install: ## install binary, man page and completions; LINKS="redis-sentinel valkey-sentinel" adds these names
-	$(CARGO) build --locked --release --bins
-	deploy/tree $(TARGET)/release/vedette "$(DESTDIR)$(PREFIX)" "$(PREFIX)"
+install: dynamic-build ## install binary, man page and completions; LINKS="redis-sentinel valkey-sentinel" adds these names
+	deploy/tree $(DYNAMIC) "$(DESTDIR)$(PREFIX)" "$(PREFIX)"
 	for name in $(LINKS); do ln -sf vedette "$(DESTDIR)$(PREFIX)/bin/$$name"; done
 
 clean: ## remove everything that was built

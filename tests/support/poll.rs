@@ -4,18 +4,20 @@ use std::fmt::Debug;
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// Time limit for a condition. It is generous, because the machine may be busy.
+/// Time limit for a wait that doesn't poll. It is generous, because the machine may be busy.
 pub const LIMIT: Duration = Duration::from_secs(300);
 
 const STEP: Duration = Duration::from_millis(100);
 
-/// [`LIMIT`], or `VEDETTE_TEST_POLL_SECONDS`: a test that is expected to fail then fails sooner.
+/// A minute, so that a test that runs alone fails soon, or `VEDETTE_TEST_POLL_SECONDS`, which the gate sets.
 fn limit() -> Duration {
     let seconds = std::env::var("VEDETTE_TEST_POLL_SECONDS").ok();
-    seconds.map_or(LIMIT, |text| Duration::from_secs(text.parse().expect("VEDETTE_TEST_POLL_SECONDS")))
+    seconds.map_or(Duration::from_secs(60), |text| {
+        Duration::from_secs(text.parse().expect("VEDETTE_TEST_POLL_SECONDS"))
+    })
 }
 
-/// Calls `attempt` until it returns `Ok`; panics with its last `Err` after [`LIMIT`].
+/// Calls `attempt` until it returns `Ok`; panics with its last `Err` at the time limit.
 #[track_caller]
 pub fn poll<T, E: Debug>(what: &str, mut attempt: impl FnMut() -> Result<T, E>) -> T {
     let (start, limit) = (Instant::now(), limit());
@@ -30,7 +32,7 @@ pub fn poll<T, E: Debug>(what: &str, mut attempt: impl FnMut() -> Result<T, E>) 
     }
 }
 
-/// Waits until `condition` holds; panics after [`LIMIT`].
+/// Waits until `condition` holds; panics at the time limit.
 #[track_caller]
 pub fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
     poll(what, || if condition() { Ok(()) } else { Err("false") });

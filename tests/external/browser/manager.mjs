@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { check, open } from "./browser.mjs";
 
 /** Time limit for a condition, in ms. It is generous, because the machine may be busy. */
-const LIMIT = Number(process.env.VEDETTE_TEST_POLL_SECONDS ?? 300) * 1000;
+const LIMIT = Number(process.env.VEDETTE_TEST_POLL_SECONDS ?? 60) * 1000;
 const answers = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
 
 /** Lets page.rs do something in the cluster, and returns its answer. */
