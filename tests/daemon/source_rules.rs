@@ -107,7 +107,8 @@ fn make_test_or_make_dist_runs_every_test_program() {
         .flat_map(str::split_whitespace)
         .collect();
     let recipe = |target: &str| {
-        let rest = makefile.split(&format!("\n{target}:")).nth(1).unwrap_or_default();
+        // Earlier lines with the target's name set its variables.
+        let (_, rest) = makefile.rsplit_once(&format!("\n{target}:")).unwrap_or_default();
         rest.split("\n\n").next().unwrap()
     };
     let mut programs = 0;

@@ -26,6 +26,7 @@ pub mod poll;
 pub mod ports;
 pub mod process;
 pub mod proxy;
+pub mod released;
 pub mod resp;
 pub mod sentinel;
 pub mod store_proxy;

@@ -1,10 +1,15 @@
-//! The routes of the admin port, and the fields of `/state` and `/api/v1`.
+//! The routes of the admin port and of the manager, and the fields of `/state` and `/api/v1`.
+
+use std::process::Command;
 
 use serde_json::Value;
 
 use super::list::{Items, check, requires};
 use super::schema::{Direction, Schemas, each};
 use super::{Monitor, get, get_json};
+use crate::support::k8s::admin::kubeconfig;
+use crate::support::k8s::manager::Manager;
+use crate::support::{Certs, Port, vedette};
 
 /// Adds the fields of a JSON value, and the type of each field that isn't null.
 fn add_fields(place: &str, value: &Value, items: &mut Items) {
@@ -89,4 +94,17 @@ fn routes_and_fields_of_the_api_still_exist() {
     check("api", &others);
     check("api-groups", &groups);
     check("api-actions", &actions);
+}
+
+/// The manager serves its document without asking the API server.
+#[test]
+fn routes_and_fields_of_the_manager_still_exist() {
+    let (certs, closed, port) = (Certs::new(), Port::reserve(), Port::reserve());
+    let (file, server) = (certs.dir().join("kubeconfig"), format!("https://127.0.0.1:{}", closed.number()));
+    std::fs::write(&file, kubeconfig(&server, &certs.ca(), "token: none", "default")).unwrap();
+    let mut command = Command::new(vedette());
+    command.args(["manager", "--listen", &format!("127.0.0.1:{}", port.number())]).env("KUBECONFIG", file);
+    let (status, document) = Manager::spawn(None, command, port).send("GET /api/v1/openapi.json", "", "");
+    assert_eq!(status, 200, "{document}");
+    check("manager-api", &api_items(&document));
 }

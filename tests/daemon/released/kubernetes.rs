@@ -1,4 +1,4 @@
-//! Fields of RedisGroup, and values of the Helm charts.
+//! Fields of RedisGroup and RedisBackup, and values of the Helm charts.
 
 use serde_json::Value;
 
@@ -7,13 +7,22 @@ use super::read;
 use super::schema::{Direction, Schemas, each};
 
 /// The shipped definition. A unit test checks that it is generated from the operator's types.
-fn definition() -> Value {
-    serde_saphyr::from_str(&read("deploy/helm/vedette-operator/definition/redisgroups.yaml")).unwrap()
+fn definition(kind: &str) -> Value {
+    serde_saphyr::from_str(&read(&format!("deploy/helm/vedette-operator/definition/{kind}s.yaml"))).unwrap()
 }
 
 #[test]
 fn fields_of_redis_group_still_exist() {
-    let definition = definition();
+    check_fields("redisgroup");
+}
+
+#[test]
+fn fields_of_redis_backup_still_exist() {
+    check_fields("redisbackup");
+}
+
+fn check_fields(kind: &str) {
+    let definition = definition(kind);
     let spec = &definition["spec"];
     let mut items = Items::from(["group", "scope"].map(|key| format!("{key} = {}", spec[key])));
     for (key, names) in spec["names"].as_object().unwrap() {
@@ -24,10 +33,14 @@ fn fields_of_redis_group_still_exist() {
     for version in each(&spec["versions"]).filter(|version| version["served"] == true) {
         let name = version["name"].as_str().unwrap();
         items.extend(schemas.items(name, &version["schema"]["openAPIV3Schema"]));
+        items.extend(
+            each(&version["additionalPrinterColumns"])
+                .map(|column| format!("{name} column {}", column["name"])),
+        );
         let subresources = version["subresources"].as_object().into_iter().flatten();
         items.extend(subresources.map(|(subresource, _)| format!("{name} subresource {subresource}")));
     }
-    check("redisgroup", &items);
+    check(kind, &items);
 }
 
 /// Helm refuses a value that a chart's schema doesn't have.

@@ -1,32 +1,21 @@
 //! Names, types and label names of metrics.
 
+use serde_json::json;
 use vedette::daemon::ClientStats;
 use vedette::engine::Engine;
 use vedette::metrics::{Exposition, Metrics, Snapshot};
 use vedette::types::Machine as _;
 use vedette::types::action::{Level, Observation};
+use vedette::types::backup::Operation;
 use vedette::types::lease::Purpose;
+use vedette::types::rescue::Discarded;
+use vedette::types::restorable::{Following, Gap, Restorable};
 use vedette::types::settings::{GroupSettings, HostPort, Node, Settings};
 use vedette::types::time::Time;
 
 use super::list::{Items, check};
 use super::{GROUP, Monitor, get, path};
-
-/// The metrics in a text of Prometheus's format: `NAME is TYPE` and `NAME label LABEL`.
-fn items_of(text: &str) -> Items {
-    let (mut items, mut family) = (Items::new(), "");
-    for line in text.lines() {
-        if let Some((name, kind)) = line.strip_prefix("# TYPE ").and_then(|rest| rest.split_once(' ')) {
-            family = name;
-            items.insert(format!("{name} is {kind}"));
-        } else if let Some((_, labels)) = line.split_once('{').filter(|_| !line.starts_with('#')) {
-            let labels = labels.replace("\\\\", "").replace("\\\"", "");
-            let names = labels.split('"').step_by(2).filter_map(|part| part.strip_suffix('='));
-            items.extend(names.map(|name| format!("{family} label {}", name.trim_start_matches(','))));
-        }
-    }
-    items
-}
+use crate::support::released::metric_items;
 
 /// The state of a daemon with one group.
 fn snapshot() -> Snapshot {
@@ -45,19 +34,37 @@ fn snapshot() -> Snapshot {
 /// The metrics that exist only with `coordination kubernetes`, or only after an event.
 fn conditional_items() -> Items {
     let metrics = Metrics::new(prometheus::Registry::new()).unwrap();
-    let scrape = || items_of(&metrics.exposition().text(&snapshot(), false).unwrap());
-    let always = scrape();
+    let scrape = |state: &Snapshot| metric_items(&metrics.exposition().text(state, false).unwrap());
+    let mut state = snapshot();
+    let always = scrape(&state);
+    state.view.groups[0].strict = 1;
     let _cluster = metrics.cluster().unwrap();
     metrics.core.event("+sdown");
     metrics.core.observe(&Observation::Right { group: GROUP.into(), right: "client|pause", missing: true });
     metrics.core.observe(&Observation::Claim { kind: Purpose::Failover, resumed: true });
-    &scrape() - &always
+    let discarded = Discarded { bytes: Some(1), snapshot: None };
+    metrics.core.observe(&Observation::Discarded { group: GROUP.into(), node: String::new(), discarded });
+    metrics.core.observe(&Observation::Rescue { is_saved: true });
+    report_backups(&metrics);
+    &scrape(&state) - &always
+}
+
+fn report_backups(metrics: &Metrics) {
+    let newest = json!({
+        "name": "", "taken_ms": 1, "keys": 1, "bytes": 1, "stored_bytes": 1, "server": "", "encrypted": false,
+        "age_ms": 1, "store": "", "stored_as": "", "previous_keys": 1,
+    });
+    metrics.backups.set_snapshot(GROUP, &serde_json::from_value(newest).unwrap());
+    metrics.backups.set_runs(GROUP, Operation::Take, 1, Some(1), Some(1));
+    let gaps = vec![Gap { from_ms: 1, to_ms: 2, has_writes: false }];
+    let restorable = Some(Restorable { gaps, ..Restorable::default() });
+    metrics.followers.set(&Following { restorable, ..Following::default() }, Some(1), 1, 1);
 }
 
 #[test]
 fn metrics_of_the_daemon_still_exist() {
     let monitor = Monitor::start();
-    let scrape = |path: &str| items_of(&get(&monitor.admin, path).unwrap());
+    let scrape = |path: &str| metric_items(&get(&monitor.admin, path).unwrap());
     let mut items = &scrape("/metrics") | &conditional_items();
     // `names=all` adds one metric. The other metrics of `nodes=all` depend on the server, and have their own test.
     for (option, metric) in
@@ -78,7 +85,7 @@ fn metrics_of_the_data_nodes_still_exist() {
     for file in std::fs::read_dir(path("tests/released/info")).unwrap() {
         let info = std::fs::read_to_string(file.unwrap().path()).unwrap();
         snapshot.view.groups[0].primary.info = Some(info.replace('\n', "\r\n").into());
-        items.extend(items_of(&Exposition::of_nodes(&snapshot)));
+        items.extend(metric_items(&Exposition::of_nodes(&snapshot)));
     }
     // Labels that each series has are listed once.
     for label in ["instance", "master_name"] {

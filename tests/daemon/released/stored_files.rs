@@ -1,4 +1,4 @@
-//! The configuration file and the history that a daemon of commit 096e3a9 stored after two failovers.
+//! The configuration files and the history that the daemons of the releases stored.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use vedette::config::Identity;
+use vedette::config::grammar::split_words;
 use vedette::telemetry::LogFormat;
 use vedette::types::input::Secret;
 
@@ -125,4 +126,18 @@ fn a_daemon_shows_each_field_of_the_stored_history() {
         let shown = poll(&format!("the daemon shows {route}"), || get_json(&upgraded.ports["9355"], &route));
         assert_contains(&route, &shown, &stored);
     }
+}
+
+/// Both are comments, so a version that didn't know them would start without an error.
+#[test]
+fn the_stored_strict_record_and_pause_are_read() {
+    let text = read("tests/released/stored/9bb3922/sentinel.conf");
+    let line = text.lines().find_map(|line| line.strip_prefix("# vedette-record ")).unwrap();
+    let stored = serde_json::from_slice(&split_words(line.as_bytes()).unwrap()[1]).unwrap();
+    let config = load_text(&text).unwrap();
+    assert_eq!(config.own.strict, [("cache".into(), 1)].into());
+    let group = &config.settings.groups[0];
+    assert_contains("record", &serde_json::to_value(&group.share).unwrap(), &stored);
+    let pause = format!("{:?}", group.pause);
+    assert!(pause.contains("64803") && pause.contains("1798477100845"), "{pause}");
 }

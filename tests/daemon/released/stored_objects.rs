@@ -1,4 +1,4 @@
-//! The Leases and the RedisGroup that commit 096e3a9 stored in a Kubernetes API server.
+//! The Leases and the RedisGroups that the releases stored in a Kubernetes API server.
 
 use std::collections::BTreeMap;
 
@@ -9,6 +9,7 @@ use vedette::engine::leases::failover::{
 };
 use vedette::operator::types::{Delete, PrimaryUpdate, RedisGroup};
 use vedette::types::names;
+use vedette::types::strict::{ANNOTATION, Record};
 
 use super::{GROUP, read};
 
@@ -25,7 +26,7 @@ const UIDS: [&str; 3] = [
 const FAILED: &str = "220ea0dbd853f909d2561d17dcc788202e548e15";
 
 fn stored(file: &str) -> Value {
-    serde_json::from_str(&read(&format!("tests/released/stored/096e3a9/{file}.json"))).unwrap()
+    serde_json::from_str(&read(&format!("tests/released/stored/{file}.json"))).unwrap()
 }
 
 /// The fields of a stored Lease. `name` is the name under which the present program looks for it.
@@ -103,13 +104,13 @@ fn assert_finished(lease: &GroupLease) {
 
 #[test]
 fn a_group_lease_has_its_primary_replicas_and_history() {
-    assert_finished(&open_group(&group_fields("lease-group")));
+    assert_finished(&open_group(&group_fields("096e3a9/lease-group")));
 }
 
 /// Commit 36e27bf wrote the same form, but without `beganAt`.
 #[test]
 fn a_group_lease_without_start_times_has_the_same_content() {
-    let mut fields = group_fields("lease-group");
+    let mut fields = group_fields("096e3a9/lease-group");
     let text = fields.annotations.get_mut("vedette.dev/history").unwrap();
     let mut history: Vec<BTreeMap<String, Value>> = serde_json::from_str(text).unwrap();
     for past in &mut history {
@@ -121,7 +122,7 @@ fn a_group_lease_without_start_times_has_the_same_content() {
 
 #[test]
 fn a_group_lease_has_its_unfinished_failover() {
-    let lease = open_group(&group_fields("lease-group-failover"));
+    let lease = open_group(&group_fields("096e3a9/lease-group-failover"));
     assert_eq!(lease.epoch(), 1000);
     let failover = lease.failover.unwrap();
     assert_eq!(failover.claim.as_str(), format!("{}.729f78a6f47672d9.1", MEMBERS[1]));
@@ -141,7 +142,7 @@ fn a_group_lease_has_its_unfinished_failover() {
 
 #[test]
 fn member_leases_have_their_opinions_and_promises() {
-    let lease = open_member("lease-member", "vedette-1");
+    let lease = open_member("096e3a9/lease-member", "vedette-1");
     assert_eq!(lease.holder, Some("6ce81c0a3763eacb9e1b4efb76319186bc2ba647".into()));
     assert_eq!((lease.announce.as_str(), lease.epoch), ("10.77.0.3:26379", 1000));
     assert_eq!((lease.seconds, lease.transitions), (6, 1));
@@ -149,14 +150,14 @@ fn member_leases_have_their_opinions_and_promises() {
     assert_eq!((opinion.address.as_str(), opinion.run_id.as_str()), ("10.77.0.6:6379", FAILED));
     assert_eq!((opinion.epoch, opinion.evidence.as_str()), (1000, "silent"));
 
-    let lease = open_member("lease-member-promise", "vedette-0");
+    let lease = open_member("096e3a9/lease-member-promise", "vedette-0");
     assert_eq!(lease.holder, Some(MEMBERS[0].into()));
     assert_eq!(lease.promised, [(GROUP.into(), 1000)].into());
 }
 
 #[test]
 fn the_operator_reads_each_field_of_a_redis_group() {
-    let mut stored = stored("redisgroup");
+    let mut stored = stored("096e3a9/redisgroup");
     let group: RedisGroup = serde_json::from_value(stored.clone()).unwrap();
     assert_eq!((group.namespace(), group.name()), ("shop", "cache"));
     assert_eq!(group.spec.storage.as_ref().map(|storage| storage.on_delete), Some(Delete::Delete));
@@ -169,6 +170,27 @@ fn the_operator_reads_each_field_of_a_redis_group() {
     for part in ["spec", "status"] {
         assert_contains(part, &read[part], &stored[part]);
     }
+}
+
+#[test]
+fn the_operator_reads_each_field_of_shards_backups_and_strict_mode() {
+    for name in ["shards", "backup", "restored", "strict"] {
+        let stored = stored(&format!("9bb3922/redisgroup-{name}"));
+        let group: RedisGroup = serde_json::from_value(stored.clone()).unwrap();
+        let read = serde_json::to_value(group).unwrap();
+        for part in ["spec", "status"] {
+            assert_contains(&format!("{name}: {part}"), &read[part], &stored[part]);
+        }
+    }
+}
+
+#[test]
+fn a_lease_keeps_each_field_of_the_strict_record() {
+    let fields = lease_fields("9bb3922/lease-group-strict", "vedette-group-cache");
+    let record = Record::parse(&GroupLease::parse(&fields).unwrap().unknown[ANNOTATION]).unwrap();
+    let [written, stored] =
+        [&record.print(), &fields.annotations[ANNOTATION]].map(|text| serde_json::from_str(text).unwrap());
+    assert_contains(ANNOTATION, &written, &stored);
 }
 
 /// Fails unless `read` has each value of `stored` at the same place. An object can have more fields.

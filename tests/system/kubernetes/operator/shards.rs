@@ -11,6 +11,7 @@ use super::requests;
 use crate::k8s::manifests;
 use crate::k8s::shards::expect_keys;
 use crate::k8s::site::{BACKUP_DEFINITION, Site};
+use crate::support::released::{check, metric_items};
 use crate::support::{eventually, poll};
 
 const API: &str = "vedette.dev/v1alpha1";
@@ -116,12 +117,16 @@ fn a_user_with_few_rights_finds_the_slots(site: &Site) {
 }
 
 fn the_operator_exports_the_metrics(site: &Site) {
-    poll("the metrics show each instance", || {
+    let text = poll("the metrics show each instance", || {
         let text = site.ask_operator("/metrics").map_err(|error| error.to_string())?;
         let count =
             |name: &str| text.lines().filter(|line| line.starts_with(name) && line.ends_with(" 1")).count();
-        if [count("redis_up{"), count("redis_cluster_state{")] == [6, 6] { Ok(()) } else { Err(text) }
+        if [count("redis_up{"), count("redis_cluster_state{")] == [6, 6] { Ok(text) } else { Err(text) }
     });
+    // The other metrics depend on the server's version, and have their own list.
+    let mut items = metric_items(&text);
+    items.retain(|item| item.starts_with("vedette_operator_") || item.starts_with("redis_up "));
+    check("metrics-operator", &items);
 }
 
 fn a_lost_shard_waits_for_the_user(site: &Site) {

@@ -2,6 +2,7 @@
 
 mod actions;
 mod outages;
+mod released;
 
 use kube::api::DynamicObject;
 use kube::runtime::watcher::Event;
