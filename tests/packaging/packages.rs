@@ -97,12 +97,17 @@ fn check_redis_sentinel(debian: &Debian) {
     debian.run(&script.join("\n"));
 }
 
+fn check_demo(debian: &Debian) {
+    let output = debian.run("apt install ./new/vedette_*.deb; vedette demo --once");
+    assert!(output.contains("+switch-master"), "{output}");
+}
+
 fn check(name: &str) {
     // The variable selects another package to test, for example a released one.
     let other = std::env::var_os("VEDETTE_TEST_PACKAGE").map(PathBuf::from);
     let folder = TempDir::with_prefix("vedette-package").unwrap();
     let package = other.unwrap_or_else(|| pack(folder.path()));
-    for check in [check_service, check_redis_sentinel] {
+    for check in [check_service, check_redis_sentinel, check_demo] {
         let debian = Debian::new(name);
         prepare(&debian, &package);
         check(&debian);
