@@ -42,7 +42,8 @@ FUZZ_TARGETS := requests replies info hello config nodes segments
 MEMORY := $(shell df --output=avail /dev/shm 2>/dev/null | awk 'NR == 2 && $$1 > 2000000 { print "TMPDIR=/dev/shm" }')
 
 # Cargo starts benches through tests/run, and test programs also through tests/harness.
-RUNNER = --config 'target."cfg(unix)".runner="$(1)"'
+# A crate's tests start in that crate's folder, so the paths are absolute.
+RUNNER = --config 'target."cfg(unix)".runner=[$(foreach word,$(1),"$(if $(filter tests/%,$(word)),$(CURDIR)/)$(word)",)]'
 RUN = $(call RUNNER,tests/run $(1))
 TEST = $(MEMORY) $(CARGO) $(call RUN,$(1) tests/harness) $(TEST_BUILD)
 
@@ -128,12 +129,11 @@ documents: ## test the documents, the manifests, the rules for the sources, and 
 daemon: ## test one daemon (server, process, file, demo), and the fuzz corpus
 	$(TEST) --test daemon -- $(or $(TESTS),$(addprefix --skip=,$(DOCUMENTS))) --test-threads $(TEST_THREADS) $(OPTIONS)
 
-# rustdoc writes JSON only with this variable, which changes the build of some libraries.
 record: ## at a release: add what it offers to tests/released
-	RUSTC_BOOTSTRAP=1 RUSTDOCFLAGS="-Z unstable-options --output-format json --document-hidden-items" \
-		$(CARGO) doc --lib $(PACKAGES) --no-deps --profile demo --target-dir "$(TARGET)/record"
-	node tests/released/record-rust.mjs "$(TARGET)"/record/doc/vedette*.json >"$(TARGET)/record/items.rs"
-	mv "$(TARGET)/record/items.rs" tests/released/offered/rust/$$(git rev-parse --short=7 HEAD).rs
+	RUSTDOC="$(CURDIR)/tests/released/rustdoc" RUSTDOCFLAGS="-A warnings -Z unstable-options --output-format json --document-hidden-items" \
+		$(CARGO) doc --lib $(PACKAGES) --exclude vedette-test-support --no-deps
+	node tests/released/record-rust.mjs "$(TARGET)"/doc/vedette*.json >"$(TARGET)/doc/items.rs"
+	mv "$(TARGET)/doc/items.rs" tests/released/offered/rust/$$(git rev-parse --short=7 HEAD).rs
 	VEDETTE_RECORD=1 $(MAKE) documents TESTS=released::
 	VEDETTE_RECORD=1 $(MAKE) system TESTS=operator::shards::a_cluster_in_memory
 
@@ -172,8 +172,9 @@ soak: ## run the tests many times over, about eight hours: docs/internals/simula
 bench: ## check that a slow disk and many subscribers delay no PING and no query
 	$(CARGO) $(call RUN,--root) bench --bench figure
 
-bench-table: ## compare vedette with redis-sentinel and valkey-sentinel; ROWS=kill,idle measures only these
-	$(CARGO) $(call RUN,--root) bench --bench table -- $(if $(ROWS),--rows $(ROWS))
+bench-table: ## compare vedette with redis-sentinel and valkey-sentinel; ROWS=kill,idle measures only these; VEDETTE_BENCH_PROGRAM=path measures that program
+	$(addprefix VEDETTE_TEST_SENTINEL=,$(abspath $(VEDETTE_BENCH_PROGRAM))) \
+		$(CARGO) $(call RUN,--root) $(if $(VEDETTE_BENCH_PROGRAM),$(TEST_BUILD),bench) --bench table -- $(if $(ROWS),--rows $(ROWS))
 
 bench-backup: ## compare backup and restore with redis-cli, zstd, age and rclone; VEDETTE_BENCH_PROGRAM=path measures that program
 	tests/needs bench-backup

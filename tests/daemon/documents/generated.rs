@@ -21,7 +21,7 @@ fn check(page: &str, part: &str, wanted: &str) {
         fs::write(&new, [before, &start, wanted, END, after].concat()).unwrap();
         fs::rename(new, path(page)).unwrap();
     } else {
-        let hint = "generate it again: VEDETTE_GENERATE=1 make daemon TESTS=documents::generated";
+        let hint = "generate it again: VEDETTE_GENERATE=1 make documents TESTS=documents::generated";
         assert!(present == wanted, "the part '{part}' of {page} is not up to date; {hint}");
     }
 }
