@@ -1,7 +1,6 @@
 //! What a node of a Redis Cluster knows about all nodes: its reply to CLUSTER NODES, and its file `nodes.conf`.
 
 mod error;
-#[doc(hidden)]
 pub mod file;
 mod slots;
 #[cfg(test)]
@@ -11,68 +10,47 @@ use std::collections::BTreeMap;
 
 pub(crate) use error::Error;
 use slots::parse_slot;
-#[doc(hidden)]
 pub use slots::{SLOTS, Slots};
 
 /// Most nodes that are read from one text.
 const MAX_NODES: usize = 16384;
 
 /// The hash slot of a key.
-#[doc(hidden)]
 pub fn slot_of(key: &[u8]) -> u16 {
     redis_protocol::redis_keyslot(key)
 }
 
 /// One node, as the node that wrote the text sees it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Node {
-    #[doc(hidden)]
     pub id: String,
     /// Empty if unknown. A node learns its own address from the first node that connects to it.
-    #[doc(hidden)]
     pub ip: String,
     /// The port for clients. In a file it is the TLS port if the node has no other.
-    #[doc(hidden)]
     pub port: u16,
-    #[doc(hidden)]
     pub bus_port: u16,
     /// `cluster-announce-hostname`.
-    #[doc(hidden)]
     pub hostname: Option<String>,
     /// `cluster-announce-human-nodename`. Servers write it to the file, and leave it out of replies.
-    #[doc(hidden)]
     pub nodename: Option<String>,
-    #[doc(hidden)]
     pub is_myself: bool,
-    #[doc(hidden)]
     pub is_primary: bool,
     /// The flag `fail?`: it doesn't answer this node.
-    #[doc(hidden)]
     pub is_suspected: bool,
     /// The flag `fail`: it doesn't answer most primaries.
-    #[doc(hidden)]
     pub has_failed: bool,
     /// It has not answered yet, and `id` is a placeholder.
-    #[doc(hidden)]
     pub is_handshake: bool,
     /// The flag `noaddr`: a node with another id has answered at its address.
-    #[doc(hidden)]
     pub has_no_address: bool,
-    #[doc(hidden)]
     pub is_connected: bool,
     /// Replicas: the id of the primary.
-    #[doc(hidden)]
     pub primary: Option<String>,
     /// The configuration epoch. For a replica, servers report that of its primary.
-    #[doc(hidden)]
     pub epoch: u64,
-    #[doc(hidden)]
     pub slots: Slots,
     /// Open slots, with the id of the other node. A node lists only its own.
-    #[doc(hidden)]
     pub migrating: BTreeMap<u16, String>,
-    #[doc(hidden)]
     pub importing: BTreeMap<u16, String>,
 }
 
@@ -81,7 +59,6 @@ pub struct Node {
 ///
 /// Valkey 9 can list a port that only clients outside reach, at another address. Such nodes are containers, which all
 /// listen at the same port. Only the id that a server reports proves which node it is.
-#[doc(hidden)]
 pub fn ports_to_try(listed: u16, entry: u16) -> impl Iterator<Item = u16> {
     [listed].into_iter().filter(move |port| ![0, entry].contains(port)).chain([entry])
 }
@@ -158,12 +135,10 @@ fn parse_id(text: &str) -> Result<String, Error> {
 
 /// All nodes that one node knows, in the order of the text.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Nodes(pub Vec<Node>);
 
 impl Nodes {
     /// Reads a reply to CLUSTER NODES, or `nodes.conf`. Unknown flags and auxiliary fields are ignored.
-    #[doc(hidden)]
     pub fn parse(text: &str) -> Result<Self, Error> {
         let mut nodes = Vec::new();
         for (index, line) in text.lines().enumerate().filter(|(_, line)| describes_node(line)) {
@@ -177,12 +152,10 @@ impl Nodes {
     }
 
     /// The node that wrote the text.
-    #[doc(hidden)]
     pub fn myself(&self) -> Option<&Node> {
         self.0.iter().find(|node| node.is_myself)
     }
 
-    #[doc(hidden)]
     pub fn get(&self, id: &str) -> Option<&Node> {
         self.0.iter().find(|node| node.id == id)
     }

@@ -17,27 +17,18 @@ const LONGEST: usize = 1500;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(hidden)]
 pub struct Hello<'a> {
-    #[doc(hidden)]
     pub host: &'a str,
-    #[doc(hidden)]
     pub port: u16,
-    #[doc(hidden)]
     pub run_id: &'a str,
-    #[doc(hidden)]
     pub epoch: u64,
-    #[doc(hidden)]
     pub group: &'a str,
-    #[doc(hidden)]
     pub primary_host: &'a str,
-    #[doc(hidden)]
     pub primary_port: u16,
-    #[doc(hidden)]
     pub config_epoch: u64,
 }
 
 impl<'a> Hello<'a> {
     /// `None` unless the text has eight well-formed fields.
-    #[doc(hidden)]
     pub fn parse(text: &'a str) -> Option<Self> {
         if text.len() > LONGEST {
             return None;

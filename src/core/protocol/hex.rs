@@ -3,7 +3,6 @@
 use std::fmt::Write as _;
 
 /// Two lower-case digits for each byte.
-#[doc(hidden)]
 pub fn hex(bytes: &[u8]) -> String {
     let mut digits = String::with_capacity(2 * bytes.len());
     for byte in bytes {

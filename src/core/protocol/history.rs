@@ -8,40 +8,32 @@ pub type ReplId = [u8; 20];
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(hidden)]
 pub struct History {
-    #[doc(hidden)]
     pub id: ReplId,
     /// The history that this one continues (`master_replid2`).
-    #[doc(hidden)]
     pub previous: Option<ReplId>,
     /// Replication offset.
-    #[doc(hidden)]
     pub offset: u64,
     /// Number of keys in all databases.
-    #[doc(hidden)]
     pub keys: u64,
     /// Whether the process loads its data again when it starts: it has an append-only file, or has loaded a
     /// snapshot.
-    #[doc(hidden)]
     pub persistent: bool,
 }
 
 impl History {
     /// Whether this is the history `id`, or continues it.
-    #[doc(hidden)]
     pub fn continues(&self, id: ReplId) -> bool {
         self.id == id || self.previous == Some(id)
     }
 
     /// Whether a restarted primary lost most of the replica's data: it started empty or with an old snapshot,
     /// and the replica has not synchronized with it yet.
-    #[doc(hidden)]
     pub fn lacks_most(&self, replica: &Self) -> bool {
         self.id != replica.id && self.offset <= replica.offset && self.keys.saturating_mul(2) < replica.keys
     }
 
     /// Whether a restarted primary lost data that the replica holds. A primary that loaded an append-only
     /// file has a new history, but as many keys.
-    #[doc(hidden)]
     pub fn lacks(&self, replica: &Self) -> bool {
         let read_back = self.persistent && self.keys >= replica.keys;
         !self.continues(replica.id) && self.offset < replica.offset && !read_back

@@ -13,7 +13,6 @@ use super::role::Role;
 const MAX_INFO: usize = 1 << 20;
 /// Most replicas that are read from one reply, and that a group may have. Each costs the daemon two
 /// connections, and a primary can list any number.
-#[doc(hidden)]
 pub const MAX_REPLICAS: usize = 256;
 /// Threshold for an implausible link downtime, in seconds. For a link that was never up, servers report -1,
 /// or before Redis 7 the time since 1970.
@@ -23,98 +22,67 @@ const NO_HISTORY: &str = "0000000000000000000000000000000000000000";
 
 /// The lines of INFO that are used. Unknown lines are ignored, missing lines leave the default.
 #[derive(Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Info<'a> {
     /// Major and minor version of Redis. Valkey reports the Redis version that it is compatible with.
-    #[doc(hidden)]
     pub version: Option<(u32, u32)>,
     /// Empty if missing.
-    #[doc(hidden)]
     pub run_id: &'a str,
     /// It loads its data set, and answers no queries.
-    #[doc(hidden)]
     pub loading: bool,
     /// It loads the data set of its primary, and answers queries from its own.
-    #[doc(hidden)]
     pub async_loading: bool,
-    #[doc(hidden)]
     pub role: Option<Role>,
     /// Replicas: host and port of the primary.
-    #[doc(hidden)]
     pub primary: Option<(&'a str, u16)>,
     /// Replicas: the link to the primary is up.
-    #[doc(hidden)]
     pub link_up: bool,
     /// Replicas: for how many seconds the link has been down. `None` if it is up, or never was.
-    #[doc(hidden)]
     pub link_down_seconds: Option<u64>,
     /// Replicas: a full synchronization is in progress.
-    #[doc(hidden)]
     pub synchronizes: bool,
     /// Replicas: whole seconds since they received something from the primary.
-    #[doc(hidden)]
     pub silent_seconds: Option<u64>,
     /// Replicas: `replica-priority`.
-    #[doc(hidden)]
     pub priority: Option<u32>,
     /// Replicas: `replica-announced`.
-    #[doc(hidden)]
     pub announced: Option<bool>,
     /// Replicas: bytes of the replication stream that they have received.
-    #[doc(hidden)]
     pub received: Option<u64>,
     /// Bytes of the replication stream that the node has produced or passed on.
-    #[doc(hidden)]
     pub sent: u64,
     /// The replicas of this node, at most [`MAX_REPLICAS`].
-    #[doc(hidden)]
     pub replicas: Vec<ListedReplica<'a>>,
     /// `master_replid`.
-    #[doc(hidden)]
     pub replication_id: &'a str,
     /// `master_replid2`: the history that this one continues. Empty if there is none.
-    #[doc(hidden)]
     pub previous_id: &'a str,
     /// The last offset of that earlier history: `second_repl_offset` minus 1.
-    #[doc(hidden)]
     pub fork: Option<u64>,
     /// `connected_slaves`. It includes clients that only fetch a snapshot.
-    #[doc(hidden)]
     pub connected_replicas: usize,
     /// `sync_full`: full synchronizations that its replicas have begun since it started.
-    #[doc(hidden)]
     pub full_syncs: Option<u64>,
     /// Number of keys in all databases.
-    #[doc(hidden)]
     pub keys: u64,
     /// It has an append-only file.
-    #[doc(hidden)]
     pub appends: bool,
     /// It writes its append-only file anew, or will as soon as it can.
-    #[doc(hidden)]
     pub rewrites: bool,
     /// Its last write to that file has failed, so it refuses writes.
-    #[doc(hidden)]
     pub has_failed_write: bool,
     /// Primaries: how many replicas count for `min-replicas-to-write`. `None` if that is 0.
-    #[doc(hidden)]
     pub good_replicas: Option<usize>,
     /// How many writes it has refused with NOREPLICAS, and with OOM.
-    #[doc(hidden)]
     pub refused_for_replicas: u64,
-    #[doc(hidden)]
     pub refused_for_memory: u64,
-    #[doc(hidden)]
     pub memory: Memory<'a>,
     persistent: bool,
 }
 
 /// What decides whether a server has memory for a write.
 #[derive(Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Memory<'a> {
     /// `maxmemory` in bytes; 0 means no limit.
-    #[doc(hidden)]
     pub limit: u64,
     used: u64,
     not_counted: u64,
@@ -124,13 +92,11 @@ pub struct Memory<'a> {
 
 impl Memory<'_> {
     /// The bytes that the server compares with the limit.
-    #[doc(hidden)]
     pub const fn counted(&self) -> u64 {
         self.used.saturating_sub(self.not_counted)
     }
 
     /// Whether less than a tenth of the limit is free.
-    #[doc(hidden)]
     pub const fn is_nearly_full(&self) -> bool {
         self.limit > 0 && self.counted() > self.limit / 10 * 9
     }
@@ -145,32 +111,24 @@ impl Memory<'_> {
 
 /// A replica that its primary lists.
 #[derive(Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct ListedReplica<'a> {
-    #[doc(hidden)]
     pub host: &'a str,
-    #[doc(hidden)]
     pub port: u16,
     /// Its first synchronization is complete.
-    #[doc(hidden)]
     pub online: bool,
     /// Seconds since its last acknowledgement.
-    #[doc(hidden)]
     pub lag: Option<u64>,
     /// Bytes of the replication stream that it has acknowledged.
-    #[doc(hidden)]
     pub offset: Option<u64>,
 }
 
 impl<'a> Info<'a> {
     /// Whether it is a replica that has not finished a synchronization since its start.
-    #[doc(hidden)]
     pub fn was_never_linked(&self) -> bool {
         self.role == Some(Role::Replica) && !self.link_up && self.link_down_seconds.is_none()
     }
 
     /// `None` if the text is too long.
-    #[doc(hidden)]
     pub fn parse(text: &'a (impl AsRef<[u8]> + ?Sized)) -> Option<Self> {
         let text = text.as_ref();
         if text.len() > MAX_INFO {
@@ -236,12 +194,10 @@ impl<'a> Info<'a> {
     }
 
     /// Replication offset.
-    #[doc(hidden)]
     pub fn offset(&self) -> u64 {
         self.received.unwrap_or(self.sent)
     }
 
-    #[doc(hidden)]
     pub fn history(&self) -> Option<History> {
         Some(History {
             id: repl_id(self.replication_id)?,
@@ -254,7 +210,6 @@ impl<'a> Info<'a> {
 }
 
 /// The hosts of the replicas that are online and announce no port, such as `redis-cli --replica`.
-#[doc(hidden)]
 pub fn portless_replicas(info: &[u8]) -> impl Iterator<Item = &str> {
     let lines =
         fields(info).filter(|(key, value)| key.starts_with("slave") && value.contains(",state=online"));

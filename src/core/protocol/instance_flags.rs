@@ -4,13 +4,11 @@
 const UNREACHABLE: [&str; 3] = ["s_down", "o_down", "disconnected"];
 
 /// Whether a Sentinel considers the instance down, or has no connection to it.
-#[doc(hidden)]
 pub fn is_unreachable(flags: &str) -> bool {
     flags.split(',').any(|flag| UNREACHABLE.contains(&flag))
 }
 
 /// Whether a Sentinel is replacing the instance, which is a primary.
-#[doc(hidden)]
 pub fn is_being_replaced(flags: &str) -> bool {
     flags.split(',').any(|flag| flag == "failover_in_progress")
 }

@@ -16,7 +16,6 @@ impl Role {
     }
 
     /// The name in Redis's replies.
-    #[doc(hidden)]
     pub const fn word(self) -> &'static str {
         match self {
             Self::Primary => "master",
@@ -29,17 +28,13 @@ impl Role {
 #[derive(Debug)]
 #[doc(hidden)]
 pub struct RoleReport<'a> {
-    #[doc(hidden)]
     pub role: Role,
-    #[doc(hidden)]
     pub primary: Option<(&'a str, u16)>,
-    #[doc(hidden)]
     pub link_up: bool,
 }
 
 impl<'a> RoleReport<'a> {
     /// The reply to ROLE.
-    #[doc(hidden)]
     pub fn parse(reply: &'a Reply) -> Option<Self> {
         let (kind, rest) = reply.elements()?.split_first()?;
         match (Role::parse(kind.text()?)?, rest) {

@@ -13,19 +13,16 @@ use super::hex::hex;
 type Signer = Hmac<Sha256>;
 
 /// Appends the signature to `text`. The signature also covers `about`, which the receiver knows.
-#[doc(hidden)]
 pub fn sign(key: &str, about: &str, text: &str) -> String {
     format!("{text},{}", hex(&signer(key, about, text).finalize().into_bytes()))
 }
 
 /// The `about` for the signature of a vote request. The signed text itself is the candidate's id.
-#[doc(hidden)]
 pub fn vote(host: &str, port: &str, epoch: &str) -> String {
     format!("vote {host} {port} {epoch}")
 }
 
 /// Returns the text without its signature, if the signature is valid.
-#[doc(hidden)]
 pub fn verify<'a>(key: &str, about: &str, signed: &'a str) -> Option<&'a str> {
     let (text, given) = signed.rsplit_once(',')?;
     // The comparison always takes the same time, so that an attacker can't find the signature digit by digit.

@@ -8,17 +8,13 @@ use crate::protocol::resp::Reply;
 
 /// The length of a pause if none is given.
 #[cfg(feature = "daemon")]
-#[doc(hidden)]
 pub const DEFAULT_PAUSE: Duration = Duration::from_secs(30 * 60);
 /// The longest pause. Every pause ends, so that a forgotten one doesn't leave a group without failovers.
-#[doc(hidden)]
 pub const LONGEST_PAUSE: Duration = Duration::from_secs(7 * 24 * 3600);
 
 /// The reply to SENTINEL CHECK-SET if one daemon changes the setting for all.
-#[doc(hidden)]
 pub const SET_ONCE: &str = "ONCE";
 /// The first word of the reply to SENTINEL CHECK-FAILOVER if the primary doesn't hold back writes.
-#[doc(hidden)]
 pub const NO_WRITE_PAUSE: &str = "NOPAUSE";
 
 /// The last pause or resume of a group, as the configuration file stores it.
@@ -49,19 +45,15 @@ pub struct Paused {
 /// A daemon that has not confirmed a change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
-#[doc(hidden)]
 pub struct Missed {
     /// `host:port`.
-    #[doc(hidden)]
     pub address: String,
     /// The reason.
-    #[doc(hidden)]
     pub why: String,
 }
 
 impl Missed {
     /// The reply of a command that concerns all daemons.
-    #[doc(hidden)]
     pub fn reply(all: &[Self]) -> Reply {
         let row =
             |one: &Self| Reply::Array([&one.address, &one.why].map(|text| Reply::bulk(text.clone())).into());
@@ -70,7 +62,6 @@ impl Missed {
 
     /// Reads such a reply.
     #[cfg(feature = "daemon")]
-    #[doc(hidden)]
     pub fn list(reply: &Reply) -> Vec<Self> {
         let one = |row: &Reply| {
             let text =
@@ -82,7 +73,6 @@ impl Missed {
 }
 
 /// Whether an error reply says that the command doesn't exist: the daemon is a genuine Sentinel, or an older vedette.
-#[doc(hidden)]
 pub fn is_unknown_subcommand(error: &str) -> bool {
     let error = error.to_ascii_lowercase();
     error.starts_with("err unknown") && error.contains("subcommand")

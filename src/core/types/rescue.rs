@@ -48,10 +48,8 @@ pub struct Outcome {
 #[doc(hidden)]
 pub struct Saved {
     /// The arguments of `vedette restore` that select it.
-    #[doc(hidden)]
     pub arguments: String,
     /// The replication offset that it stands for.
-    #[doc(hidden)]
     pub offset: u64,
 }
 

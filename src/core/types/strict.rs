@@ -8,16 +8,12 @@ use crate::protocol::hello::ABSURD_EPOCH;
 use crate::protocol::info::MAX_REPLICAS;
 
 /// The annotation of a group's Lease that holds the record.
-#[doc(hidden)]
 pub const ANNOTATION: &str = "vedette.dev/strict";
 /// The address that a parked node replicates from. No server listens there.
-#[doc(hidden)]
 pub const PARKED: &str = "127.0.0.1:1";
 /// The last word of SENTINEL STRICT from a daemon that has a record. A daemon that has lost its file then asks for it.
-#[doc(hidden)]
 pub const RECORDED: &str = "recorded";
 /// Most data nodes in a record.
-#[doc(hidden)]
 pub const MOST_NODES: usize = MAX_REPLICAS + 1;
 /// Longest name or id in a record, in bytes.
 const LONGEST_TEXT: usize = 300;
@@ -25,44 +21,33 @@ const LONGEST_TEXT: usize = 300;
 /// What a failover of a strict group must know. Only the newest claim can replace it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[doc(hidden)]
 pub struct Record {
     /// A write is confirmed when this many replicas have it.
-    #[doc(hidden)]
     pub replicas: u32,
     /// The epoch of the primary.
-    #[doc(hidden)]
     pub epoch: u64,
     /// The primary's name in `nodes`.
-    #[doc(hidden)]
     pub primary: String,
     /// The primary's replication id.
-    #[doc(hidden)]
     pub id: String,
     /// The replication id that it continues; empty if there is none.
-    #[doc(hidden)]
     pub earlier_id: String,
     /// The offset of its promotion. A node that is behind this may lack confirmed writes of earlier primaries.
-    #[doc(hidden)]
     pub fork: u64,
     /// All data nodes, by `host:port` or by the names of their Pods. Each has the run id of the process that has
     /// caught up with the primary, or an empty text.
-    #[doc(hidden)]
     pub nodes: BTreeMap<String, String>,
     /// The number of daemons. It keeps the majority the same while a daemon has forgotten the others.
-    #[doc(hidden)]
     pub daemons: usize,
 }
 
 impl Record {
     /// Reads a record from JSON. The error says what is wrong.
-    #[doc(hidden)]
     pub fn parse(text: &str) -> Result<Self, String> {
         let record: Self = serde_json::from_str(text).map_err(|error| error.to_string())?;
         record.check().map(|()| record)
     }
 
-    #[doc(hidden)]
     pub fn print(&self) -> String {
         serde_json::to_string(self).unwrap_or_default()
     }
@@ -84,19 +69,16 @@ impl Record {
     }
 
     /// [`Self::replicas`], for comparisons with numbers of nodes.
-    #[doc(hidden)]
     pub fn confirming(&self) -> usize {
         usize::try_from(self.replicas).unwrap_or(usize::MAX)
     }
 
     /// How many nodes a failover must compare, so that one of them has each confirmed write.
-    #[doc(hidden)]
     pub fn needed(&self) -> usize {
         self.nodes.len().saturating_sub(self.confirming())
     }
 
     /// Whether this process of a node has caught up with the primary.
-    #[doc(hidden)]
     pub fn has_process(&self, name: &str, run_id: &str) -> bool {
         !run_id.is_empty() && self.nodes.get(name).is_some_and(|recorded| recorded == run_id)
     }
@@ -104,32 +86,24 @@ impl Record {
 
 /// Identifies a claim among daemons that vote. A later claim has a higher ticket.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Ticket {
-    #[doc(hidden)]
     pub number: u64,
     /// The id of the daemon that claims.
-    #[doc(hidden)]
     pub daemon: String,
 }
 
 /// One write of the record among daemons that vote.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Stored {
     /// The claim that wrote it.
-    #[doc(hidden)]
     pub ticket: Ticket,
     /// Counts the writes of that claim.
-    #[doc(hidden)]
     pub serial: u64,
     /// `None`: strict mode is off.
-    #[doc(hidden)]
     pub record: Option<Record>,
 }
 
 impl Stored {
-    #[doc(hidden)]
     pub fn is_newer_than(&self, other: &Self) -> bool {
         (&self.ticket, self.serial) > (&other.ticket, other.serial)
     }
@@ -148,7 +122,6 @@ impl Ticket {
 /// A request of a claim, in SENTINEL STRICT.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[doc(hidden)]
 pub enum Ask {
     Claim(Ticket),
     Store(Stored),
@@ -157,19 +130,16 @@ pub enum Ask {
 
 impl Ask {
     /// What the signature covers besides the request.
-    #[doc(hidden)]
     pub fn about(group: &str) -> String {
         format!("strict {group}")
     }
 
-    #[doc(hidden)]
     pub const fn ticket(&self) -> &Ticket {
         match self {
             Self::Claim(ticket) | Self::Release(ticket) | Self::Store(Stored { ticket, .. }) => ticket,
         }
     }
 
-    #[doc(hidden)]
     pub fn parse(text: &str) -> Option<Self> {
         serde_json::from_str(text).ok().filter(|ask| match ask {
             Self::Claim(ticket) | Self::Release(ticket) => ticket.is_valid(),
@@ -177,7 +147,6 @@ impl Ask {
         })
     }
 
-    #[doc(hidden)]
     pub fn print(&self) -> String {
         serde_json::to_string(self).unwrap_or_default()
     }
@@ -185,31 +154,24 @@ impl Ask {
 
 /// The reply to SENTINEL STRICT.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Answer {
     /// The daemon's `vedette strict`.
-    #[doc(hidden)]
     pub wants: u32,
     /// It has accepted the request, and has saved that.
     #[serde(rename = "accepted")]
-    #[doc(hidden)]
     pub is_accepted: bool,
     /// The last write of its configuration file has failed.
     #[serde(rename = "cannotSave")]
-    #[doc(hidden)]
     pub cannot_save: bool,
     #[serde(flatten)]
-    #[doc(hidden)]
     pub share: Share,
 }
 
 impl Answer {
-    #[doc(hidden)]
     pub fn parse(text: &str) -> Option<Self> {
         serde_json::from_str(text).ok().filter(|answer: &Self| answer.share.is_valid())
     }
 
-    #[doc(hidden)]
     pub fn print(&self) -> String {
         serde_json::to_string(self).unwrap_or_default()
     }

@@ -9,7 +9,6 @@ use crate::protocol::hello::{ABSURD_EPOCH, Hello};
 use crate::protocol::info::{Info, MAX_REPLICAS};
 
 /// A hello must be the same after it is written and parsed again.
-#[doc(hidden)]
 pub fn check_hello_round_trip(text: &str) {
     let Some(hello) = Hello::parse(text) else { return };
     let written = format!(
@@ -27,7 +26,6 @@ pub fn check_hello_round_trip(text: &str) {
 }
 
 /// An INFO must have the same meaning with both kinds of line ends.
-#[doc(hidden)]
 pub fn check_info_line_ends(text: &str) {
     // The first CR of `\r\r\n` belongs to the text. After the replacement it would count as part of the line
     // end.
@@ -40,7 +38,6 @@ pub fn check_info_line_ends(text: &str) {
 
 /// Checks the limits that hold whatever is received. Returns the current epoch, and the highest epoch of a
 /// configuration.
-#[doc(hidden)]
 pub fn check(engine: &Engine) -> (u64, u64) {
     for group in engine.state.groups.values() {
         assert!(group.replicas.len() <= MAX_REPLICAS && group.peers.len() <= MAX_PEERS);

@@ -28,11 +28,8 @@ const LONGEST_COMPLAINT: usize = 500;
 #[derive(Clone, Debug, Default)]
 #[doc(hidden)]
 pub struct Choice {
-    #[doc(hidden)]
     pub kubeconfig: Option<PathBuf>,
-    #[doc(hidden)]
     pub context: Option<String>,
-    #[doc(hidden)]
     pub cluster: Option<String>,
 }
 
@@ -40,18 +37,14 @@ pub struct Choice {
 #[derive(Clone)]
 #[doc(hidden)]
 pub struct Login {
-    #[doc(hidden)]
     pub client: Client,
-    #[doc(hidden)]
     pub context: String,
     /// The address of the API server.
-    #[doc(hidden)]
     pub server: String,
 }
 
 impl Login {
     /// Reads the files, and runs the plugin for credentials that they name. Blocks.
-    #[doc(hidden)]
     pub async fn read(choice: &Choice) -> Result<Self, SetupError> {
         let (config, context) = configuration(choice).await?;
         Ok(Self { client: client(&config)?, context, server: config.cluster_url.to_string() })

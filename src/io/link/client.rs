@@ -24,7 +24,6 @@ use crate::protocol::resp::{Reply, encode_request};
 
 /// Why a request failed.
 #[derive(Debug, thiserror::Error)]
-#[doc(hidden)]
 pub enum Error {
     /// No reply arrived.
     #[error("{0}")]
@@ -141,27 +140,21 @@ fn requires_certificate(error: &io::Error) -> bool {
 }
 
 /// A client with one connection. The first request opens it, and the next one after an error opens it again.
-#[doc(hidden)]
 pub struct Client {
     /// A name may resolve to several IPv4 and IPv6 addresses.
     host: String,
     port: u16,
     /// A Unix domain socket that is used instead of host, port and TLS.
-    #[doc(hidden)]
     pub socket: Option<PathBuf>,
     /// Timeout for connecting and logging in, and for each reply.
     limit: Duration,
     /// None: the default user.
-    #[doc(hidden)]
     pub user: Option<String>,
     /// Tried in this order. If empty, no AUTH is sent.
-    #[doc(hidden)]
     pub passwords: Vec<Bytes>,
     /// None: without TLS.
-    #[doc(hidden)]
     pub tls: Option<Arc<ClientConfig>>,
     /// The local address. None: the system chooses it.
-    #[doc(hidden)]
     pub source: Option<IpAddr>,
     connection: Option<Connection>,
 }
@@ -174,14 +167,12 @@ struct Connection {
 
 impl Client {
     /// Without login and TLS.
-    #[doc(hidden)]
     pub fn new(host: &str, port: u16, limit: Duration) -> Self {
         let (socket, user, passwords, tls, connection) = (None, None, Vec::new(), None, None);
         Self { host: host.to_owned(), port, socket, limit, user, passwords, tls, source: None, connection }
     }
 
     /// Sends a request and waits for the reply. An error reply is an [`Error::Refused`].
-    #[doc(hidden)]
     pub async fn ask(&mut self, args: &[&str]) -> Result<Reply, Error> {
         let words: Vec<Bytes> = args.iter().map(|word| Bytes::copy_from_slice(word.as_bytes())).collect();
         if let Some(kept) = self.connection.take() {
@@ -197,20 +188,17 @@ impl Client {
     }
 
     /// Opens a second connection and logs in. `limit` is the timeout for each later read and write.
-    #[doc(hidden)]
     pub async fn wire(&self, limit: Duration) -> Result<Wire, Error> {
         let Connection { stream, input, .. } = within(self.limit, self.connect()).await?;
         Ok(Wire::new(stream, input, limit))
     }
 
     /// The certificate that the server has presented, as DER. `None` without a connection or without TLS.
-    #[doc(hidden)]
     pub fn certificate(&self) -> Option<&[u8]> {
         self.connection.as_ref()?.stream.certificate()
     }
 
     /// Waits for the next message after a subscription. Has no timeout.
-    #[doc(hidden)]
     pub async fn receive(&mut self) -> io::Result<Reply> {
         self.connection.as_mut().ok_or(io::ErrorKind::NotConnected)?.receive().await
     }
@@ -303,7 +291,6 @@ impl Connection {
 }
 
 /// Limits the time of `work`.
-#[doc(hidden)]
 pub async fn within<T>(limit: Duration, work: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
     timeout(limit, work).await.unwrap_or_else(|_| Err(io::Error::from(io::ErrorKind::TimedOut).into()))
 }

@@ -9,21 +9,17 @@ use super::wire::{CHUNK, Wire, unexpected};
 use crate::protocol::resp::Reply;
 
 /// The port that is announced. Sentinels list a replica with any other port, also with 0, and never forget it.
-#[doc(hidden)]
 pub const NO_PORT: &str = "65536";
 /// The length of the random text that ends a snapshot without a known size.
 const MARK: usize = 40;
 
 /// A snapshot that the server has begun.
-#[doc(hidden)]
 pub struct Snapshot {
     wire: Wire,
     /// `None` until the server has said how the snapshot ends.
     end: Option<End>,
     /// The place in the replication stream that the snapshot stands for.
-    #[doc(hidden)]
     pub replication_id: String,
-    #[doc(hidden)]
     pub offset: u64,
 }
 
@@ -36,7 +32,6 @@ enum End {
 impl Snapshot {
     /// Requests a snapshot, and waits until the server begins it. Valkey must be told its own version: otherwise it
     /// uses an older format, which lacks some types.
-    #[doc(hidden)]
     pub async fn request(wire: Wire, valkey_version: Option<&str>) -> Result<Self, Error> {
         Self::begin(wire, valkey_version, true, false).await
     }
@@ -46,7 +41,6 @@ impl Snapshot {
     ///
     /// Each server counts a connection without `rdb-only`. Before Redis 7.0 it also counts one that has received a snapshot
     /// without a file, so such a server is made to write the file.
-    #[doc(hidden)]
     pub async fn request_uncounted(
         wire: Wire,
         valkey_version: Option<&str>,
@@ -97,7 +91,6 @@ impl Snapshot {
     }
 
     /// The next bytes of the RDB file. `None` after the last.
-    #[doc(hidden)]
     pub async fn next(&mut self) -> io::Result<Option<Bytes>> {
         loop {
             let held = self.wire.input.len();

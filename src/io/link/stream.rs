@@ -23,7 +23,6 @@ const SMALL_READ: usize = CHUNK / 8;
 const REPLY_LIMIT: Duration = Duration::from_secs(2);
 
 /// It is read by the clock. If the runtime watched the socket, each write of a client would wake the thread.
-#[doc(hidden)]
 pub struct Stream {
     socket: Box<dyn Polled>,
     /// What came with the reply to PSYNC.
@@ -37,7 +36,6 @@ impl Stream {
     /// Asks for the bytes after `offset`. `id` must be the server's present one, and its backlog must have them.
     ///
     /// It names no version. Otherwise Valkey's CLUSTER SETSLOT would wait for its acknowledgement, and fail.
-    #[doc(hidden)]
     pub async fn request(mut wire: Wire, id: &str, offset: u64) -> Result<Self, Error> {
         let port: &[&[u8]] = &[b"REPLCONF", b"listening-port", NO_PORT.as_bytes()];
         for words in [port, &[b"REPLCONF", b"capa", b"eof", b"capa", b"psync2"]] {
@@ -60,7 +58,6 @@ impl Stream {
     }
 
     /// The next bytes. It has no timeout, and loses nothing if it is dropped.
-    #[doc(hidden)]
     pub async fn next(&mut self) -> io::Result<Bytes> {
         if !self.first.is_empty() {
             return Ok(std::mem::take(&mut self.first));

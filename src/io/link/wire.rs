@@ -18,7 +18,6 @@ pub(super) const CHUNK: usize = 256 << 10;
 /// Longest line, in bytes.
 const LONGEST_LINE: usize = 64 << 10;
 
-#[doc(hidden)]
 pub struct Wire {
     pub(super) stream: Stream,
     pub(super) input: BytesMut,
@@ -33,7 +32,6 @@ impl Wire {
     }
 
     /// Adds a request to those that [`Self::flush`] sends.
-    #[doc(hidden)]
     pub fn queue(&mut self, words: &[&[u8]]) {
         header(b'*', words.len(), &mut self.output);
         for word in words {
@@ -42,7 +40,6 @@ impl Wire {
     }
 
     /// Adds a request with one word that is read from `source`, where [`Self::length`] has announced it.
-    #[doc(hidden)]
     pub async fn relay(
         &mut self,
         [before, after]: [&[&[u8]]; 2],
@@ -73,20 +70,17 @@ impl Wire {
         Ok(())
     }
 
-    #[doc(hidden)]
     pub async fn flush(&mut self) -> io::Result<()> {
         timeout(self.limit, poll_fn(|cx| self.stream.poll_write_all(cx, &mut self.output))).await?
     }
 
     /// Sends one request, and returns its reply, which may be an error.
-    #[doc(hidden)]
     pub async fn ask(&mut self, words: &[&[u8]]) -> io::Result<Reply> {
         self.queue(words);
         self.flush().await?;
         self.reply().await
     }
 
-    #[doc(hidden)]
     pub async fn reply(&mut self) -> io::Result<Reply> {
         let mut decoder = ReplyDecoder::default();
         loop {
@@ -98,7 +92,6 @@ impl Wire {
     }
 
     /// Reads the first line of a bulk string. `None` for nil.
-    #[doc(hidden)]
     pub async fn length(&mut self) -> io::Result<Option<usize>> {
         let line = self.line().await?;
         match line.strip_prefix('$') {
@@ -142,7 +135,6 @@ impl Wire {
 }
 
 /// Which of two connections has failed.
-#[doc(hidden)]
 pub enum Side {
     Reading(io::Error),
     Writing(io::Error),

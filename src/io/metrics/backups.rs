@@ -57,7 +57,6 @@ impl BackupMetrics {
         })
     }
 
-    #[doc(hidden)]
     pub fn set_snapshot(&self, group: &str, newest: &NewestSnapshot) {
         let summary = &newest.summary;
         let verified = summary.verified.filter(|verified| verified.result != Verdict::Damaged);
@@ -68,7 +67,6 @@ impl BackupMetrics {
     }
 
     /// The times are in milliseconds since 1970.
-    #[doc(hidden)]
     pub fn set_runs(
         &self,
         group: &str,
@@ -85,7 +83,6 @@ impl BackupMetrics {
     }
 
     /// Removes all series of a group.
-    #[doc(hidden)]
     pub fn remove(&self, group: &str) {
         for family in [&self.taken, &self.keys, &self.previous_keys, &self.verified] {
             set(family, &[group], None);

@@ -7,7 +7,6 @@ use super::Error;
 use super::backups::{GROUP, gauge, seconds, set};
 use crate::types::restorable::Following;
 
-#[doc(hidden)]
 pub struct FollowerMetrics {
     newest: GaugeVec,
     oldest: GaugeVec,
@@ -47,7 +46,6 @@ impl FollowerMetrics {
 
     /// Shows a report. `newest_ms` is its newest restorable time, but not ahead of this machine's clock: a time in the
     /// future would silence the alerts. The other times are moved back as much.
-    #[doc(hidden)]
     pub fn set(&self, report: &Following, newest_ms: Option<u64>, started_ms: u64, gaps: u64) {
         let group = &[report.group.as_str()];
         let restorable = report.restorable.as_ref();
@@ -65,7 +63,6 @@ impl FollowerMetrics {
     }
 
     /// Removes all series of a group.
-    #[doc(hidden)]
     pub fn remove(&self, group: &str) {
         for family in [&self.newest, &self.oldest, &self.gap, &self.started, &self.failing, &self.queued] {
             set(family, &[group], None);
@@ -76,7 +73,6 @@ impl FollowerMetrics {
 }
 
 /// The metrics of a follower's own port.
-#[doc(hidden)]
 pub fn text(state: &Following) -> Result<String, Error> {
     let registry = Registry::new();
     let newest_ms = state.restorable.as_ref().map(|all| all.to_ms.min(state.sent_ms));

@@ -114,12 +114,10 @@ fn name(field: &str) -> String {
 
 /// Series by the name of their metric.
 #[derive(Default)]
-#[doc(hidden)]
 pub struct Families(BTreeMap<String, String>);
 
 impl Families {
     /// Adds the series of one data node. `info` has the lines of INFO, and in a cluster also those of CLUSTER INFO.
-    #[doc(hidden)]
     pub fn add(&mut self, labels: &[(&str, &str)], is_up: bool, info: Option<&[u8]>) {
         let labels: Vec<_> =
             labels.iter().map(|(label, text)| format!("{label}=\"{}\"", escaped(text))).collect();
@@ -131,7 +129,6 @@ impl Families {
     }
 
     /// In Prometheus's text format.
-    #[doc(hidden)]
     pub fn text(self) -> String {
         let mut text = String::new();
         for (name, series) in self.0 {

@@ -4,7 +4,6 @@ use std::fmt;
 
 /// A part of a text is not what it should be.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Error {
     /// From 1.
     line: Option<usize>,

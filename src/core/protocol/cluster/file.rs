@@ -8,7 +8,6 @@ const LONGEST_CHAIN: usize = 16;
 
 /// Whether the file has its last line, which holds the epochs. A server accepts a file that is cut off between two
 /// lines, and then lacks nodes and slots.
-#[doc(hidden)]
 pub fn is_complete(file: &[u8]) -> bool {
     let mut lines = file.split_inclusive(|byte| *byte == b'\n');
     lines.any(|line| line.starts_with(b"vars ") && line.ends_with(b"\n"))
@@ -17,7 +16,6 @@ pub fn is_complete(file: &[u8]) -> bool {
 /// Gives the nodes with these ids new IP addresses. `None` removes the address, so that the server connects to nothing
 /// until it learns a new one. All other bytes stay, except that a node with the flag `noaddr` loses the flag when it
 /// gets an address. The server has set the ports of such a node to 0, so it gets those of the file's own node.
-#[doc(hidden)]
 pub fn with_addresses(file: &[u8], addresses: &BTreeMap<String, Option<IpAddr>>) -> Vec<u8> {
     let lines = || file.split_inclusive(|byte| *byte == b'\n');
     let own_ports = lines().filter_map(Line::split).find(|line| line.has(b"myself")).map(|line| line.ports);
@@ -36,7 +34,6 @@ pub fn with_addresses(file: &[u8], addresses: &BTreeMap<String, Option<IpAddr>>)
 
 /// Gives each replica the shard id of its primary. A node learns the role and the shard id of another in separate messages,
 /// and saves the file in between. Valkey 8.0 and others refuse to start with such a file.
-#[doc(hidden)]
 pub fn with_shards_of_primaries(file: &[u8]) -> Vec<u8> {
     let lines = || file.split_inclusive(|byte| *byte == b'\n');
     let nodes: BTreeMap<&[u8], Line<'_>> =

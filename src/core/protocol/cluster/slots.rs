@@ -6,7 +6,6 @@ use std::str::FromStr;
 use super::error::Error;
 
 /// Number of hash slots.
-#[doc(hidden)]
 pub const SLOTS: u16 = 16384;
 
 /// A set of slots. Its text is a list of ranges, such as `0-5460,6000`. Numbers from [`SLOTS`] on are never members.
@@ -14,11 +13,9 @@ pub const SLOTS: u16 = 16384;
 /// It holds ranges that ascend and don't touch. The reports of a large cluster have half a million sets, most of them
 /// empty, which as bitmaps would take a gigabyte.
 #[derive(Clone, Default, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Slots(Vec<(u16, u16)>);
 
 impl Slots {
-    #[doc(hidden)]
     pub fn all() -> Self {
         Self(vec![(0, SLOTS - 1)])
     }
@@ -32,42 +29,35 @@ impl Slots {
         is_new
     }
 
-    #[doc(hidden)]
     pub fn contains(&self, slot: u16) -> bool {
         let index = self.0.partition_point(|(_, last)| *last < slot);
         self.0.get(index).is_some_and(|(first, _)| *first <= slot)
     }
 
-    #[doc(hidden)]
     pub fn len(&self) -> usize {
         self.0.iter().map(|(first, last)| usize::from(last - first) + 1).sum()
     }
 
-    #[doc(hidden)]
     pub const fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// In ascending order.
-    #[doc(hidden)]
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = u16> + '_ {
         self.0.iter().flat_map(|(first, last)| *first..=*last)
     }
 
     /// The first and last slot of each range, in ascending order.
-    #[doc(hidden)]
     pub fn ranges(&self) -> impl Iterator<Item = (u16, u16)> + '_ {
         self.0.iter().copied()
     }
 
-    #[doc(hidden)]
     pub fn union(&self, other: &Self) -> Self {
         let mut union = self.clone();
         other.ranges().for_each(|(first, last)| union.add(first, last));
         union
     }
 
-    #[doc(hidden)]
     pub fn difference(&self, other: &Self) -> Self {
         let starts = [0].into_iter().chain(other.ranges().map(|(_, last)| last + 1));
         let ends = other.ranges().map(|(first, _)| first).chain([SLOTS]);
@@ -75,7 +65,6 @@ impl Slots {
         self.intersection(&Self(gaps.collect()))
     }
 
-    #[doc(hidden)]
     pub fn intersection(&self, other: &Self) -> Self {
         let parts = self.ranges().flat_map(|(first, last)| {
             let later = &other.0[other.0.partition_point(|(_, end)| *end < first)..];

@@ -1,7 +1,6 @@
 //! Divides a reply to INFO into names and values.
 
 /// The names and values of all lines. Skips lines that aren't UTF-8: a path can contain any bytes.
-#[doc(hidden)]
 pub fn fields(info: &[u8]) -> impl Iterator<Item = (&str, &str)> {
     info.split(|byte| *byte == b'\n').filter_map(|line| {
         let line = std::str::from_utf8(line).ok()?;

@@ -80,13 +80,11 @@ pub fn encode_request(args: &[Bytes], out: &mut BytesMut) {
 }
 
 /// Appends the header of an array, map, set or push message.
-#[doc(hidden)]
 pub fn header(kind: u8, len: usize, out: &mut BytesMut) {
     number(kind, i64::try_from(len).unwrap_or(i64::MAX), out);
 }
 
 /// Appends a bulk string.
-#[doc(hidden)]
 pub fn bulk(bytes: &[u8], out: &mut BytesMut) {
     header(b'$', bytes.len(), out);
     out.extend_from_slice(bytes);
@@ -94,7 +92,6 @@ pub fn bulk(bytes: &[u8], out: &mut BytesMut) {
 }
 
 /// Appends a one-line value. CR and LF are replaced by blanks, because they would end the line.
-#[doc(hidden)]
 pub fn line(kind: u8, text: &[u8], out: &mut BytesMut) {
     out.put_u8(kind);
     let start = out.len();

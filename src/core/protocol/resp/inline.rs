@@ -7,7 +7,6 @@ use bytes::{BufMut as _, Bytes, BytesMut};
 /// begin within a word; after its end a blank or the end of the line must follow. A zero byte ends the line.
 ///
 /// `None` if a quote is not closed, or if another character follows a closing quote.
-#[doc(hidden)]
 pub fn split(line: &[u8]) -> Option<Vec<Bytes>> {
     let mut words = Vec::new();
     let mut rest = line;

@@ -35,18 +35,13 @@ pub struct Access {
 #[serde(default)]
 #[doc(hidden)]
 pub struct KubernetesNames {
-    #[doc(hidden)]
     pub namespace: String,
     /// The Service whose annotations are the group's options. Absent for a group from the configuration file.
-    #[doc(hidden)]
     pub service: Option<String>,
     /// The Pods of the data nodes, by `host:port`.
-    #[doc(hidden)]
     pub pods: BTreeMap<String, String>,
     /// The Pods of the group that have no address.
-    #[doc(hidden)]
     pub pending_pods: Vec<String>,
     /// How many members the fleet should have.
-    #[doc(hidden)]
     pub fleet_size: usize,
 }

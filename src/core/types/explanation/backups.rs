@@ -21,24 +21,18 @@ const FEW_KEYS: u64 = 100;
 #[doc(hidden)]
 pub struct BackupStatus {
     /// The age and the verification of the newest snapshot in words, or why they are unknown.
-    #[doc(hidden)]
     pub text: String,
     /// The newest snapshot that was reported. Null means unknown: the store may have snapshots all the same.
-    #[doc(hidden)]
     pub snapshot: Option<NewestSnapshot>,
     /// The last failure of each command that has not succeeded since.
-    #[doc(hidden)]
     pub failures: Vec<BackupFailure>,
     /// A shell command that restores the snapshot. Empty if the snapshot is unknown or damaged.
-    #[doc(hidden)]
     pub restore_command: String,
     /// The continuous backups, one for each store. Absent if no follower has reported.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[doc(hidden)]
     pub followers: Vec<FollowerStatus>,
     /// What the primary has written within a minute, in bytes. It is measured only while a follower reports.
     #[serde(skip)]
-    #[doc(hidden)]
     pub minute_bytes: u64,
 }
 
@@ -47,19 +41,14 @@ pub struct BackupStatus {
 #[doc(hidden)]
 pub struct NewestSnapshot {
     #[serde(flatten)]
-    #[doc(hidden)]
     pub summary: Summary,
     /// Its age, in milliseconds.
-    #[doc(hidden)]
     pub age_ms: u64,
     /// A folder or a URL.
-    #[doc(hidden)]
     pub store: String,
     /// The group's name in the store.
-    #[doc(hidden)]
     pub stored_as: String,
     /// The number of keys in the snapshot before it.
-    #[doc(hidden)]
     pub previous_keys: Option<u64>,
 }
 
@@ -67,29 +56,23 @@ pub struct NewestSnapshot {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[doc(hidden)]
 pub struct BackupFailure {
-    #[doc(hidden)]
     pub command: Operation,
     /// Its error message.
-    #[doc(hidden)]
     pub error: String,
     /// When it ended.
-    #[doc(hidden)]
     pub at_ms: u64,
     /// The time since then, in milliseconds.
-    #[doc(hidden)]
     pub age_ms: u64,
 }
 
 impl BackupFailure {
     /// The failure in words.
-    #[doc(hidden)]
     pub fn text(&self) -> String {
         format!("'{}' failed {} ago: {}", self.command.word(), span(self.age_ms), self.error)
     }
 }
 
 impl BackupStatus {
-    #[doc(hidden)]
     pub fn new(facts: &Facts, snapshot: Option<NewestSnapshot>, failures: Vec<BackupFailure>) -> Self {
         let text = match &snapshot {
             Some(snapshot) => snapshot.text(),

@@ -21,34 +21,24 @@ const RECENT_GAP: u64 = 3_600_000;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[doc(hidden)]
 pub struct FollowerStatus {
-    #[doc(hidden)]
     pub state: FollowerState,
     /// The state in words.
-    #[doc(hidden)]
     pub text: String,
     /// A folder or a URL.
-    #[doc(hidden)]
     pub store: String,
     /// The group's name in the store.
-    #[doc(hidden)]
     pub stored_as: String,
     /// What the store had at the last report, by the clocks of the data nodes. Null if the follower named no time.
-    #[doc(hidden)]
     pub restorable: Option<Restorable>,
     /// The same in words. Empty without a restorable time.
-    #[doc(hidden)]
     pub restorable_text: String,
     /// The age of the newest restorable time, in milliseconds. Without one: for how long there has been none.
-    #[doc(hidden)]
     pub behind_ms: u64,
     /// The age of the last report, in milliseconds.
-    #[doc(hidden)]
     pub report_age_ms: u64,
     /// Why new writes didn't become restorable then.
-    #[doc(hidden)]
     pub error: Option<String>,
     /// A shell command that restores the newest time. Empty without one.
-    #[doc(hidden)]
     pub restore_command: String,
 }
 
@@ -69,7 +59,6 @@ pub enum FollowerState {
 }
 
 impl FollowerStatus {
-    #[doc(hidden)]
     pub fn new(facts: &Facts, report: &Following, report_age_ms: u64, behind_ms: u64) -> Self {
         let restorable = report.restorable.as_ref();
         let reach = match restorable {

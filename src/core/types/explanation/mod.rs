@@ -107,11 +107,9 @@ pub struct Explanation {
 #[doc(hidden)]
 pub struct GroupDetails {
     #[serde(flatten)]
-    #[doc(hidden)]
     pub explanation: Explanation,
     /// The backups, by the reports that this daemon has received since its start.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[doc(hidden)]
     pub backup: Option<BackupStatus>,
 }
 

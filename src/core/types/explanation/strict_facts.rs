@@ -48,10 +48,8 @@ pub struct StrictFacts {
 #[doc(hidden)]
 pub struct UncountedNode {
     /// `host:port`, or the name of a Pod that has no address.
-    #[doc(hidden)]
     pub node: String,
     /// The reason, as words that follow the node's name.
-    #[doc(hidden)]
     pub why: String,
 }
 
@@ -61,19 +59,14 @@ pub struct UncountedNode {
 #[doc(hidden)]
 pub struct NodeSettings {
     /// `host:port`.
-    #[doc(hidden)]
     pub address: String,
     /// `min-replicas-to-write`.
-    #[doc(hidden)]
     pub min_replicas: Option<u64>,
     /// `min-replicas-max-lag`, in seconds.
-    #[doc(hidden)]
     pub max_lag: Option<u64>,
     /// `repl-backlog-ttl`, in seconds.
-    #[doc(hidden)]
     pub backlog_ttl: Option<u64>,
     /// The error with which the node refuses CONFIG GET.
-    #[doc(hidden)]
     pub error: Option<String>,
 }
 
@@ -83,13 +76,10 @@ pub struct NodeSettings {
 #[doc(hidden)]
 pub struct OtherSetting {
     /// `host:port`.
-    #[doc(hidden)]
     pub address: String,
     /// Its setting. Absent if it has not reported one.
-    #[doc(hidden)]
     pub wanted: Option<u32>,
     /// It is a genuine Sentinel, or a vedette without strict mode.
-    #[doc(hidden)]
     pub lacks_strict: bool,
 }
 

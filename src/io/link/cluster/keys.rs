@@ -12,7 +12,6 @@ use crate::protocol::resp::Reply;
 use crate::redis_cluster::Peer;
 
 /// After this time no further slot is opened.
-#[doc(hidden)]
 pub const BUDGET: Duration = Duration::from_millis(2500);
 /// After this time the open slot is left to the next command.
 const DEADLINE: Duration = Duration::from_secs(4);

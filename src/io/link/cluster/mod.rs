@@ -12,13 +12,9 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-#[doc(hidden)]
 pub use self::keys::BUDGET;
-#[doc(hidden)]
 pub use self::migrations::{Activity, is_migrating};
-#[doc(hidden)]
 pub use self::nodes::{Miss, Reached, addresses, view};
-#[doc(hidden)]
 pub use self::report::report;
 use super::client::{Client, Error};
 use crate::protocol::cluster::{Node, Nodes, Slots};
@@ -33,7 +29,6 @@ type Clients = BTreeMap<String, Client>;
 /// Sends one command, if its instances still are what the decision has seen. `clients` has the instances by name.
 /// Returns what was done, or the instance, the request and its reply. It takes a few seconds at most, unless a single
 /// key needs longer to move.
-#[doc(hidden)]
 pub async fn carry_out(command: &Command, clients: &mut Clients) -> Result<String, String> {
     let to = &command.to;
     let name = &to.name;

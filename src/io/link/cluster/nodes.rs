@@ -24,7 +24,6 @@ pub fn addresses(node: &Node, entry: &Address) -> Vec<Address> {
 }
 
 /// A node that has reported the expected id.
-#[doc(hidden)]
 pub struct Reached {
     pub at: Address,
     pub client: Client,
@@ -33,7 +32,6 @@ pub struct Reached {
 }
 
 /// Why a node was not found at an address.
-#[doc(hidden)]
 pub enum Miss {
     Failed(Error),
     OtherNode,

@@ -15,7 +15,6 @@ const FEW_SLOTS: usize = 16;
 const LIMIT: Duration = Duration::from_secs(2);
 
 /// An instance that loads its data has no report: its number of keys means nothing yet.
-#[doc(hidden)]
 pub async fn report(client: &mut Client) -> Result<Report, Error> {
     let reply = ask(client, &["INFO"]).await?;
     let text = if let Reply::Bulk(text) = &reply { &text[..] } else { &[] };

@@ -7,13 +7,10 @@ use rustls::{AlertDescription, CertificateError, Error};
 
 /// A TLS connection failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Failure {
     /// The reason. "It" is the other side.
-    #[doc(hidden)]
     pub cause: String,
     /// Whether the other side answered during the handshake.
-    #[doc(hidden)]
     pub alive: bool,
 }
 
@@ -27,7 +24,6 @@ impl std::error::Error for Failure {}
 
 impl Failure {
     /// The TLS failure behind an error of a connection. None if TLS isn't the reason.
-    #[doc(hidden)]
     pub fn of(error: &io::Error) -> Option<Self> {
         let inner = error.get_ref()?;
         if let Some(failure) = inner.downcast_ref::<Self>() {
