@@ -13,6 +13,7 @@ use crate::link::client::{Client, Error, within};
 use crate::link::login::{Address, Login};
 use crate::protocol::cluster::{Node, Nodes, ports_to_try};
 use crate::protocol::info::Info;
+use crate::types::explanation::{WriteObstacle, WriteState};
 use crate::types::text::with_port;
 
 /// Most connections at a time, and most addresses in one round.
@@ -43,6 +44,8 @@ pub struct Answer {
     pub address: Address,
     /// It says `cluster_state:ok`.
     pub serves: bool,
+    /// Why it would refuse writes as a primary.
+    pub obstacle: Option<WriteObstacle>,
     pub keys: u64,
     pub is_linked: bool,
     /// Replicas: where they replicate from.
@@ -216,6 +219,7 @@ async fn ask(mut client: Client, address: &Address) -> Result<(Nodes, Answer), E
     let answer = Answer {
         address: address.clone(),
         serves: value(&state, "cluster_state") == Some("ok"),
+        obstacle: WriteState::of(&info).obstacle(None),
         keys: info.keys,
         is_linked: info.link_up,
         source: info.primary.map(|(host, port)| (host.to_owned(), port)),

@@ -6,12 +6,12 @@ use std::net::IpAddr;
 use crate::link::cluster::survey::{Survey, shown};
 use crate::link::login::Address;
 use crate::protocol::cluster::{Node, Slots};
-use crate::types::explanation::{Finding, Severity, shell_word};
+use crate::types::explanation::{Finding, Severity, WriteObstacle, shell_word};
 
 /// Most items of a list in a sentence.
 const LISTED: usize = 4;
 
-/// Each slot is in one of these sets.
+/// Each slot is in one of the first four sets.
 #[derive(Debug)]
 pub(super) struct Coverage {
     /// A primary that has the slot answers, and says `cluster_state:ok`.
@@ -21,6 +21,8 @@ pub(super) struct Coverage {
     /// Its primary doesn't answer this command.
     pub(super) unknown: Slots,
     pub(super) uncovered: Slots,
+    /// The served slots whose primary refuses writes.
+    pub(super) read_only: Slots,
 }
 
 impl Coverage {
@@ -36,8 +38,13 @@ impl Coverage {
             .difference(&served);
         let covered = slots(&|_| true);
         let unknown = covered.difference(&served).difference(&down);
-        Self { served, down, unknown, uncovered: Slots::all().difference(&covered) }
+        let read_only = slots(&|node| obstacle(survey, node).is_some());
+        Self { served, down, unknown, uncovered: Slots::all().difference(&covered), read_only }
     }
+}
+
+fn obstacle(survey: &Survey, primary: &Node) -> Option<WriteObstacle> {
+    survey.answers.get(&primary.id).filter(|answer| answer.serves)?.obstacle
 }
 
 /// The first items, and how many more there are.
@@ -72,6 +79,7 @@ impl<'a> Checks<'a> {
         checks.open_slots();
         checks.voters();
         for primary in survey.owners() {
+            checks.writes(primary);
             checks.replicas(primary);
         }
         checks.findings.sort_by_key(|finding| finding.severity);
@@ -138,6 +146,23 @@ impl<'a> Checks<'a> {
                           when all slots have one. Bring back the missing nodes. After a start, wait some seconds.";
             self.add(("state", Severity::Fails), "Primaries refuse all keys", why, remedy, String::new());
         }
+    }
+
+    fn writes(&mut self, primary: &Node) {
+        let (cause, remedy) = match obstacle(self.survey, primary) {
+            Some(WriteObstacle::Memory { .. }) => {
+                ("has reached its maxmemory", "Delete keys, or give it more memory.")
+            }
+            Some(WriteObstacle::Replicas { .. }) => {
+                ("has fewer replicas than min-replicas-to-write", "Bring back its replicas.")
+            }
+            Some(WriteObstacle::Disk) => {
+                ("can't write its append-only file", "Free space on its disk, and read its log.")
+            }
+            None => return,
+        };
+        let why = format!("{} {cause}.", self.survey.label(primary));
+        self.add(("writes", Severity::Fails), "A primary refuses writes", why, remedy, String::new());
     }
 
     fn silent_nodes(&mut self) {
@@ -392,6 +417,17 @@ mod tests {
         };
         assert_eq!(found(keeps_old_source), ["link redis-cli -h 10.0.0.3 -p 1 CLUSTER REPLICATE 0"]);
         assert_eq!(found(|survey| survey.answers.get_mut("1").unwrap().serves = false), ["state"]);
+    }
+
+    #[test]
+    fn only_a_full_primary_refuses_writes() {
+        for (id, findings) in [("0", &["writes"][..]), ("3", &[])] {
+            let fill = |survey: &mut Survey| {
+                survey.answers.get_mut(id).unwrap().obstacle = Some(WriteObstacle::Memory { limit: 1 });
+                assert_eq!(Coverage::of(survey).read_only, survey.nodes[id].slots);
+            };
+            assert_eq!(found(fill), findings);
+        }
     }
 
     #[test]

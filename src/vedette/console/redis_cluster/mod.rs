@@ -112,7 +112,8 @@ pub(super) async fn status(
         terminal.json(&Status { served, down, unknown, uncovered, nodes, findings })?;
         return Ok(exit);
     }
-    let (tone, can_write) = match (coverage.down.len() + coverage.uncovered.len(), coverage.unknown.len()) {
+    let refused = coverage.down.len() + coverage.uncovered.len() + coverage.read_only.len();
+    let (tone, can_write) = match (refused, coverage.unknown.len()) {
         (0, 0) => (Tone::Plain, format!("yes, to all {SLOTS} slots")),
         (0, unknown) => (Tone::Warning, format!("unknown for {unknown} of {SLOTS} slots")),
         (lost, 0) => (Tone::Failure, format!("no, not to {lost} of {SLOTS} slots")),
