@@ -42,6 +42,8 @@ pub enum Action {
     Promote(Manner),
     /// Removes the mark of an open slot.
     Close(u16),
+    /// Closes a slot again that is closed on this primary, so that its replicas get the command.
+    CloseOnReplicas(u16),
     /// Moves slots of this instance key by key, in this order, as far as it gets in a few seconds.
     Move {
         target: Peer,

@@ -40,7 +40,7 @@ pub(super) fn close_on_replicas(world: &World, plan: &mut Plan) {
         let Some(primary) = primary.filter(|primary| replica.is_linked_to(primary)) else { continue };
         for &slot in replica.me.migrating.keys().chain(replica.me.importing.keys()).take(MAX_SLOTS) {
             plan.wait(Reason::Settling, format!("Closing slot {slot} on {}", replica.name));
-            plan.commands.push(primary.command(Action::Close(slot)));
+            plan.commands.push(primary.command(Action::CloseOnReplicas(slot)));
         }
     }
 }

@@ -58,7 +58,7 @@ pub fn carry_out(model: &mut Model, command: &Command, stages: usize) -> Option<
             server.follow(&primary.id);
         }
         Action::Promote(manner) => promote(model, index, *manner),
-        Action::Close(slot) => {
+        Action::Close(slot) | Action::CloseOnReplicas(slot) => {
             server.me_mut().importing.remove(slot);
             server.me_mut().migrating.remove(slot);
         }

@@ -85,6 +85,15 @@ pub async fn carry_out(command: &Command, clients: &mut Clients) -> Result<Strin
             Ok(format!("{name} replicates {}", primary.name))
         }
         Action::Promote(manner) => promote(clients, to, *manner).await,
+        Action::CloseOnReplicas(slot) => {
+            // Another tool may have begun a move between the reports of the primary and of its replica.
+            let me = own_line(clients, to).await?;
+            if me.migrating.contains_key(slot) || me.importing.contains_key(slot) {
+                return Err(format!("{name} has opened slot {slot} since its report"));
+            }
+            cluster(clients, to, &["SETSLOT", &slot.to_string(), "STABLE"]).await?;
+            Ok(format!("{name} has closed slot {slot} on its replicas"))
+        }
         Action::Close(slot) => {
             cluster(clients, to, &["SETSLOT", &slot.to_string(), "STABLE"]).await?;
             Ok(format!("{name} has closed slot {slot}"))
