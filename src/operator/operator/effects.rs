@@ -394,7 +394,12 @@ pub(crate) fn of_switchover(group: &RedisGroup, pod: &str) -> Vec<Effect> {
             "If that puts too many primaries on one node, the operator moves a role again, perhaps this one.",
         )
     });
-    std::iter::once(plain(text)).chain(next).chain(back).collect()
+    let set = |name: &str| name.rsplit_once('-').map(|(set, _)| set.to_owned());
+    let has =
+        |role: &str| group.status.instances.iter().any(|one| one.role == role && set(&one.name) == set(pod));
+    let waits = (!has("Primary") || !has("Replica"))
+        .then(|| warning("The request waits until the primary and a replica are ready."));
+    std::iter::once(plain(text)).chain(waits).chain(next).chain(back).collect()
 }
 
 pub(crate) fn of_replacement(group: &RedisGroup, instance: &Instance) -> Vec<Effect> {

@@ -148,3 +148,19 @@ fn replacing_an_instance_without_a_link_or_a_file_is_a_loss() {
         assert_eq!(told(of_replacement(&group(&spec), &instance)).contains('!'), is_loss, "{spec} {lag:?}");
     }
 }
+
+#[test]
+fn a_switchover_without_a_ready_replica_of_its_shard_waits() {
+    for (name, role, waits) in
+        [("cache-0-1", "Replica", false), ("cache-0-1", "None", true), ("cache-1-1", "Replica", true)]
+    {
+        let mut group = group(&json!({"shards": 3}));
+        let instances = json!([{"name": "cache-0-0", "role": "Primary"}, {"name": name, "role": role}]);
+        group.status.instances = serde_json::from_value(instances).unwrap();
+        assert_eq!(
+            told(of_switchover(&group, "cache-0-0")).contains("The request waits"),
+            waits,
+            "{name} {role}"
+        );
+    }
+}
