@@ -183,20 +183,26 @@ fn help(word: &str, args: &[OsString]) -> Invocation {
     if word == "help"
         && let Err(error) = with_help().try_get_matches_from(args)
     {
-        return Invocation::Print { text: error.render().to_string(), error: error.use_stderr() };
+        let topic = args.get(2).map(|topic| topic.to_string_lossy());
+        return match topic.filter(|topic| error.use_stderr() && !Tool::has_subcommand(topic)) {
+            Some(topic) => unknown_word(&topic, "command"),
+            None => Invocation::Print { text: error.render().to_string(), error: error.use_stderr() },
+        };
     }
+    unknown_word(word, "command or configuration file")
+}
+
+fn unknown_word(word: &str, expected: &str) -> Invocation {
     // clap suggests a command only where the word can't be a file.
     let tools = Tool::augment_subcommands(clap::Command::new("vedette"));
     let error = tools.try_get_matches_from(["vedette", word]).err();
     let nearest = match error.as_ref().and_then(|error| error.get(ContextKind::SuggestedSubcommand)) {
         // The most similar name is the last.
-        Some(ContextValue::Strings(names)) => names.last(),
-        Some(_) | None => None,
+        Some(ContextValue::Strings(names)) => names.last().map(String::as_str),
+        Some(_) | None => (word == "version").then_some("--version"),
     };
     let tip = nearest.map(|name| format!("Did you mean 'vedette {name}'? ")).unwrap_or_default();
-    refuse(&format!(
-        "vedette: no command or configuration file is named '{word}'.\n{tip}'vedette help' lists the commands."
-    ))
+    refuse(&format!("vedette: no {expected} is named '{word}'.\n{tip}'vedette help' lists the commands."))
 }
 
 /// Parses a command line that begins with the program's name. `identity` is the value of the environment

@@ -123,9 +123,9 @@ impl Error {
             Self::Silent(error) if error.kind() == io::ErrorKind::ConnectionReset => {
                 "if it uses TLS, add --cacert"
             }
-            Self::Refused(Refusal::Tls, _) => "check --cacert",
+            Self::Refused(Refusal::Tls, _) => "check --cacert, or omit it if the server has no TLS",
             Self::Refused(Refusal::NoLogin, _) => {
-                &format!("give the password in {pass_options} or REDISCLI_AUTH")
+                &format!("give the password in {pass_options} or REDISCLI_AUTH; a file must not be empty")
             }
             Self::Silent(_) | Self::Refused(..) => return None,
         };

@@ -13,6 +13,7 @@ use std::time::Duration;
 use clap::Args;
 use tokio::time::{Instant, sleep};
 
+use super::hints;
 use super::options::{ConnOptions, OptionsError, seconds};
 use crate::link::client::{Client, Error};
 use crate::protocol::info::Info;
@@ -101,14 +102,14 @@ impl fmt::Display for Outcome {
         match self {
             Self::Replica => out.write_str("this data node is not a primary: nothing to hand over"),
             Self::Silent(error) => {
-                write!(out, "the data node does not answer ({error}): nothing to hand over")
+                write!(out, "the data node does not answer ({}): nothing to hand over", hints::silence(error))
             }
             Self::NoVedette(error) => {
-                write!(out, "no vedette answers ({error}): no switchover can be requested")
+                write!(out, "no vedette answers ({}): no switchover can be requested", hints::silence(error))
             }
             Self::OtherPrimary => out.write_str("the vedettes know another primary: nothing to hand over"),
             Self::HandedOver => out.write_str("this data node is no longer the primary"),
-            Self::Refused(server, text) => write!(out, "refused by {server}: {text}"),
+            Self::Refused(server, text) => write!(out, "refused by {server}: {}", hints::refusal(text)),
             Self::Options(error) => error.fmt(out),
             Self::StillPrimary(result) => {
                 write!(out, "this data node is still the primary; last result of SENTINEL FAILOVER: {result}")

@@ -6,6 +6,7 @@
 
 mod boot;
 mod cluster;
+mod hints;
 mod leave;
 pub(crate) mod options;
 mod ready;

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use clap::Args;
 
+use super::hints;
 use super::options::{ConnOptions, OptionsError};
 use crate::link::client::{Client, Error, within};
 use crate::protocol::info::Info;
@@ -74,8 +75,12 @@ impl fmt::Display for Readiness {
             Self::WasInSync => out.write_str("ready: the replica was in sync and waits for a primary"),
             Self::NoPrimary(why) => write!(out, "ready: no primary to synchronize from ({why})"),
             Self::Synchronizing(what) => write!(out, "not ready: {what}"),
-            Self::Silent(error) => write!(out, "not ready: the data node does not answer ({error})"),
-            Self::Refused(server, text) => write!(out, "not ready: refused by {server}: {text}"),
+            Self::Silent(error) => {
+                write!(out, "not ready: the data node does not answer ({})", hints::silence(error))
+            }
+            Self::Refused(server, text) => {
+                write!(out, "not ready: refused by {server}: {}", hints::refusal(text))
+            }
             Self::Options(error) => error.fmt(out),
         }
     }

@@ -200,6 +200,8 @@ fn help_is_a_command() {
 fn a_word_that_is_no_file_gets_the_nearest_command() {
     let (text, error) = printed(&["vedette", "stauts", "--all"]);
     assert!(error && text.contains("'vedette status'"), "{text}");
+    assert!(printed(&["vedette", "help", "staus"]).0.contains("'vedette status'"));
+    assert!(printed(&["vedette", "version"]).0.contains("'vedette --version'"));
     let (text, error) = printed(&["vedette", "xyz"]);
     assert!(error && text.contains("'vedette help'") && !text.contains("Did you mean"), "{text}");
     assert_eq!(usage_status(&["vedette", "stauts"].map(OsString::from)), 1);
@@ -213,4 +215,11 @@ fn a_word_that_is_no_file_gets_the_nearest_command() {
     ] {
         assert_eq!(daemon(&args).file, Some(PathBuf::from(args[1])));
     }
+}
+
+#[test]
+fn a_password_file_alone_is_that_of_the_default_user() {
+    let tool = parse_tool(&["vedette", "doctor", "--node-pass-file", "file"].map(OsString::from)).unwrap();
+    let Some(Tool::Console(crate::console::Command::Doctor(args))) = tool else { panic!("{tool:?}") };
+    assert_eq!(args.node_user.as_deref(), Some("default"));
 }

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use clap::builder::ArgPredicate;
 use clap::{Args, ValueEnum};
 
 use super::Failure;
@@ -105,10 +106,10 @@ pub struct DoctorArgs {
     pub group: Option<String>,
     /// Log in to the data nodes as this user, and check their settings, too. It needs the rights to run CONFIG GET,
     /// CLIENT LIST and ACL DRYRUN.
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", default_value_if("node_pass_file", ArgPredicate::IsPresent, "default"))]
     pub node_user: Option<String>,
-    /// File with that user's password. [default: the environment variable REDISCLI_AUTH]
-    #[arg(long, value_name = "FILE", requires = "node_user")]
+    /// File with that user's password, or with that of the default user. [default: the environment variable REDISCLI_AUTH]
+    #[arg(long, value_name = "FILE")]
     pub node_pass_file: Option<PathBuf>,
     /// Also check the Pods: run kubectl with these options, such as '-n redis'. 'kubectl vedette doctor' always
     /// checks them.
