@@ -220,6 +220,6 @@ fn a_word_that_is_no_file_gets_the_nearest_command() {
 #[test]
 fn a_password_file_alone_is_that_of_the_default_user() {
     let tool = parse_tool(&["vedette", "doctor", "--node-pass-file", "file"].map(OsString::from)).unwrap();
-    let Some(Tool::Console(crate::console::Command::Doctor(args))) = tool else { panic!("{tool:?}") };
+    let Some(Tool::Console(console::Command::Doctor(args))) = tool else { panic!("{tool:?}") };
     assert_eq!(args.node_user.as_deref(), Some("default"));
 }

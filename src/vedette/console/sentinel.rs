@@ -87,7 +87,9 @@ pub(super) async fn explain(source: &mut Source, group: Option<&str>) -> Result<
 async fn list(source: &mut Source, words: &[&str]) -> Result<Vec<Fields>, Failure> {
     match source.ask(words).await? {
         Ok(reply) => Ok(rows(&reply)),
-        Err(text) if Refusal::of(&text).is_unknown() => Err(Failure::NoDaemon(text)),
+        Err(text) if Refusal::of(&text).is_unknown() => {
+            Err(Failure::NoDaemon(format!("{text} (--at needs the address of a daemon, not of a data node)")))
+        }
         Err(text) => Err(Failure::Refused(text)),
     }
 }
