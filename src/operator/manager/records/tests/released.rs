@@ -49,6 +49,8 @@ async fn the_released_tables_keep_each_value() {
 fn the_released_redis_backup_keeps_each_value() {
     let text = std::fs::read_to_string(format!("{STORED}/redisbackup.json")).unwrap();
     let stored: Value = serde_json::from_str(&text).unwrap();
-    let read = serde_json::to_value(serde_json::from_str::<RedisBackup>(&text).unwrap()).unwrap();
+    let mut read = serde_json::to_value(serde_json::from_str::<RedisBackup>(&text).unwrap()).unwrap();
+    // The API server stores no field that is null.
+    read["status"]["snapshot"].as_object_mut().unwrap().retain(|_, value| !value.is_null());
     assert_eq!([&read["spec"], &read["status"]], [&stored["spec"], &stored["status"]]);
 }
