@@ -81,7 +81,8 @@ fn a_pause_allows_a_switchover_and_expires() {
 fn other_programs_read_the_file_of_a_pause_and_prevent_the_next_one() {
     let mut group = Group::start();
     run(&group.sentinels[0], &["pause", NAME], 0);
-    for program in [Program::last_release(), Program::genuine()] {
+    let older = Program::subject_at(crate::support::external("first-release").join("vedette"));
+    for program in [older, Program::genuine()] {
         run(&group.sentinels[0], &["resume", NAME], 0);
         assert!(group.sentinels[2].conf_text().contains("# vedette-pause mymaster "));
         group.sentinels[2].replace_by(program);
