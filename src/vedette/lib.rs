@@ -48,7 +48,7 @@ pub mod sim;
 
 #[cfg(feature = "daemon")]
 use vedette_backup as backup;
-#[cfg(feature = "daemon")]
+#[cfg(all(feature = "daemon", feature = "sim"))]
 use vedette_core::redis_cluster;
 pub use vedette_core::{protocol, types};
 pub use vedette_engine::engine;
