@@ -39,7 +39,6 @@ pub use self::answers::{Answer, Tone};
 #[cfg(feature = "daemon")]
 #[doc(hidden)]
 pub use self::backups::{BackupFailure, BackupStatus, NewestSnapshot};
-#[cfg(feature = "daemon")]
 #[doc(hidden)]
 pub use self::commands::shell_word;
 pub use self::commands::{daemon_cli_at, redis_cli};
