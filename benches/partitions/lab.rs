@@ -13,7 +13,7 @@ use crate::support::group::NAME;
 use crate::support::node::{NodeSpec, newest_redis};
 use crate::support::{Group, Network, Node, Program, Sentinel, Spec, eventually};
 
-const PARKED: &str = "replicaof 127.0.0.1 1";
+pub(crate) const PARKED: &str = "replicaof 127.0.0.1 1";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Subject {

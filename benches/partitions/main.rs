@@ -12,6 +12,7 @@ mod common;
 mod lab;
 mod run;
 mod scenarios;
+mod sequences;
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -35,15 +36,18 @@ struct Options {
     /// Only these scenarios, separated by commas
     #[arg(long, value_delimiter = ',', value_parser = PossibleValuesParser::new(SCENARIOS.iter().map(|one| one.name)))]
     scenarios: Vec<String>,
+    /// Instead of the scenarios, play this many seeded sequences, and exit with 1 if one ends worse than with redis-sentinel
+    #[arg(long, conflicts_with = "scenarios", value_parser = clap::value_parser!(u64).range(1..))]
+    sequences: Option<u64>,
     /// Only these daemons, separated by commas
     #[arg(long, value_delimiter = ',')]
     subjects: Vec<Subject>,
-    /// Chooses the faults of the mix, and the moment of each scenario's first fault
+    /// Chooses the faults of the mix, and the moment of each scenario's first fault. The seed of the first sequence
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Runs at the same time
-    #[arg(long, default_value = "3")]
-    jobs: NonZeroUsize,
+    /// Runs at the same time [default: 3], or sequences [default: 11]
+    #[arg(long)]
+    jobs: Option<NonZeroUsize>,
     /// The planned length of the mix
     #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     mix_seconds: u64,
@@ -75,6 +79,10 @@ fn main() -> ExitCode {
     let subjects = Subject::value_variants().iter().copied();
     let subjects: Vec<Subject> =
         subjects.filter(|one| options.subjects.is_empty() || options.subjects.contains(one)).collect();
+    if let Some(count) = options.sequences {
+        return sequences::compare(count, &subjects, &program, &options);
+    }
+    let at_once = options.jobs.map_or(3, NonZeroUsize::get);
     let jobs_of =
         |scenario| subjects.iter().map(move |&subject| Job { scenario, subject, counts: Mutex::new(None) });
     let jobs: Vec<Job> = SCENARIOS.iter().filter(is_wanted).flat_map(jobs_of).collect();
@@ -84,7 +92,7 @@ fn main() -> ExitCode {
     let queue = Mutex::new(jobs.iter());
     let next = || queue.lock().unwrap().next();
     thread::scope(|scope| {
-        for _ in 0..options.jobs.get().min(jobs.len()) {
+        for _ in 0..at_once.min(jobs.len()) {
             scope.spawn(|| {
                 while let Some(job) = next() {
                     // A panic ends only this run.
@@ -104,7 +112,7 @@ fn main() -> ExitCode {
     jobs.iter().for_each(|job| println!("{}", job.row()));
     println!();
     jobs.chunks(subjects.len()).filter_map(comparison).for_each(|line| println!("{line}"));
-    println!("Seed {}, {} runs at a time; {machine}.", options.seed, options.jobs);
+    println!("Seed {}, {at_once} runs at a time; {machine}.", options.seed);
     let failures: Vec<String> = jobs.iter().filter_map(Job::failure).collect();
     failures.iter().for_each(|failure| eprintln!("FAILED: {failure}"));
     if failures.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
