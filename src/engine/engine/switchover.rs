@@ -25,6 +25,13 @@ pub(crate) struct Order {
     pub(crate) requested: Requested,
 }
 
+impl Order {
+    /// Whether the replica is promoted by force if the primary can't hand its role over.
+    pub(crate) fn may_force(&self) -> bool {
+        self.accepts_loss && self.wanted == Wanted::Plain
+    }
+}
+
 /// How a failover treats a primary that works.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Wanted {

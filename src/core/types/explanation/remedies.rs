@@ -113,7 +113,8 @@ fn for_refused_writes(facts: &Facts, cause: &WriteRefusal) -> Vec<Remedy> {
                         probably chosen another primary, and these writes would be lost.";
             vec![Remedy::new("Check this daemon's network, and ask another daemon".to_owned(), because, text)]
         }
-        WriteRefusal::Replicas { .. } => {
+        WriteRefusal::Replicas { good } => {
+            let replace = replace_lone_primary(facts, *good, &because);
             let text = "Start the replicas again, or repair their links to the primary.";
             let repair = Remedy::new("Bring a replica back".to_owned(), because.clone(), text);
             let text = match &facts.access.kubernetes {
@@ -135,7 +136,7 @@ fn for_refused_writes(facts: &Facts, cause: &WriteRefusal) -> Vec<Remedy> {
                 } else {
                     "New writes exist only once, and are lost with the primary"
                 });
-            vec![repair.by(facts.kubectl(&["get", "pods"])), allow]
+            vec![replace.unwrap_or_else(|| repair.by(facts.kubectl(&["get", "pods"]))), allow]
         }
         WriteRefusal::Endpoint { pod, .. } => {
             let look = Remedy::new(
@@ -151,6 +152,31 @@ fn for_refused_writes(facts: &Facts, cause: &WriteRefusal) -> Vec<Remedy> {
             [look.by(facts.describe_pod(&facts.primary))].into_iter().chain(switch).collect()
         }
     }
+}
+
+/// For a primary that has lost replicas which this daemon reaches. `None` unless the next primary could have more than
+/// its `good` replicas. In strict mode the daemons replace it themselves.
+fn replace_lone_primary(facts: &Facts, good: usize, because: &str) -> Option<Remedy> {
+    let usable = facts
+        .replicas
+        .iter()
+        .filter(|replica| matches!(replica.obstacle, None | Some(Obstacle::LinkBroken { .. })));
+    let best = facts.fit().next().or_else(|| usable.max_by_key(|replica| replica.node.offset))?;
+    let up = facts.replicas.iter().filter(|replica| !replica.node.down).count();
+    if up <= good.saturating_add(1) || facts.strict_in_force().is_some() || facts.api_problem().is_some() {
+        return None;
+    }
+    let (at, to) = (&facts.primary.address, &best.node.address);
+    let text = format!(
+        "The replicas answer this daemon. If they are synchronizing, wait. Otherwise repair their links to {at}, which \
+         loses nothing. If that takes too long, promote {to}."
+    );
+    let command = if facts.is_genuine() { facts.force_sentinel() } else { switch_with_loss(facts, to) };
+    Some(
+        Remedy::new(format!("Repair the links to the replicas, or promote {to}"), because, text)
+            .by(command)
+            .losing(loss(best)),
+    )
 }
 
 fn correct_login(facts: &Facts) -> Remedy {

@@ -12,7 +12,7 @@ use crate::engine::monitor::opinions::quorum_reply;
 use crate::engine::state::State;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::Instance;
-use crate::engine::switchover::Order;
+use crate::engine::switchover::{Order, Wanted};
 use crate::protocol::resp::Reply;
 use crate::types::action::{Action, Actions};
 use crate::types::ids::{ClientId, GroupId};
@@ -161,6 +161,7 @@ pub(crate) fn start_failover(
         Some(Some(uid)) => Some(Target { uid: uid.clone(), accepts_loss: order.accepts_loss }),
     };
     with_group(fleet, state, id, now, out, |leased, cx| {
+        leased.machine.is_coordinated = order.wanted == Wanted::Coordinated;
         manual::record_request(cx.group, order, cx.base);
         let pause = planned.then(|| manual::write_pause(cx.group, cx.base));
         let input = match (target, pause) {

@@ -298,7 +298,8 @@ fn info_due(group: &Group, instance: &Instance, cx: &Context<'_>) -> Option<Time
         period = period.min(FAST_INFO);
     }
     if instance.kind == Kind::Replica {
-        let suspected = group.duties.question_replicas && group.primary.is_down();
+        // A failover can be forced without a quorum, and needs a recent INFO.
+        let suspected = group.primary.is_down();
         // A node of a strict group counts again only after its link was seen.
         let is_unlinked = data.link_down_ms != 0 || data.never_linked || group.is_strict() && !data.link_up;
         if group.odown_since.is_some() || group.failover.is_some() || is_unlinked || suspected {

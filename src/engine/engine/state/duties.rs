@@ -14,34 +14,18 @@ pub(crate) struct Duties {
     /// A restarted primary counts as down if it has lost its data, or loads them for long, and a replica has
     /// them.
     pub(crate) compare_data: bool,
-    /// Asks the replicas for INFO every second as soon as the primary is subjectively down: it shows whether
-    /// they still have contact with the primary.
-    pub(crate) question_replicas: bool,
     /// Sentinels manage this group. This daemon sends no command that changes its data nodes.
     pub(crate) observe: bool,
 }
 
 impl Duties {
     /// What a Sentinel does.
-    pub(crate) const SENTINEL: Self = Self {
-        discover: true,
-        publish_hellos: true,
-        subscribe: true,
-        compare_data: true,
-        question_replicas: false,
-        observe: false,
-    };
+    pub(crate) const SENTINEL: Self =
+        Self { discover: true, publish_hellos: true, subscribe: true, compare_data: true, observe: false };
 
     /// What a member of a fleet does: the Leases name the primaries, and the Pods are their replicas. A member that
     /// only observes a group follows the hellos of its Sentinels.
     pub(crate) const fn with_leases(observe: bool) -> Self {
-        Self {
-            discover: false,
-            publish_hellos: false,
-            subscribe: observe,
-            compare_data: false,
-            question_replicas: true,
-            observe,
-        }
+        Self { discover: false, publish_hellos: false, subscribe: observe, compare_data: false, observe }
     }
 }

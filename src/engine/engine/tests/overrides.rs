@@ -75,3 +75,51 @@ fn of_two_overrides_with_one_epoch_that_of_the_majority_stays() {
     assert!(!world.sent.iter().any(|line| line.starts_with("6381: SLAVEOF")), "{:#?}", world.events);
     assert!(world.saw("+switch-master mymaster 127.0.0.1 6380 127.0.0.1 6381"), "{:#?}", world.events);
 }
+
+#[test]
+fn the_last_daemon_can_force_a_failover_at_any_time() {
+    for wait in (0..12_000).step_by(1500) {
+        let mut world = World::new(settings());
+        world.run(40_000);
+        [PRIMARY, PEER_A, PEER_B].into_iter().for_each(|port| world.kill(port));
+        world.until("+sdown master");
+        world.run(wait);
+        assert_eq!(world.ask(&OVERRIDE), Reply::OK, "after {wait} ms");
+        world.until("+switch-master");
+    }
+}
+
+#[test]
+fn an_override_is_forced_if_the_primary_cannot_hand_over() {
+    let faults: [fn(&mut World); 4] = [
+        |world| world.fake(REPLICA_A).linked = false,
+        |world| world.fake(PRIMARY).offset = 200,
+        |world| world.fake(PRIMARY).burst = 100,
+        |world| world.fake(PRIMARY).accepts_slaveof = false,
+    ];
+    let coordinated = [&OVERRIDE[..], &["COORDINATED"]].concat();
+    for fault in faults {
+        for (words, is_forced) in [(&OVERRIDE[..], true), (&OVERRIDE[..5], false), (&coordinated, false)] {
+            let mut world = World::new(settings());
+            world.run(11_000);
+            fault(&mut world);
+            world.send_command(words);
+            world.run(7000);
+            assert_eq!(world.saw("+switch-master"), is_forced, "{words:?} {:#?}", world.events);
+            assert!(!world.fake(PRIMARY).paused);
+        }
+    }
+}
+
+#[test]
+fn a_primary_that_has_lost_its_replicas_is_reported_with_the_override() {
+    let mut world = World::new(settings());
+    let command = |world: &mut World| {
+        world.run(11_000);
+        world.engine.explain(&["mymaster".to_owned()], world.now).remove(0).checkup.findings.remove(0).command
+    };
+    world.fake(PRIMARY).extra = "min_slaves_good_slaves:0\r\n".to_owned();
+    assert!(command(&mut world).starts_with("vedette switchover mymaster --to 127.0.0.1:6380 --accept-loss"));
+    world.kill(REPLICA_B);
+    assert_eq!(command(&mut world), "", "the next primary would have no replica either");
+}

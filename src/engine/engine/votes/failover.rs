@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use super::switchover::steps;
+use super::switchover::{self, READY_LIMIT, steps};
 use super::{attempt, candidates, election};
 use crate::engine::monitor::{changes, lineage, reboot, requests, rescue, returned, role};
 use crate::engine::state::addresses::Address;
@@ -40,6 +40,14 @@ pub(crate) fn select_replica(group: &mut Group, cx: &mut Context<'_>) -> bool {
         cx.log(Level::Warning, Some(group), text);
         attempt::abort(group, FailoverResult::Superseded, cx);
         return false;
+    }
+    if let Some(order) = order(group).filter(|_| best_replica(group, cx).is_none()) {
+        if switchover::is_report_awaited(group, order, cx) && !cx.due(state_at + READY_LIMIT, "fresh INFO") {
+            return false;
+        }
+        if attempt::is_planned(group) && steps::force(group, cx) {
+            return true;
+        }
     }
     let accepts_loss = order(group).is_some_and(|order| order.accepts_loss);
     let Some(name) = best_replica(group, cx) else {

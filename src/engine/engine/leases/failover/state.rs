@@ -66,6 +66,7 @@ impl FailoverMachine {
             held_back: BTreeSet::new(),
             awaits_last_primary: false,
             is_paused: false,
+            is_coordinated: false,
             strict: StrictFacts::default(),
             roles_differ: false,
             request: None,
@@ -365,6 +366,8 @@ pub struct FailoverMachine {
     pub(crate) awaits_last_primary: bool,
     /// Automatic failovers are paused.
     pub(crate) is_paused: bool,
+    /// The last request has COORDINATED, so its switchover is never forced.
+    pub(crate) is_coordinated: bool,
     pub(crate) strict: StrictFacts,
     pub(crate) roles_differ: bool,
     /// A requested failover or switchover that hasn't begun yet.

@@ -88,11 +88,11 @@ pub(crate) fn hand_over(machine: &mut FailoverMachine, now: Time, out: &mut Vec<
 }
 
 /// Stops the switchover. The further steps depend on the nodes' roles: a primary that may still work stays,
-/// and without one the candidate is promoted.
+/// and without one the candidate is promoted. With ACCEPT-LOSS it is promoted in both cases.
 fn stop_switchover(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Output>) {
     let Some(hold) = &mut machine.hold else { return };
     let held = hold.planned.take().is_some_and(|planned| planned.blocked_at.is_some());
-    hold.forced = false;
+    hold.forced = !machine.is_coordinated && hold.target.as_ref().is_some_and(|target| target.accepts_loss);
     hold.stage = Stage::Choose;
     let from = hold.failover().and_then(|failover| failover.from.clone());
     if let (Some(from), true) = (from, held) {

@@ -110,3 +110,22 @@ fn a_request_that_finds_an_unfinished_switchover_still_pauses_the_writes() {
     let changes = |line: &&String| line.contains("Demote") || line.contains("Promote");
     assert_eq!(world.log.iter().filter(changes).collect::<Vec<_>>(), ["a Demote(\"b:6379\")", "b Promote"]);
 }
+
+#[test]
+fn a_replica_without_a_link_is_promoted_only_if_the_loss_is_accepted() {
+    for (accepts_loss, is_coordinated, primary) in
+        [(true, false, "c"), (true, true, "a"), (false, false, "a")]
+    {
+        let mut world = World::new();
+        world.nodes.get_mut(&PodUid::from("c")).unwrap().linked = false;
+        let mut member = world.member("m");
+        member.is_coordinated = is_coordinated;
+        let target = Target { uid: PodUid::from("c"), accepts_loss };
+        world.feed(&mut member, Input::FailoverTo(target, Some(Duration::from_secs(1))));
+        for second in 1..=3 {
+            world.now = Time::from_millis(second * 1000);
+            world.feed(&mut member, Input::Tick);
+        }
+        assert_eq!(world.lease().primary.as_ref().unwrap().instance.pod, primary, "{:?}", world.log);
+    }
+}

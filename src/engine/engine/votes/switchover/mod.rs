@@ -21,7 +21,7 @@ use crate::engine::monitor::changes;
 use crate::engine::state::context::Context;
 use crate::engine::state::failover::Failover;
 use crate::engine::state::group::Group;
-use crate::engine::state::instance::InstanceRef;
+use crate::engine::state::instance::{Instance, InstanceRef};
 use crate::engine::state::links::Tag;
 use crate::engine::state::refusals::Change;
 use crate::engine::state::switchover::{Ask, Report, Switchover};
@@ -29,6 +29,7 @@ use crate::engine::switchover::{HandOver, Order};
 use crate::protocol::resp::Reply;
 use crate::protocol::role::Role;
 use crate::types::action::{Action, FailoverResult};
+use crate::types::explanation::Obstacle;
 
 /// How long the two nodes may take to be ready, before anything is changed.
 pub(super) const READY_LIMIT: Duration = Duration::from_secs(5);
@@ -46,7 +47,7 @@ pub(crate) fn manual_failover(
     let planned = manual::check_request(group, &order, reachable, running, cx.shared, cx.now)?;
     // Whether a replica is linked to the primary is checked again later: the last INFO may be as old as its
     // period.
-    if !candidates::may_be_found(group, &order, cx) {
+    if !candidates::may_be_found(group, &order, cx) && !is_report_awaited(group, &order, cx) {
         return Err(NO_SUITABLE_REPLICA);
     }
     if let Some(replaced) = group.failover.take() {
@@ -61,6 +62,17 @@ pub(crate) fn manual_failover(
         unblock_connection(group, cx);
     }
     Ok(())
+}
+
+/// Whether a replica that the order allows lacks only a recent INFO, and has been asked for one.
+pub(super) fn is_report_awaited(group: &Group, order: &Order, cx: &Context<'_>) -> bool {
+    candidates::ranking(group, cx).iter().any(|(candidate, obstacle)| {
+        let data = group.replicas.get(&candidate.name).and_then(Instance::data);
+        *obstacle == Some(Obstacle::Silent)
+            && data.is_some_and(|data| data.info_pending > 0 && data.alive_at.or(data.info_at).is_some())
+            && order.to.as_ref().is_none_or(|to| *to == candidate.name)
+            && (candidate.priority != 0 || order.accepts_loss)
+    })
 }
 
 /// Stop hooks often pause the writes themselves before they request the switchover. A hello then blocks the

@@ -55,6 +55,9 @@ fn hand_over(group: &mut Group, cx: &mut Context<'_>) -> bool {
     }
     // Without the reply to CLIENT PAUSE it is unknown whether writes are blocked.
     let is_lost = blocked_at.is_some() && demoted_at.is_none() && sides::is_primary_conn_lost(group, cx);
+    if is_lost && force(group, cx) {
+        return true;
+    }
     if is_lost || is_overtaken(group) {
         undo(group, cx);
         return false;
@@ -79,6 +82,12 @@ fn hand_over(group: &mut Group, cx: &mut Context<'_>) -> bool {
         switchover.target = primary.stream;
         switchover.history.clone_from(&primary.history);
     }
+    // A primary that is a replica already has been changed by this switchover, or by another program.
+    let is_unchanged =
+        demoted_at.is_none() && primary.as_ref().is_none_or(|report| report.role == Role::Primary);
+    if next == Next::Undo && is_unchanged && !is_down(group, Node::Candidate) && force(group, cx) {
+        return true;
+    }
     match next {
         Next::Wait => {}
         Next::AskBoth => {
@@ -102,6 +111,24 @@ fn hand_over(group: &mut Group, cx: &mut Context<'_>) -> bool {
         },
     }
     !matches!(next, Next::Wait | Next::AskBoth | Next::AskCandidate)
+}
+
+/// The primary can't hand its role over. Continues as a forced failover, and returns true, if the order allows that.
+pub(crate) fn force(group: &mut Group, cx: &mut Context<'_>) -> bool {
+    if !group.order.may_force() || is_overtaken(group) {
+        return false;
+    }
+    let text = format!(
+        "The primary of '{}' can't hand its role over. The failover is forced, as ACCEPT-LOSS allows: writes that \
+         the replica lacks are lost",
+        group.name
+    );
+    cx.log(Level::Warning, Some(group), text);
+    attempt::release_writes(group, cx);
+    if let Some(failover) = &mut group.failover {
+        failover.switchover = None;
+    }
+    true
 }
 
 fn compare(group: &Group, primary: &Report, candidate: &Report, cx: &Context<'_>) -> Reports {
@@ -156,6 +183,9 @@ fn refused(group: &mut Group, error: &str, is_pause: bool, cx: &mut Context<'_>)
         if let Some(failover) = &mut group.failover {
             failover.switchover = None;
         }
+        return true;
+    }
+    if force(group, cx) {
         return true;
     }
     let what = if is_pause { "to block writes" } else { "SLAVEOF" };
