@@ -1,7 +1,7 @@
 //! Sends the commands that change a data node, and reads their replies.
 //!
 //! Sentinel sends them in one transaction. A server that lacks one of them then carries out none, not even the
-//! change of its role. So they are sent together, but each on its own.
+//! change of its role. So each is sent on its own.
 
 use crate::engine::state::addresses::Address;
 use crate::engine::state::context::{Context, words};
@@ -26,8 +26,9 @@ pub(crate) fn reconfigure(
         |to| (to.shown(cx.shared.announce_hostnames), to.port.to_string()),
     );
     let request = words([group.renamed("SLAVEOF"), &host, &port]);
-    // A node that keeps refusing its role must not lose its clients each time.
-    if role_refusal(group, node, cx).is_some() {
+    // Clients are disconnected once for a change of the role. Several daemons may demote a node at once, and a node may
+    // refuse, so the reply decides. A promotion doesn't wait for it: it would then close the first new connections.
+    if target.is_some() || role_refusal(group, node, cx).is_some() {
         cx.send(node.link, request, Tag::RoleAlone);
     } else {
         cx.send(node.link, request, Tag::Change(Change::Role));
@@ -49,12 +50,15 @@ pub(crate) fn disconnect_clients(group: &Group, node: &Instance, cx: &mut Contex
     }
 }
 
-/// The reply to a SLAVEOF that was sent alone. If the node has accepted it, the other commands follow.
+/// The reply to a SLAVEOF that was sent alone. If the node has accepted it, it saves its role. Its clients are
+/// disconnected unless it had this primary already.
 pub(crate) fn on_role_alone(group: &mut Group, which: &InstanceRef, reply: &Reply, cx: &mut Context<'_>) {
     on_reply(group, which, Change::Role, reply, cx);
     if let Some(node) = group.get(which).filter(|_| !matches!(reply, Reply::Error(_))) {
         rewrite(group, node, cx);
-        disconnect_clients(group, node, cx);
+        if !reply.text().is_some_and(|text| text.starts_with("OK Already")) {
+            disconnect_clients(group, node, cx);
+        }
     }
 }
 

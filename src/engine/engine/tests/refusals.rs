@@ -1,6 +1,8 @@
 //! Data nodes that refuse a change, or whose roles another program has changed.
 
 use super::*;
+use crate::engine::monitor::changes;
+use crate::engine::state::instance::InstanceRef;
 
 fn refusals(world: &mut World) -> Vec<String> {
     let facts = world.engine.explain(&["mymaster".to_owned()], world.now).remove(0).facts;
@@ -92,4 +94,24 @@ fn no_failover_is_promised_after_the_only_replica_has_refused() {
         (worst.check.as_str(), worst.severity),
         ("refusals", crate::types::explanation::Severity::Fails)
     );
+}
+
+#[test]
+fn clients_are_disconnected_only_by_the_daemon_that_changed_the_role() {
+    for (reply, kills) in [
+        (Reply::OK, 2),
+        (Reply::Simple("OK Already connected to specified master".into()), 0),
+        (Reply::err("LOADING Redis is loading the dataset in memory"), 0),
+    ] {
+        let mut world = World::new(settings());
+        world.run(3000);
+        let mut out = Vec::new();
+        let (mut cx, groups) = world.engine.state.split(world.now, &mut out);
+        let group = groups.values().next().unwrap();
+        let which = InstanceRef::Replica("127.0.0.1:6380".to_owned());
+        changes::reconfigure(group, &which, Some(&group.primary.address), &mut cx);
+        assert_eq!(out.len(), 1, "only SLAVEOF is sent before its reply");
+        world.handle(Input::Frame { conn: world.command(REPLICA_A), reply });
+        assert_eq!(sent_to(&world, REPLICA_A, "CLIENT KILL"), kills);
+    }
 }
