@@ -147,6 +147,7 @@ impl Engine {
     fn saved(&mut self, upto: SaveNo, ok: bool, now: Time, out: &mut Actions) {
         let (mut cx, groups) = self.state.split(now, out);
         cx.shared.last_save_failed = !ok;
+        cx.shared.disk.answered(upto, now);
         let (done, epoch) = cx.shared.saves.answered(upto);
         if let Some(epoch) = epoch {
             cx.shared.durable_epoch = cx.shared.durable_epoch.max(epoch);

@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::addresses::{Address, Lookup, Names};
+use super::disk::Disk;
 use super::duties::Duties;
 use super::epoch::RecentEpoch;
 use super::faults::Faults;
@@ -90,6 +91,7 @@ pub(crate) struct Shared {
     pub(crate) tilt: Tilt,
     pub(crate) jitter: Jitter,
     pub(crate) saves: Saves<Deferred>,
+    pub(crate) disk: Disk,
     pub(crate) last_save_failed: bool,
     /// The configuration file could not be written at the start. This daemon gives no vote before this time.
     pub(crate) no_vote_until: Option<Time>,
@@ -162,6 +164,7 @@ impl Context<'_> {
     /// Requests a save of the whole state.
     pub(crate) fn save(&mut self) -> SaveNo {
         let save = self.shared.saves.ask(self.shared.current_epoch);
+        self.shared.disk.requested(save, self.now);
         self.out.push(Action::Persist { save });
         save
     }
@@ -169,6 +172,7 @@ impl Context<'_> {
     /// Requests a save that holds a vote or an epoch. Replies that show either wait for it.
     pub(crate) fn save_vote(&mut self) -> SaveNo {
         let save = self.shared.saves.ask_for_vote(self.shared.current_epoch);
+        self.shared.disk.requested(save, self.now);
         self.out.push(Action::Persist { save });
         save
     }

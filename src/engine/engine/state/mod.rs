@@ -5,6 +5,7 @@ pub(crate) mod addresses;
 pub mod ballot;
 pub(crate) mod context;
 pub(crate) mod demotions;
+pub(crate) mod disk;
 pub(crate) mod duties;
 pub(crate) mod epoch;
 pub(crate) mod failover;
@@ -42,6 +43,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use self::addresses::Names;
 use self::context::{Context, Shared};
+use self::disk::Disk;
 use self::duties::Duties;
 use self::epoch::RecentEpoch;
 use self::faults::Faults;
@@ -118,6 +120,7 @@ impl State {
             jitter,
             last_save_failed: false,
             saves: Saves::default(),
+            disk: Disk::default(),
             no_vote_until: None,
             warning_history: WarningHistory::default(),
             faults: Faults::default(),

@@ -361,3 +361,19 @@ fn a_reply_to_a_request_before_an_interruption_is_ignored() {
     assert!(!world.saw("+slave-reconf-sent"), "{:#?}", world.events);
     assert_eq!(world.fake(REPLICA_B).follows, None);
 }
+
+#[test]
+fn a_disk_that_hangs_holds_back_votes_but_no_new_primary() {
+    let (mut leader, _) = about_to_commit();
+    leader.until("+switch-master");
+
+    let mut world = World::new(settings());
+    world.run(3_000);
+    world.disk = None;
+    world.send_command(&["sentinel", "is-master-down-by-addr", "127.0.0.1", "6379", "1", &id('b')]);
+    world.fake(REPLICA_A).follows = None;
+    world.receive_hello(&format!("127.0.0.1,{PEER_A},{},1,mymaster,127.0.0.1,{REPLICA_A},1", id('b')));
+    assert!(!world.saw("+switch-master"));
+    world.until("+switch-master mymaster 127.0.0.1 6379 127.0.0.1 6380");
+    assert_eq!(world.replies, []);
+}

@@ -211,10 +211,11 @@ fn add_peer(cx: &mut Context<'_>, groups: &mut Groups, id: GroupId, run_id: &str
     true
 }
 
-/// The newer configuration is on the disk, or its save has failed. Follows it.
+/// The newer configuration is on the disk, or its save has failed or hangs. Follows it.
 pub(crate) fn adopted(group: &mut Group, cx: &mut Context<'_>) {
     // An even newer configuration may have replaced it, and waits for its own save.
-    if group.adoption.as_ref().is_none_or(|adoption| cx.shared.saves.is_waiting(adoption.save)) {
+    let waits = |save| cx.shared.saves.is_waiting(save) && !cx.shared.disk.hangs(cx.now);
+    if group.adoption.as_ref().is_none_or(|adoption| waits(adoption.save)) {
         return;
     }
     let Some(adoption) = group.adoption.take() else { return };

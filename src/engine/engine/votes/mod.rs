@@ -18,6 +18,7 @@ mod strays;
 mod strict;
 mod switchover;
 mod turns;
+mod unsaved;
 
 use self::strict::Claims;
 use self::switchover::steps;
@@ -55,6 +56,7 @@ impl Coordination for Votes {
 
     fn evaluate(&mut self, group: &mut Group, cx: &mut Context<'_>) {
         newer_config::verify(group, cx);
+        unsaved::announce_if_overdue(group, cx);
         pause::share(group, cx);
         if cx.shared.tilt.active() {
             self.claims.end(group, FailoverResult::Superseded, cx);

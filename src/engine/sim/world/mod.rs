@@ -350,7 +350,10 @@ impl World {
         self.ledger.note(daemon, fact);
         let at = self.clock(daemon);
         let machine = &self.daemons[daemon];
-        let (saved, write_failed) = (machine.disk.saved(), machine.disk.write_failed());
+        // A disk that hangs excuses an unsaved primary, but no unsaved vote.
+        let is_overtaken = !matches!(fact, Fact::Voted { .. } | Fact::Asked { .. })
+            && machine.engine.as_ref().is_some_and(|engine| engine.state.shared.disk.overtaken.is_some());
+        let (saved, write_failed) = (machine.disk.saved(), machine.disk.write_failed() || is_overtaken);
         let removed_since_write = &machine.removed_since_write;
         let seen = Seen { at, daemon, saved, removed_since_write, write_failed, ledger: &self.ledger, fact };
         for invariant in &mut self.invariants {
