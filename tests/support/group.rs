@@ -165,7 +165,10 @@ impl Group {
                 let good = master["flags"] == "master"
                     && master["num-slaves"] == replicas.to_string()
                     && master["num-other-sentinels"] == others.to_string()
-                    && sentinel.rows("REPLICAS", NAME).iter().all(|row| row["flags"] == "slave")
+                    && sentinel
+                        .rows("REPLICAS", NAME)
+                        .iter()
+                        .all(|row| ["slave", "s_down,slave,no_data"].contains(&row["flags"].as_str()))
                     && sentinel
                         .rows("SENTINELS", NAME)
                         .iter()

@@ -3,9 +3,13 @@
 /// The flags of an instance that is down or can't be reached.
 const UNREACHABLE: [&str; 3] = ["s_down", "o_down", "disconnected"];
 
+/// The flag of a replica that is up, and has `s_down` only so that clients don't read from it.
+#[doc(hidden)]
+pub const NO_DATA: &str = "no_data";
+
 /// Whether a Sentinel considers the instance down, or has no connection to it.
 pub fn is_unreachable(flags: &str) -> bool {
-    flags.split(',').any(|flag| UNREACHABLE.contains(&flag))
+    flags.split(',').any(|flag| UNREACHABLE.contains(&flag) && !(flag == "s_down" && flags.contains(NO_DATA)))
 }
 
 /// Whether a Sentinel is replacing the instance, which is a primary.

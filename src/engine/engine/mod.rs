@@ -271,6 +271,7 @@ impl Engine {
         for which in group.instance_refs() {
             monitor::poll(group, &which, &mut cx);
         }
+        monitor::readable::update(group, &mut cx);
         monitor::pause::expire(group, &mut cx);
         monitor::wishes::ask_peers(group, &mut cx);
         commands::maintenance::advance(group, &mut *self.coordination, &mut cx);

@@ -20,7 +20,9 @@ fn restart_without_synchronization(group: &mut Group) {
     });
     for sentinel in group.running() {
         eventually("the daemon knows the new process", || {
-            sentinel.replica(NAME, port).is_some_and(|row| row["runid"] == run_id && row["flags"] == "slave")
+            sentinel.replica(NAME, port).is_some_and(|row| {
+                row["runid"] == run_id && ["slave", "s_down,slave,no_data"].contains(&row["flags"].as_str())
+            })
         });
     }
 }

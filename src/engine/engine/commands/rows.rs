@@ -4,6 +4,7 @@
 use crate::engine::state::State;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{DataNode, Instance, Kind, Peer};
+use crate::protocol::instance_flags::NO_DATA;
 use crate::protocol::resp::Reply;
 use crate::types::time::Time;
 
@@ -27,8 +28,11 @@ pub(crate) fn row(state: &State, group: &Group, instance: &Instance, now: Time) 
     row.text("ip", instance.address.shown(state.shared.announce_hostnames));
     row.number("port", instance.address.port);
     row.text("runid", instance.run_id.as_str());
+    let is_replica_up = instance.kind == Kind::Replica && !instance.is_down();
+    let no_data_since = group.syncs.without_data.get(&instance.name).copied().filter(|_| is_replica_up);
     if let Some(link) = state.shared.links.get(instance.link) {
-        row.text("flags", group.flags(instance, link.disconnected()));
+        let flags = group.flags(instance, link.disconnected());
+        row.text("flags", if no_data_since.is_some() { format!("s_down,{flags},{NO_DATA}") } else { flags });
         row.number("link-pending-commands", link.pending());
         row.number("link-refcount", link.users);
         if let (Kind::Primary, Some(failover)) = (instance.kind, &group.failover) {
@@ -38,7 +42,7 @@ pub(crate) fn row(state: &State, group: &Group, instance: &Instance, now: Time) 
         row.number("last-ok-ping-reply", now.millis_since(link.ok_at));
         row.number("last-ping-reply", now.millis_since(link.pong_at));
     }
-    if let Some(since) = instance.down_since {
+    if let Some(since) = instance.down_since.or(no_data_since) {
         row.number("s-down-time", now.millis_since(since));
     }
     if let (Kind::Primary, Some(since)) = (instance.kind, group.odown_since) {

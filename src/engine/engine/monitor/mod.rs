@@ -13,6 +13,7 @@ pub(crate) mod info;
 pub(crate) mod lineage;
 pub(crate) mod opinions;
 pub(crate) mod pause;
+pub(crate) mod readable;
 pub(crate) mod reboot;
 pub(crate) mod record;
 pub(crate) mod requests;

@@ -17,6 +17,7 @@ use super::refusals::Refusals;
 use super::reply_cache::CachedReply;
 use super::strict::Strict;
 use super::switchover::MissingRights;
+use super::syncs::Syncs;
 use crate::engine::switchover::Order;
 use crate::protocol::history::{History, ReplId};
 use crate::protocol::role::Role;
@@ -117,6 +118,7 @@ pub(crate) struct Group {
     pub(crate) pause: Pause,
     /// Commands of clients that wait for the replies of other instances.
     pub(crate) rounds: Rounds,
+    pub(crate) syncs: Syncs,
     pub(crate) refusals: Refusals,
     pub(crate) demotions: Demotions,
     pub(crate) strict: Strict,

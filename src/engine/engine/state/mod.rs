@@ -35,6 +35,7 @@ pub(crate) mod scripts;
 pub(crate) mod signs;
 pub(crate) mod strict;
 pub(crate) mod switchover;
+pub(crate) mod syncs;
 pub(crate) mod tilt;
 pub(crate) mod timers;
 pub(crate) mod waiting;

@@ -103,6 +103,7 @@ pub(crate) fn add_group(state: &mut State, settings: GroupSettings, now: Time) -
         refuses_write_pause: false,
         pause: Pause::restored(settings.pause, state.shared.node.began_at, now),
         rounds: Rounds::default(),
+        syncs: super::syncs::Syncs::default(),
         refusals: Refusals::default(),
         demotions: BTreeMap::new(),
         strict: Strict {

@@ -377,3 +377,22 @@ fn a_disk_that_hangs_holds_back_votes_but_no_new_primary() {
     world.until("+switch-master mymaster 127.0.0.1 6379 127.0.0.1 6380");
     assert_eq!(world.replies, []);
 }
+
+#[test]
+fn the_switch_does_not_wait_for_a_full_synchronization() {
+    let mut settings = settings();
+    settings.groups[0].failover_timeout = Duration::from_secs(600);
+    settings.groups[0].known_replicas.push(HostPort { host: "127.0.0.1".to_owned(), port: THIRD });
+    let mut world = World::new(settings);
+    world.fakes.insert(THIRD, Fake { run_id: id('9'), ..world.fakes[&REPLICA_A].clone() });
+    world.run(3_000);
+    world.fake(REPLICA_B).linked = false;
+    fail_over(&mut world);
+    assert!(world.saw("+switch-master"), "{:#?}", world.events);
+    let row = world.ask(&["sentinel", "master", "mymaster"]);
+    assert_eq!((row.field("port"), row.field("flags")), (Some("6380"), Some("master")));
+    assert_eq!(world.fake(THIRD).follows, Some(PRIMARY), "parallel-syncs is 1");
+    world.fake(REPLICA_B).linked = true;
+    world.until("+slave-reconf-done slave 127.0.0.1:6391");
+    assert_eq!(world.fake(THIRD).follows, Some(REPLICA_A));
+}

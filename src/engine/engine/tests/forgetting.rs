@@ -3,7 +3,7 @@
 use super::*;
 use crate::types::machine::Machine;
 
-/// In this fleet a failover stays in its last step, because the second replica can't be reconfigured.
+/// In this fleet a failover stays in its last step for a moment, because the second replica can't be reconfigured.
 fn promoting() -> World {
     let mut world = World::new(settings());
     world.fake(REPLICA_B).priority = 0;
@@ -17,7 +17,7 @@ fn promoting() -> World {
 fn a_reset_keeps_an_announced_promotion() {
     let mut world = promoting();
     world.kill(PRIMARY);
-    world.run(2_000);
+    world.until("+slave-reconf-inprog");
     assert!(world.saw("+promoted-slave") && !world.saw("+switch-master"), "{:#?}", world.events);
     assert_eq!(world.ask(&["sentinel", "reset", "*"]), Reply::Int(1));
     assert!(world.saw("+switch-master mymaster 127.0.0.1 6379 127.0.0.1 6380"), "{:#?}", world.events);

@@ -345,3 +345,26 @@ fn a_group_is_evaluated_only_for_messages_with_news() {
     world.receive_hello(&hello(2));
     assert_eq!(evaluated_at(&world), Some(world.now));
 }
+
+#[test]
+fn a_replica_without_data_is_not_offered_for_reads() {
+    const KEYS: &str = "db0:keys=5,expires=0\r\n";
+    let loading = format!("loading:1\r\n{KEYS}");
+    for (primary, replica, is_offered) in
+        [(KEYS, "", false), (KEYS, &loading, false), (KEYS, KEYS, true), ("", "", true)]
+    {
+        let mut world = World::new(settings());
+        let offers = |world: &mut World| {
+            world.run(11_000);
+            let reply = world.ask(&["sentinel", "replicas", "mymaster"]);
+            let row = &reply.elements().unwrap()[0];
+            [!row.field("flags").unwrap().contains("s_down"), row.field("s-down-time").is_none()]
+        };
+        world.fake(PRIMARY).extra = primary.to_owned();
+        (world.fake(REPLICA_A).extra, world.fake(REPLICA_A).linked) = (replica.to_owned(), false);
+        assert_eq!(offers(&mut world), [is_offered; 2], "{replica}");
+        world.fake(REPLICA_A).linked = true;
+        assert_eq!(offers(&mut world), [true; 2]);
+        assert_eq!((world.saw("+slave "), world.saw("+sdown")), (!is_offered, false));
+    }
+}

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use super::switchover::{self, READY_LIMIT, steps};
-use super::{attempt, candidates, election};
+use super::{attempt, candidates, election, remaining};
 use crate::engine::monitor::{changes, lineage, reboot, requests, rescue, returned, role};
 use crate::engine::state::addresses::Address;
 use crate::engine::state::context::{Context, Deferred, Saved};
@@ -22,6 +22,9 @@ use crate::types::time::Time;
 const INFO_WAIT: Duration = Duration::from_millis(250);
 /// When an attempt has timed out, the remaining replicas are asked for their roles for this time.
 const LAST_ROLE_WAIT: Duration = Duration::from_secs(1);
+
+/// How long the switch waits for replicas that synchronize. A partial resynchronization takes less.
+const SYNC_WAIT: Duration = Duration::from_millis(500);
 
 /// How long the switch waits for the replies to the last commands, before it closes all connections.
 const LAST_REPLY_WAIT: Duration = Duration::from_secs(1);
@@ -163,8 +166,8 @@ fn abort_if_hopeless(group: &mut Group, chosen: &InstanceRef, state_at: Time, cx
 }
 
 /// After the promotion the other replicas are sent SLAVEOF, `parallel-syncs` at a time.
-/// Returns whether this step is over: all replicas follow the new primary, the time is up, or the new primary
-/// is down and must itself be replaced.
+/// Returns whether this step is over: all replicas follow the new primary, one needs long to synchronize, the time
+/// is up, or the new primary is down and must itself be replaced.
 pub(crate) fn reconf_replicas(group: &mut Group, cx: &mut Context<'_>) -> bool {
     let Some((promoted, state_at)) = group.chosen() else { return false };
     let target = group.current().address.clone();
@@ -183,7 +186,15 @@ pub(crate) fn reconf_replicas(group: &mut Group, cx: &mut Context<'_>) -> bool {
             && lineage::other_group(group, replica, cx).is_none()
     });
     if waiting && !timed_out && !promoted_down {
-        return false;
+        let is_syncing =
+            group.replicas.values().filter_map(Instance::data).any(|data| data.reconf == Reconf::InProgress);
+        if !is_syncing
+            || !cx.due(state_at + SYNC_WAIT, "synchronization")
+            || election::voted_for_later_attempt(group, cx)
+        {
+            return false;
+        }
+        remaining::note(group, end);
     }
     let rest =
         if timed_out && !promoted_down { replicas_to_repoint(group, &promoted, cx) } else { Vec::new() };
@@ -283,7 +294,8 @@ pub(crate) fn finish(group: &mut Group, cx: &mut Context<'_>) {
 /// Makes the promoted replica the group's primary.
 fn update_config(group: &mut Group, cx: &mut Context<'_>) {
     let to = group.current().address.clone();
-    let link = cx.shared.links.get(group.current().link).filter(|_| group.current().is_down());
+    let has_had_time = group.current().is_down() || group.syncs.remaining.is_some();
+    let link = cx.shared.links.get(group.current().link).filter(|_| has_had_time);
     let silent_since = link.and_then(Link::silent_since);
     registry::announce_switch(group, &to, cx);
     if let Some(failover) = group.failover.take() {
@@ -292,7 +304,7 @@ fn update_config(group: &mut Group, cx: &mut Context<'_>) {
     }
     attempt::supersede(group, cx);
     registry::switch(group, to, cx);
-    // A new primary that is down already doesn't get down-after a second time.
+    // A new primary that is silent already doesn't get down-after a second time.
     if let Some(link) = cx.shared.links.get_mut(group.primary.link).filter(|_| silent_since.is_some()) {
         link.owed_since = silent_since;
     }

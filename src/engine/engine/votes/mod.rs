@@ -13,6 +13,7 @@ mod introductions;
 mod misnamed;
 mod newer_config;
 mod outvoted;
+mod remaining;
 mod share;
 mod strays;
 mod strict;
@@ -72,6 +73,7 @@ impl Coordination for Votes {
             election::start_if_due(group, cx);
             // Each round enters a later state, so there are few rounds.
             while take_step(group, cx) {}
+            remaining::advance(group, cx);
         }
         opinions::ask_peers(group, None, cx);
         former::resume_discovery(group, cx);

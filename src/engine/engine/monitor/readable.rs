@@ -1,0 +1,43 @@
+//! Which replicas have no data for clients to read.
+//!
+//! An empty replica answers that no key exists, and one that loads its data answers with errors. Client libraries read
+//! from every replica that lacks the flag `s_down`.
+
+use crate::engine::state::context::Context;
+use crate::engine::state::group::Group;
+use crate::engine::state::instance::{Instance, InstanceRef};
+use crate::protocol::info::Info;
+use crate::protocol::role::Role;
+use crate::types::action::Level;
+
+/// Updates the list. Libraries that keep their own list read it again after `+slave`, so that event is repeated for a
+/// replica that has got the data.
+pub(crate) fn update(group: &mut Group, cx: &mut Context<'_>) {
+    let before = std::mem::take(&mut group.syncs.without_data);
+    for replica in group.replicas.values() {
+        let since = before.get(&replica.name).copied();
+        if lacks_data(group, replica, cx).unwrap_or(since.is_some()) {
+            group.syncs.without_data.insert(replica.name.clone(), since.unwrap_or(cx.now));
+        } else if since.is_some() {
+            cx.event(Level::Notice, "+slave", group, &InstanceRef::Replica(replica.name.clone()), "");
+        }
+    }
+}
+
+/// `None` if that is unknown.
+fn lacks_data(group: &Group, replica: &Instance, cx: &Context<'_>) -> Option<bool> {
+    let data = replica.data().filter(|_| !replica.is_down())?;
+    // A primary that this daemon has never reached may have keys.
+    if !group.last_data.map_or(group.primary.is_down(), |last| last.keys > 0) {
+        return Some(false);
+    }
+    if data.info_at.is_some() {
+        let is_linked = data.role == Role::Replica && data.link_up;
+        return Some(!is_linked && (data.loading || data.history?.keys == 0));
+    }
+    // Clients ask right after a replica's discovery. Until it answers, the primary's report counts.
+    let text = group.primary.data().filter(|data| data.info_at == Some(cx.now))?.info_text.as_ref()?;
+    let info = Info::parse(text)?;
+    let mut waiting = info.replicas.iter().filter(|listed| !listed.online);
+    waiting.any(|listed| cx.shared.names.equals(&replica.address, listed.host, listed.port)).then_some(true)
+}
