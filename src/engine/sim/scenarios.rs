@@ -209,6 +209,17 @@ fn a_daemon_follows_a_switchover_that_nobody_recorded() {
     });
 }
 
+#[test]
+fn many_groups_that_fail_together_need_one_attempt_each() {
+    const GROUPS: usize = 50;
+    let mut plan = Plan::calm(1, 3, GROUPS);
+    (plan.disk, plan.chaos) = ((2, 6), seconds(6.0));
+    plan.steps.extend((0..GROUPS).map(|group| step(1.0, kill(Target::PrimaryOf(group), 4.0))));
+    let outcome = run(&plan, Keep::Nothing);
+    assert_eq!(outcome.violation, None);
+    assert_eq!((outcome.figures.attempts, outcome.figures.promotions), (50, 50));
+}
+
 /// A daemon that had lost its file received its own earlier hello, and registered itself as a peer.
 #[test]
 fn a_daemon_that_lost_its_file_is_not_its_own_peer() {

@@ -20,6 +20,7 @@ use super::counters::{add, bump, shift};
 use super::dispatch;
 use super::dispatch::Next;
 use super::inner::Inner;
+use super::votes;
 use crate::acl::session::Session as _;
 use crate::protocol::resp::request::{ProtocolError, RequestDecoder, RequestLimits};
 use crate::types::action::Level;
@@ -63,6 +64,8 @@ struct Conn<S> {
     input: BytesMut,
     /// More requests were waiting at the end of the last turn. The server counts such connections.
     busy: bool,
+    /// The votes that the input requests have been requested in advance.
+    has_looked_ahead: bool,
 }
 
 /// Serves a connection until it ends.
@@ -78,6 +81,7 @@ pub(super) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
         decoder: RequestDecoder::default(),
         input: BytesMut::new(),
         busy: false,
+        has_looked_ahead: false,
     };
     poll_fn(|cx| {
         conn.client.enter(cx.waker());
@@ -143,6 +147,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Conn<S> {
             match ready!(self.fill(cx)) {
                 Ok(0) | Err(_) => return Poll::Ready(()),
                 Ok(read) => {
+                    self.has_looked_ahead = false;
                     bump(&self.server.counters.reads);
                     add(&self.server.counters.input, read);
                     add(&self.client.input, read);
@@ -174,6 +179,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Conn<S> {
         let had_input = !self.input.is_empty();
         let (mut exhausted, mut executed) = (false, false);
         let (mut since_check, mut answered) = (0, self.client.buffered());
+        let mut vote_epoch = None;
         while self.may_execute() {
             let args = match self.decode(&server) {
                 Ok(Some(args)) => args,
@@ -194,6 +200,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Conn<S> {
                     break;
                 }
             };
+            vote_epoch = votes::epoch(&args).cloned();
             match dispatch::execute(&server, &self.client, args) {
                 Next::Done => self.client.command_done(),
                 Next::Wait => {}
@@ -216,6 +223,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Conn<S> {
             self.input = BytesMut::from(&self.input[..]);
         }
         self.keep_rest(&server);
+        if let Some(epoch) = vote_epoch.filter(|_| self.client.mode.get() == Mode::Waiting)
+            && !std::mem::replace(&mut self.has_looked_ahead, true)
+        {
+            votes::request_in_advance(&server, &self.input, &epoch);
+        }
         exhausted
     }
 

@@ -29,6 +29,7 @@ mod slots;
 mod stats;
 mod tls;
 mod tls_socket;
+mod votes;
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;

@@ -454,6 +454,7 @@ pub(crate) fn turn_after(last: Time, period: Duration) -> Time {
 
 /// The primary has just become subjectively down. Asks the replicas for INFO and the peers for their opinion.
 pub(crate) fn primary_went_down(group: &mut Group, cx: &mut Context<'_>) {
+    cx.shared.outages.note(group.id, cx.now);
     group.ask_all_peers();
     requests::ask_replicas_info(group, cx);
 }

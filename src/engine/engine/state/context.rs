@@ -17,6 +17,7 @@ use super::instance::InstanceRef;
 use super::introductions::Introductions;
 use super::jitter::Jitter;
 use super::links::{LinkId, Links, PasswordChoice, Tag};
+use super::outages::Outages;
 use super::owners::Owners;
 use super::periods::Periods;
 use super::saves::Saves;
@@ -114,6 +115,7 @@ pub(crate) struct Shared {
     pub(crate) index: GroupIndex,
     /// The current epoch, and since when it is current.
     pub(crate) recent_epoch: RecentEpoch,
+    pub(crate) outages: Outages,
 }
 
 impl Shared {

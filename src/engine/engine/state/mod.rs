@@ -21,6 +21,7 @@ pub(crate) mod jitter;
 pub(crate) mod links;
 pub(crate) mod maintenance;
 pub(crate) mod newer_config;
+pub(crate) mod outages;
 pub(crate) mod owners;
 pub(crate) mod periods;
 pub(crate) mod recent;
@@ -54,6 +55,7 @@ use self::instance::InstanceRef;
 use self::introductions::Introductions;
 use self::jitter::Jitter;
 use self::links::{LinkId, Links};
+use self::outages::Outages;
 use self::owners::Owner;
 use self::periods::Periods;
 use self::saves::Saves;
@@ -133,6 +135,7 @@ impl State {
             marked: BTreeSet::new(),
             index: GroupIndex::default(),
             recent_epoch: RecentEpoch::new(epoch),
+            outages: Outages::default(),
         };
         Self {
             shared,

@@ -79,7 +79,7 @@ pub(crate) fn start_if_due(group: &mut Group, cx: &mut Context<'_>) {
             return;
         }
     }
-    if cx.due(turn_at, "turn to start") {
+    if cx.due(turn_at + turns::delay_for_other_groups(group, cx), "turn to start") {
         start(group, false, None, cx);
     }
 }

@@ -17,7 +17,10 @@ use crate::types::time::Time;
 
 /// How far apart daemons of neighbouring rank start their first election.
 pub(crate) const RANK_STEP_MS: u64 = 60;
-/// The random part of that delay. It separates two daemons that compute the same rank.
+/// How much longer that step is for each further group that has lost its primary, and at most.
+const STEP_PER_GROUP: Duration = Duration::from_millis(5);
+const LONGEST_EXTRA_STEP: Duration = Duration::from_secs(1);
+/// The random part of the delay. It separates two daemons that compute the same rank.
 const CHANCE_MS: u64 = 15;
 /// How far apart they start after an election without a winner, at least and at most.
 const SHORTEST_STEP: Duration = Duration::from_millis(200);
@@ -59,6 +62,14 @@ pub(super) fn first_delay(group: &Group, cx: &mut Context<'_>) -> Duration {
         0 => 0,
         rank => rank * RANK_STEP_MS + cx.shared.jitter.below(CHANCE_MS),
     })
+}
+
+/// How much longer this daemon waits because other groups have failed too. The request of the first daemon then waits
+/// behind the work for these groups. The delay is computed anew each time: more groups may follow, and that daemon may
+/// turn out to be down.
+pub(super) fn delay_for_other_groups(group: &Group, cx: &Context<'_>) -> Duration {
+    let step = STEP_PER_GROUP.saturating_mul(cx.shared.outages.further()).min(LONGEST_EXTRA_STEP);
+    if step.is_zero() { step } else { step.saturating_mul(rank(group, cx)) }
 }
 
 /// How long this daemon waits after an election without a winner. That election has shown how long a vote takes, so
