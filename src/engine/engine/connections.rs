@@ -116,6 +116,7 @@ fn answered(
     let users = match &tag {
         Tag::Ignore => return,
         Tag::Ping
+        | Tag::Password
         | Tag::Info(_)
         | Tag::Role(_)
         | Tag::Rules(_)
@@ -154,6 +155,10 @@ fn answered(
             }
             Tag::Ping => {
                 monitor::on_ping_reply(group, &which, reply.text().unwrap_or_default(), &mut cx);
+                false
+            }
+            Tag::Password => {
+                monitor::password::on_reply(id, reply, &mut cx);
                 false
             }
             Tag::Rules(part) => {

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::coordination::{Coordination, Plan};
-use super::monitor::{changes, requests};
+use super::monitor::{changes, password, requests};
 use super::select::Candidate;
 use super::state::State;
 use super::state::addresses::Address;
@@ -18,8 +18,8 @@ use super::state::instance::{Instance, Kind};
 use crate::protocol::info::Info;
 use crate::protocol::role::Role;
 use crate::types::explanation::{
-    Access, Activity, Daemon, Explanation, Facts, KubernetesNames, NoVote, Node, Obstacle, Preference,
-    Refusal, Replica, Requested, Server, Uncounted, WriteRefusal, Writes,
+    Access, Activity, Daemon, Explanation, Facts, KubernetesNames, NoVote, Node, Observations, Obstacle,
+    Preference, Refusal, Replica, Requested, Server, Uncounted, WriteRefusal, Writes,
 };
 use crate::types::ids::GroupId;
 use crate::types::input::Secret;
@@ -53,7 +53,20 @@ pub(crate) fn explain(
     let mut no_actions = Vec::new();
     let (cx, groups) = state.split(now, &mut no_actions);
     let groups = ids.iter().filter_map(|id| groups.get(id));
-    groups.map(|group| Explanation::new(facts(group, coordination, &cx))).collect()
+    groups
+        .map(|group| {
+            Explanation::new(facts(group, coordination, &cx)).with_observations(&observations(group, &cx))
+        })
+        .collect()
+}
+
+fn observations(group: &Group, cx: &Context<'_>) -> Observations {
+    let delays = cx.shared.links.get(group.current().link).map(|link| link.delays);
+    let (late_pings, pings) = delays.unwrap_or_default().late();
+    let mut nodes = std::iter::once(&group.primary).chain(group.replicas.values());
+    let refusing = nodes.find(|node| password::is_refused(group, node, cx));
+    let refuses_password = refusing.map(|node| shown(&node.address, cx));
+    Observations { pings, late_pings, refuses_password, disk_hangs: cx.shared.disk.hangs(cx.now) }
 }
 
 fn facts(group: &Group, coordination: &dyn Coordination, cx: &Context<'_>) -> Facts {

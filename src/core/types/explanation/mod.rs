@@ -15,6 +15,7 @@ mod fleet;
 mod follower;
 mod loss;
 mod numbers;
+mod observations;
 mod outage;
 mod pause;
 mod protection;
@@ -53,6 +54,8 @@ pub use self::fleet::{Fleet, NodeMark, Row, Status};
 #[doc(hidden)]
 pub use self::follower::{FollowerStatus, time as rfc3339};
 pub use self::loss::{Aftermath, Lost};
+#[doc(hidden)]
+pub use self::observations::Observations;
 pub use self::protection::Protection;
 #[cfg(feature = "daemon")]
 #[doc(hidden)]
@@ -142,6 +145,20 @@ impl Explanation {
         let found = backups.findings(&self.facts);
         self.checkup.passed += usize::from(found.is_empty());
         self.checkup.findings.extend(found);
+        self.update_answers();
+    }
+
+    /// Adds the checks of the daemon's own links and disk.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_observations(mut self, observations: &Observations) -> Self {
+        observations.check(&self.facts, &mut self.checkup);
+        self.update_answers();
+        self
+    }
+
+    /// Derives again what depends on the findings.
+    fn update_answers(&mut self) {
         self.status = status(&self.facts, &self.checkup);
         self.advice = answers::advice(&self.facts, &self.remedies, &self.checkup.findings);
         self.note = answers::note(&self.facts, &self.doing, &self.checkup.findings);

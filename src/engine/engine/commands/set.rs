@@ -234,7 +234,10 @@ fn apply(
         }
         Name::AuthPass => {
             let options = &mut group.options;
-            options.former_pass = std::mem::replace(&mut options.auth_pass, text());
+            // A repeated command must not discard the password that still works.
+            if options.auth_pass != text() {
+                options.former_pass = std::mem::replace(&mut options.auth_pass, text());
+            }
             "******".clone_into(&mut shown);
             registry::drop_data_links(group, cx);
         }

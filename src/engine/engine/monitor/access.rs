@@ -52,7 +52,7 @@ pub(crate) fn is_refusal(text: &str, tag: &Tag) -> bool {
             tag,
             Tag::Role(_) | Tag::Rules(_) | Tag::Round(..) | Tag::Coordination(_, Request::Switchover { .. })
         );
-    no_right || is_wrong_password(text)
+    no_right || is_wrong_password(text) && *tag != Tag::Password
 }
 
 /// An instance refused a command because of missing credentials or rights.

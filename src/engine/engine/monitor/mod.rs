@@ -12,6 +12,7 @@ pub(crate) mod holdings;
 pub(crate) mod info;
 pub(crate) mod lineage;
 pub(crate) mod opinions;
+pub(crate) mod password;
 pub(crate) mod pause;
 pub(crate) mod readable;
 pub(crate) mod reboot;
@@ -60,6 +61,7 @@ const PUBLISH_RETRY: Duration = Duration::from_millis(500);
 
 /// Does what is due for one instance.
 pub(crate) fn poll(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>) {
+    password::retry(group, which, cx);
     reconnect(group, which, cx);
     drop_stale_link(group, which, cx);
     send_periodic(group, which, cx);
@@ -427,6 +429,10 @@ pub(crate) fn on_ping_reply(group: &mut Group, which: &InstanceRef, text: &str, 
     if let Some(state) = cx.shared.links.get_mut(link) {
         state.pong_at = cx.now;
         if acceptable {
+            // A delay of this process says nothing about the link.
+            if let Some(since) = state.owed_since.filter(|since| *since >= cx.shared.no_sdown_before) {
+                state.delays.note(cx.now.since(since));
+            }
             state.ok(cx.now);
         }
     }

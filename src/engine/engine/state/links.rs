@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::recent::Longest;
+use super::recent::{Delays, Longest};
 use super::refusals::Change;
 use super::retry::Retry;
 use super::strict::RulesPart;
@@ -32,6 +32,8 @@ pub(crate) enum Tag {
     /// SLAVEOF, without the commands that usually come with it.
     RoleAlone,
     Ping,
+    /// AUTH with the current password, on a connection that has logged in with the former one.
+    Password,
     /// INFO, sent at that time.
     Info(Time),
     /// ROLE, sent at that time.
@@ -113,6 +115,8 @@ pub(crate) struct PasswordChoice {
     refused: bool,
     /// The other password was tried since the last acceptable reply.
     tried_other: bool,
+    /// When the current password was last tried again.
+    pub(crate) retried_at: Option<Time>,
 }
 
 impl PasswordChoice {
@@ -127,7 +131,7 @@ impl PasswordChoice {
     /// A command connection is started.
     pub(crate) const fn begin(&mut self) {
         if self.refused {
-            *self = Self { former: !self.former, refused: false, tried_other: true };
+            *self = Self { former: !self.former, refused: false, tried_other: true, retried_at: None };
         }
     }
 }
@@ -159,6 +163,7 @@ pub(crate) struct Link {
     pub(crate) was_ok: bool,
     /// The slowest replies to PING lately.
     pub(crate) slowest: Longest,
+    pub(crate) delays: Delays,
     /// How long its command connections were in the queue since the last acceptable reply.
     queued_time: Duration,
 }
@@ -183,6 +188,7 @@ impl Link {
             password: PasswordChoice::default(),
             was_ok: false,
             slowest: Longest::default(),
+            delays: Delays::default(),
             queued_time: Duration::ZERO,
         }
     }
@@ -224,7 +230,8 @@ impl Link {
     }
 
     /// Restarts the clock of the PINGs, as for a new instance.
-    pub(crate) const fn restart_clock(&mut self, now: Time) {
+    pub(crate) fn restart_clock(&mut self, now: Time) {
+        self.delays = Delays::default();
         self.owed_since = Some(now);
         self.ping_sent_at = None;
         self.ok_at = now;

@@ -1,4 +1,4 @@
-//! Statistics of about the last hour, for `vedette doctor`. Each uses a small, constant amount of memory.
+//! Statistics of the recent past, for `vedette doctor`. Each uses a small, constant amount of memory.
 
 use std::time::Duration;
 
@@ -27,6 +27,31 @@ impl Longest {
     pub(crate) fn get(&self, now: Time) -> Option<Duration> {
         let is_recent = now.since(self.since) < PERIOD * 2;
         Some(self.now.max(self.before)).filter(|longest| is_recent && !longest.is_zero())
+    }
+}
+
+/// Which of the last 128 replies were late. TCP hides a lost packet, except for the time that it takes to repeat it.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Delays {
+    /// One bit for each reply.
+    late: u128,
+    count: u32,
+    last: Option<Duration>,
+}
+
+impl Delays {
+    /// A reply is late if it takes this much longer than the one before. So a distant node is never late.
+    const LATE: Duration = Duration::from_millis(90);
+
+    pub(crate) fn note(&mut self, took: Duration) {
+        let is_late = self.last.replace(took).is_some_and(|last| took >= last + Self::LATE);
+        self.late = self.late << 1 | u128::from(is_late);
+        self.count = (self.count + 1).min(u128::BITS);
+    }
+
+    /// How many replies were late, and of how many.
+    pub(crate) const fn late(&self) -> (u32, u32) {
+        (self.late.count_ones(), self.count)
     }
 }
 

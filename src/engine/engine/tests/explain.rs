@@ -126,3 +126,23 @@ fn daemons_that_disagree_are_no_voters_until_their_hellos_expire() {
     world.run(10_000);
     assert!(world.explain().facts.could_fail_over());
 }
+
+#[test]
+fn a_link_is_reported_while_some_of_its_replies_are_late() {
+    let is_reported = |world: &mut World| {
+        let explanation = world.engine.explain(&["mymaster".to_owned()], world.now).remove(0);
+        explanation.checkup.findings.iter().any(|finding| finding.check == "lossy-link")
+    };
+    let mut world = World::new(settings());
+    for _ in 0..5 {
+        world.run(1000);
+        assert!(!is_reported(&mut world));
+        world.fake(PRIMARY).up = false;
+        world.run(300);
+        world.answers_late(PRIMARY, world.now);
+        world.revive(PRIMARY);
+    }
+    assert!(is_reported(&mut world));
+    world.run(20_000);
+    assert!(!is_reported(&mut world));
+}
