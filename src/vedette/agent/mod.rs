@@ -10,6 +10,7 @@ mod hints;
 mod leave;
 pub(crate) mod options;
 mod ready;
+pub(crate) mod rights;
 
 use std::io;
 

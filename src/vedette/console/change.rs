@@ -3,7 +3,6 @@
 //! The first daemon is changed first. If it refuses, the others stay unchanged. Each command can be repeated.
 
 use std::collections::BTreeSet;
-use std::net::IpAddr;
 
 use futures_util::future::join_all;
 
@@ -12,12 +11,13 @@ use super::change_args::{AddArgs, RemoveArgs, SetArgs};
 use super::confirm::confirmed;
 use super::source::Source;
 use super::table::{Terminal, printable};
+use super::trial::{Trial, is_loopback, is_primary_usable};
 use super::{Exit, Failure};
 use crate::agent::options::address;
 use crate::files::{self, LARGEST_SECRET};
 use crate::link::client::{Client, Error, Refusal};
 use crate::protocol::resp::Reply;
-use crate::types::explanation::Facts;
+use crate::types::explanation::{Facts, shell_word};
 use crate::types::maintenance::SET_ONCE;
 use crate::types::text::with_port;
 
@@ -69,7 +69,21 @@ pub(super) async fn set(args: &SetArgs, terminal: &mut Terminal) -> Result<Exit,
             Change { done: format!("{} in the group's Service, for all members", change.done), ..change };
         return apply(&args.connect, &source.at, &BTreeSet::new(), &change, terminal).await;
     }
-    apply(&args.connect, &source.at, &daemons, &change, terminal).await
+    // A genuine Sentinel doesn't name its user, and no daemon its password. Then only the result can be checked.
+    if name == "auth-pass" && !source.is_genuine {
+        let nodes = std::iter::once(&facts.primary).chain(facts.replicas.iter().map(|replica| &replica.node));
+        let trial = Trial {
+            nodes: nodes.map(|node| node.address.as_str()).collect(),
+            user: facts.access.node_user.as_deref(),
+            password: Some(&value),
+            uses_tls: facts.access.tls.is_some(),
+        };
+        trial.run(&args.connect, args.yes, terminal).await?;
+    }
+    let exit = apply(&args.connect, &source.at, &daemons, &change, terminal).await?;
+    let works =
+        !name.starts_with("auth") || check_result(&mut source, &args.group, args.yes, terminal).await?;
+    Ok(if works { exit } else { Exit::Found })
 }
 
 pub(super) async fn add(args: &AddArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
@@ -113,12 +127,29 @@ pub(super) async fn add(args: &AddArgs, terminal: &mut Terminal) -> Result<Exit,
     if !accepts_quorum(quorum, count, args.yes, terminal)? {
         return Ok(Exit::Found);
     }
+    let primary = with_port(host, &port);
+    let access = known.first().map(|one| &one.facts.access);
+    let trial = Trial {
+        nodes: vec![&primary],
+        user: args.auth_user.as_deref(),
+        password: pass.as_deref(),
+        uses_tls: access.map_or(args.connect.cacert.is_some(), |access| access.tls.is_some()),
+    };
+    // The daemons may have a file with a password for all groups.
+    if pass.is_some() || access.is_some_and(|access| !access.password_file) {
+        trial.run(&args.connect, args.yes, terminal).await?;
+    }
     let exit = apply(&args.connect, &source.at, &daemons, &change, terminal).await?;
+    let text = format!(
+        "No settings are copied from other groups: down-after-milliseconds is {}. 'vedette set' changes them.",
+        source.explain_one(&args.group).await?.facts.down_after_ms
+    );
+    terminal.paragraph("", &text)?;
     if daemons.is_empty() {
         terminal
             .paragraph("", "This daemon knows no other one. If there are more, name each with --daemon.")?;
     }
-    Ok(exit)
+    Ok(if check_result(&mut source, &args.group, args.yes, terminal).await? { exit } else { Exit::Found })
 }
 
 pub(super) async fn remove(args: &RemoveArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
@@ -179,8 +210,24 @@ async fn has_group(connect: &ConnectArgs, at: &str, facts: &Facts) -> Option<boo
     Some(with_port(host.text()?, port.text()?) == facts.primary.address)
 }
 
-fn is_loopback(host: &str) -> bool {
-    host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
+/// After a new address or login: says so if the daemon can't use the primary. With `yes` that is no failure.
+async fn check_result(
+    source: &mut Source,
+    group: &str,
+    yes: bool,
+    terminal: &mut Terminal,
+) -> Result<bool, Failure> {
+    if is_primary_usable(source, group).await? {
+        return Ok(true);
+    }
+    let text = format!(
+        "The change is made, but {} gets no valid reply from the primary. Check its address, the user and the \
+         password: vedette explain {}",
+        source.at,
+        shell_word(group)
+    );
+    terminal.paragraph("", &text)?;
+    Ok(yes)
 }
 
 /// The first line of a file.

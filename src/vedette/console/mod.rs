@@ -22,6 +22,7 @@ mod source;
 mod status;
 mod switchover;
 mod table;
+mod trial;
 mod watch;
 
 use std::future::Future;

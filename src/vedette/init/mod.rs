@@ -1,5 +1,5 @@
 //! `vedette init`: examines a running group, writes the configuration file of one daemon, and prints what to do
-//! next. It only reads from the servers.
+//! next. It changes nothing on the servers.
 
 mod args;
 mod connect;

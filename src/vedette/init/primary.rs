@@ -54,6 +54,9 @@ pub(super) async fn find(given: &Place, connector: &Connector) -> Result<Primary
             Err(error) => notes.push(format!("The daemon can't promote this replica: {error}.")),
         }
     }
+    if listed.len() > MOST_TRIED {
+        notes.push(format!("Only {MOST_TRIED} of the {} replicas are checked.", listed.len()));
+    }
     if node.place.is_local() {
         node = for_other_machines(node, &replicas, connector, &mut notes).await?;
     } else if name.is_name() && listed.iter().any(Place::is_name) {

@@ -90,7 +90,15 @@ impl Report<'_> {
         ));
         if !fleet.daemons.is_empty() {
             let daemons = fleet.daemons.iter().map(Place::to_string).collect::<Vec<_>>().join(", ");
-            self.paragraph(&format!("The new daemon joins {daemons}, with the same settings."));
+            self.paragraph(&format!("The new daemon joins {daemons}, with the same quorum, down-after-milliseconds, failover-timeout and \
+                 parallel-syncs. Copy by hand what else their files have, such as scripts, renamed commands and 'vedette' lines."));
+        }
+        let is_needed =
+            self.has_password() || primary.replicas.iter().any(|node| !node.client.passwords.is_empty());
+        if self.args.pass_file.is_some() && !is_needed {
+            self.paragraph(
+                "The password in --node-pass-file is left out, because no data node requires one.",
+            );
         }
         primary.notes.iter().for_each(|note| self.paragraph(note));
         if self.has_password() && self.args.sentinel_pass_file.is_none() && self.args.cacert.is_none() {

@@ -2,6 +2,8 @@
 
 use super::connect::{Connector, Node, Place};
 use super::primary::Primary;
+use crate::agent::rights;
+use crate::link::Login;
 
 /// `min-replicas-max-lag` in strict mode, in seconds. A failover waits this long, and 2.5 seconds more.
 pub(super) const MAX_LAG: u32 = 2;
@@ -47,6 +49,8 @@ pub(super) async fn check(primary: &mut Primary, strict: u32, connector: &Connec
         if node.info().priority == Some(0) {
             primary.notes.push(format!("{place} has replica-priority 0, so it is never promoted."));
         }
+        let lacking = rights::lacking(&Login::of(&node.client), &place.address()).await;
+        primary.notes.extend(lacking.map(|text| format!("{place} {text}")));
         match lacks(node, strict, connector).await {
             Some(settings) if settings.is_empty() => {}
             Some(settings) => missing.push(Lack { place, settings, has_file }),

@@ -141,6 +141,39 @@ fn set_add_and_remove_reach_every_daemon_or_name_it() {
 }
 
 #[test]
+fn set_and_add_try_the_login_and_the_address() {
+    let group = Spec {
+        node_lines: vec!["user limited on >pass allchannels +@all -client|pause".to_owned()],
+        group_lines: ["auth-user mymaster limited", "auth-pass mymaster pass"].map(str::to_owned).into(),
+        ..Spec::default()
+    }
+    .start();
+    let first = &group.sentinels[0];
+    assert!(
+        run(first, &["set", NAME, "auth-pass", "secret"], 1).contains("refuses the user or the password")
+    );
+    assert!(!first.conf_text().contains("secret"));
+    assert!(run(first, &["set", NAME, "auth-pass", "pass"], 0).contains("refuses CLIENT PAUSE, which"));
+
+    run(first, &["set", NAME, "auth-pass", "secret", "--yes"], 0);
+    let is_reported = || ask(first, &["doctor"]).1.contains("A restarted daemon could not log in");
+    eventually("doctor reports the password", is_reported);
+    for node in &group.nodes {
+        node.call(&["ACL", "SETUSER", "limited", ">secret"]);
+    }
+    eventually("the daemon uses the new password", || !is_reported());
+
+    assert!(
+        run(first, &["add", "orders", &format!("127.0.0.1:{}", first.port())], 1).contains("not a data node")
+    );
+    let mut node = Node::start(&NodeSpec::default());
+    node.kill();
+    assert!(
+        run(first, &["add", "orders", &format!("127.0.0.1:{}", node.port())], 1).contains("no valid reply")
+    );
+}
+
+#[test]
 fn the_api_pauses_and_changes_all_daemons() {
     let mut group = Group::start();
     let admin = open_admin_port(&mut group);
