@@ -1,6 +1,9 @@
 //! Many groups in one daemon, with fake data nodes. One test runs the genuine redis-sentinel, to show that
 //! the fake nodes behave as it expects.
 
+use std::io::Write as _;
+use std::net::TcpStream;
+
 use crate::support::fake::{FakeRole, State};
 use crate::support::sentinel::SentinelSpec;
 use crate::support::{FakeNodes, Program, Sentinel, poll};
@@ -119,4 +122,23 @@ fn one_daemon_watches_a_thousand_groups() {
     sentinel.terminate();
     sentinel.restart();
     known(&sentinel);
+}
+
+#[test]
+fn votes_that_are_requested_together_share_their_writes() {
+    const GROUPS: usize = 30;
+    let fleet = FakeNodes::start(GROUPS, 0);
+    let sentinel = Sentinel::start(&SentinelSpec { lines: fleet.lines(2, &[]), ..SentinelSpec::default() });
+    let id = sentinel.call(&["SENTINEL", "MYID"]).text();
+    let request = |group| {
+        let at = fleet.address(group, 0);
+        format!("SENTINEL is-master-down-by-addr {} {} 1 {id}\r\n", at.ip(), at.port())
+    };
+    let mut stream = TcpStream::connect(("127.0.0.1", sentinel.port())).unwrap();
+    stream.write_all(((0..GROUPS).map(request).collect::<String>() + "QUIT\r\n").as_bytes()).unwrap();
+    assert_eq!(std::io::read_to_string(stream).unwrap().matches(&id).count(), GROUPS);
+    let log = poll("the votes are logged", || {
+        Some(sentinel.log()).filter(|log| log.matches("+vote-for-leader").count() == GROUPS).ok_or("not all")
+    });
+    assert!(log.matches("saved on disk").count() < 5, "{log}");
 }
