@@ -56,10 +56,12 @@ fn a_promotion_announced_before_it_is_saved() {
 
 #[test]
 fn acting_while_a_newer_configuration_is_being_saved() {
-    assert_detected(
-        Mistake::ActWhileAdopting,
-        &["data nodes follow the newest known primary", "one primary per group and epoch"],
-    );
+    let rule = |plan: &Plan| run(plan, Keep::Nothing).violation.map(|violation| violation.rule);
+    assert!((1..=30).map(Plan::rival_failovers).any(|plan| {
+        assert_eq!(rule(&plan), None);
+        rule(&plan.with_mistake(Mistake::ActWhileAdopting))
+            == Some("data nodes follow the newest known primary")
+    }));
 }
 
 #[test]

@@ -151,6 +151,18 @@ impl Plan {
         }
     }
 
+    /// A daemon forces a failover while another one saves the promotion of its own. Drawn plans rarely have this.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn rival_failovers(seed: u64) -> Self {
+        let mut plan = Self { plain_switchover: true, ..Self::calm(seed, 3, 1) };
+        let slow = StepKind::SlowDisk { daemon: 0, write: Duration::from_millis(1900), lasts: plan.chaos };
+        let failover = |daemon| StepKind::Failover { daemon, group: 0 };
+        let steps = [(0, slow), (1000, failover(0)), (4600, failover(1))];
+        plan.steps.extend(steps.map(|(millis, kind)| Step { after: Duration::from_millis(millis), kind }));
+        plan
+    }
+
     /// The same plan with daemons that make a deliberate mistake.
     #[must_use]
     pub fn with_mistake(mut self, mistake: Mistake) -> Self {
