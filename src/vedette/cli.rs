@@ -59,7 +59,27 @@ pub struct Cli {
     #[arg(short, long)]
     version: bool,
     #[command(subcommand)]
-    tool: Option<Tool>,
+    tool: Option<AnyTool>,
+}
+
+// `Tool` is released, so newer commands are beside it.
+#[derive(Debug, Subcommand)]
+enum AnyTool {
+    #[command(flatten)]
+    Released(Box<Tool>),
+    #[command(flatten)]
+    Node(Box<console::NodeCommand>),
+}
+
+/// Runs a valid command that has no variant in [`Tool`]. Returns its exit status, and a message for standard error.
+#[doc(hidden)]
+#[must_use]
+pub fn run_newer_tool(args: &[OsString]) -> Option<(console::Exit, Option<String>)> {
+    let word = args.get(1)?.to_str().filter(|_| has_tools(&program_name(args)))?;
+    match console::NodeCommand::has_subcommand(word).then(|| Cli::try_parse_from(args))?.ok()?.tool? {
+        AnyTool::Node(command) => Some(console::run_on_node(&command)),
+        AnyTool::Released(_) => None,
+    }
 }
 
 /// The commands other than the daemon.
@@ -159,7 +179,9 @@ fn cluster_flag(help: &'static str) -> Arg {
 fn parse_tool(args: &[OsString]) -> Result<Option<Tool>, clap::Error> {
     let matches = Cli::command().try_get_matches_from(args)?;
     let in_cluster = || matches.subcommand().is_some_and(|(_, options)| options.get_flag(CLUSTER));
-    Ok(match Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut Cli::command()))?.tool {
+    let cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut Cli::command()))?;
+    let tool = if let Some(AnyTool::Released(tool)) = cli.tool { Some(*tool) } else { None };
+    Ok(match tool {
         Some(Tool::Ready(args)) if in_cluster() => Some(Tool::ReadyInCluster(args)),
         Some(Tool::Leave(args)) if in_cluster() => Some(Tool::LeaveCluster(args)),
         tool => tool,
@@ -184,7 +206,7 @@ fn help(word: &str, args: &[OsString]) -> Invocation {
         && let Err(error) = with_help().try_get_matches_from(args)
     {
         let topic = args.get(2).map(|topic| topic.to_string_lossy());
-        return match topic.filter(|topic| error.use_stderr() && !Tool::has_subcommand(topic)) {
+        return match topic.filter(|topic| error.use_stderr() && !AnyTool::has_subcommand(topic)) {
             Some(topic) => unknown_word(&topic, "command"),
             None => Invocation::Print { text: error.render().to_string(), error: error.use_stderr() },
         };
@@ -194,7 +216,7 @@ fn help(word: &str, args: &[OsString]) -> Invocation {
 
 fn unknown_word(word: &str, expected: &str) -> Invocation {
     // clap suggests a command only where the word can't be a file.
-    let tools = Tool::augment_subcommands(clap::Command::new("vedette"));
+    let tools = AnyTool::augment_subcommands(clap::Command::new("vedette"));
     let error = tools.try_get_matches_from(["vedette", word]).err();
     let nearest = match error.as_ref().and_then(|error| error.get(ContextKind::SuggestedSubcommand)) {
         // The most similar name is the last.
@@ -234,7 +256,7 @@ pub fn parse(args: &[OsString], identity: Option<&OsStr>) -> Invocation {
         "--test-memory" | "--check-system" => {
             return refuse(&format!("{first} is an option of redis-server, and this is a Sentinel"));
         }
-        tool if has_tools(&name) && Tool::has_subcommand(tool) => {
+        tool if has_tools(&name) && AnyTool::has_subcommand(tool) => {
             return match parse_tool(args) {
                 Ok(Some(tool)) => Invocation::Tool(tool),
                 Ok(None) => refuse("no command is given"),

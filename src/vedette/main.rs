@@ -20,6 +20,10 @@ fn main() -> ExitCode {
         print_error(&message.map(|message| format!("kubectl vedette: {message}\n")).unwrap_or_default());
         return ExitCode::from(status);
     }
+    if let Some((exit, message)) = cli::run_newer_tool(&args) {
+        print_error(&message.map(|message| format!("vedette: {message}\n")).unwrap_or_default());
+        return ExitCode::from(exit as u8);
+    }
     match cli::parse(&args, env::var_os("VEDETTE_IDENTITY").as_deref()) {
         Invocation::Daemon(sources) => {
             let hint = cli::first_file_hint(&args, &sources);

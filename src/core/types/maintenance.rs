@@ -14,6 +14,10 @@ pub const LONGEST_PAUSE: Duration = Duration::from_secs(7 * 24 * 3600);
 
 /// The reply to SENTINEL CHECK-SET if one daemon changes the setting for all.
 pub const SET_ONCE: &str = "ONCE";
+/// The longest time from FORGET to STOP of SENTINEL DETACH.
+#[doc(hidden)]
+pub const DETACH_WITHIN: Duration = Duration::from_secs(5);
+
 /// The first word of the reply to SENTINEL CHECK-FAILOVER if the primary doesn't hold back writes.
 pub const NO_WRITE_PAUSE: &str = "NOPAUSE";
 

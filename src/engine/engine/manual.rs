@@ -3,8 +3,11 @@
 
 use std::time::Duration;
 
+use super::monitor::lineage;
 use super::state::context::{Context, Shared, half};
 use super::state::group::Group;
+use super::state::instance::{DataNode, Instance, InstanceRef};
+use super::state::links::Link;
 use super::switchover::{Order, Wanted};
 use crate::protocol::info::Info;
 use crate::protocol::resp::Reply;
@@ -55,6 +58,7 @@ pub(crate) fn check_request(
     let planned = match order.wanted {
         Wanted::Coordinated if !reachable => return Err("NOGOODPRIMARY Primary is not reachable"),
         Wanted::Coordinated => true,
+        Wanted::Plain if order.overwrites || group.strict.starved.is_some() => false,
         Wanted::Plain if order.accepts_loss && (group.refuses_write_pause || primary_is_too_old(group)) => {
             false
         }
@@ -64,6 +68,34 @@ pub(crate) fn check_request(
         return Err("NOGOODPRIMARY Primary does not support CLIENT PAUSE WRITE, which came with version 6.2");
     }
     Ok(planned)
+}
+
+/// The node that OVERWRITE names. The error says why it can't become the primary, in words that follow its name.
+pub(crate) fn overwriting_node(group: &Group, to: &str, cx: &Context<'_>) -> Result<InstanceRef, String> {
+    let is_primary = !group.replicas.contains(to) && group.primary.address.shown_with_port(false) == to;
+    let which = if is_primary { InstanceRef::Primary } else { InstanceRef::Replica(to.to_owned()) };
+    // A primary can be down for its role or its data, and still answer.
+    let answers = |node: &&Instance| {
+        let silent_since = cx.shared.links.get(node.link).and_then(Link::silent_since);
+        lineage::is_identified(node, &cx.shared.links)
+            && silent_since.is_none_or(|since| cx.now < since + group.options.down_after)
+    };
+    let node = group.get(&which).filter(answers).ok_or("doesn't answer this daemon")?;
+    let data = node.data().filter(|data| !data.loading).ok_or("is loading its data: try again later")?;
+    if let Some(reason) = lineage::other_group(group, node, cx).filter(|_| !is_primary) {
+        return Err(format!("belongs to another group: {reason}"));
+    }
+    // Linked nodes differ only because their reports are of different times.
+    let would_lose_all = |other: &DataNode| {
+        data.history.zip(other.history).is_some_and(|(own, theirs)| {
+            own.keys == 0 && theirs.keys > 0 && !(own.id == theirs.id && (data.link_up || other.link_up))
+        })
+    };
+    let nodes = group.replicas.values().chain([&group.primary]);
+    if nodes.filter(answers).filter_map(Instance::data).any(would_lose_all) {
+        return Err("is empty, and would erase the other nodes. To delete all data, use FLUSHALL".to_owned());
+    }
+    Ok(which)
 }
 
 /// Records that SENTINEL FAILOVER is executed.

@@ -268,6 +268,9 @@ impl Engine {
             return;
         }
         group.stepped_at = Some(now);
+        monitor::former::search(group, &mut cx);
+        monitor::by_hand::update(group, &mut cx);
+        monitor::starved::update(group, &cx);
         for which in group.instance_refs() {
             monitor::poll(group, &which, &mut cx);
         }

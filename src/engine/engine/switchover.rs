@@ -22,6 +22,8 @@ pub(crate) struct Order {
     pub(crate) to: Option<String>,
     /// That replica is promoted even if it lacks writes, or has priority 0.
     pub(crate) accepts_loss: bool,
+    /// The data of that node count, whatever its role and history are. It may be the primary. Implies `accepts_loss`.
+    pub(crate) overwrites: bool,
     pub(crate) requested: Requested,
 }
 

@@ -9,12 +9,15 @@ mod change_args;
 mod cluster;
 mod confirm;
 mod daemons;
+mod detach;
 mod doctor;
 mod explain;
 mod history;
 mod kubectl;
+mod node_args;
 mod nodes;
 mod pause;
+mod promote;
 mod redis_cluster;
 mod reset;
 mod sentinel;
@@ -34,6 +37,7 @@ pub use self::args::{
 use self::backup::{BackupArgs, RestoreArgs};
 use self::change_args::{AddArgs, PauseArgs, RemoveArgs, ResumeArgs, SetArgs};
 pub use self::kubectl::run_as_plugin;
+pub(crate) use self::node_args::NodeCommand;
 use self::table::{Terminal, WIDTH, wrap};
 
 /// The exit codes of all these commands.
@@ -119,6 +123,7 @@ pub const NAMES: [&str; 12] = [
 /// Whether one of the commands has this name. [`NAMES`] lacks the newer ones, because its length is part of its type.
 pub(crate) fn has_command(name: &str) -> bool {
     <Command as clap::Subcommand>::has_subcommand(name)
+        || <NodeCommand as clap::Subcommand>::has_subcommand(name)
 }
 
 /// Why a command ended early.
@@ -158,10 +163,23 @@ impl Failure {
 /// Runs a command. The text is an error message for standard error.
 #[must_use]
 pub fn run(command: &Command) -> (Exit, Option<String>) {
+    complete(execute(command))
+}
+
+/// Like [`run`].
+pub(crate) fn run_on_node(command: &NodeCommand) -> (Exit, Option<String>) {
+    let terminal = &mut Terminal::standard();
+    match command {
+        NodeCommand::Promote(args) => complete(promote::run(args, terminal)),
+        NodeCommand::Detach(args) => complete(detach::run(args, terminal)),
+    }
+}
+
+fn complete(work: impl Future<Output = Result<Exit, Failure>>) -> (Exit, Option<String>) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let outcome = match runtime {
         Ok(runtime) => {
-            let outcome = runtime.block_on(execute(command));
+            let outcome = runtime.block_on(work);
             // A thread may still wait for an answer on the terminal, or for a disk that is gone.
             runtime.shutdown_background();
             outcome

@@ -10,6 +10,7 @@ mod cluster_console;
 mod cluster_pods;
 mod compose;
 pub(crate) mod console;
+mod decisions;
 pub(crate) mod disk;
 mod doctor;
 mod failover;

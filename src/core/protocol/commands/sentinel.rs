@@ -15,7 +15,7 @@ const fn sentinel(full_name: &'static str, arity: i8) -> CommandSpec {
     row("sentinel", full_name, arity, Flags::ADMIN, Categories::SLOW_ADMIN)
 }
 
-const SUBCOMMANDS: [CommandSpec; 36] = [
+const SUBCOMMANDS: [CommandSpec; 37] = [
     // It has a right of its own, so that the user of a backup needs none that changes a group.
     sentinel("sentinel|backup-report", 4)
         .doc("8.0.0", "O(N), N groups", "Receive the result of a backup command")
@@ -76,6 +76,15 @@ const SUBCOMMANDS: [CommandSpec; 36] = [
             "    Without arguments, show the internal periods in milliseconds. With",
             "    arguments, change them until the next start.",
         ]),
+    sentinel("sentinel|detach", 5)
+        .doc("8.0.0", "O(N), N instances", "Take one step to let a running replica leave its group")
+        .arguments(&[text("master-name"), text("address"), text("step")])
+        .help(&[
+            "DETACH <master-name> <address> CHECK|FORGET|STOP",
+            "    Let a running replica leave with its data. Send FORGET to all Sentinels,",
+            "    and then STOP to one. 'vedette detach' does this.",
+        ])
+        .listed_by(Listing::Own, "sentinel|failover"),
     sentinel("sentinel|explain", 2)
         .optional(1)
         .doc("8.0.0", "O(N), N groups", "Explain the state of one group or of all as JSON")
@@ -92,11 +101,12 @@ const SUBCOMMANDS: [CommandSpec; 36] = [
         .doc("2.8.4", "", "Start a failover without the agreement of other Sentinels")
         .arguments(&[text("master-name")])
         .help(&[
-            "FAILOVER <master-name> [COORDINATED] [TO <address> [ACCEPT-LOSS]]",
+            "FAILOVER <master-name> [COORDINATED] [TO <address> [ACCEPT-LOSS|OVERWRITE]]",
             "         [BY <name>] [REASON <text>]",
             "    Promote a replica now, without a vote of the other Sentinels. If the master",
             "    works, no write is lost. With COORDINATED, the master must be reachable.",
             "    ACCEPT-LOSS also promotes a replica that lacks writes, or has priority 0.",
+            "    OVERWRITE promotes any node, also the master. The others copy its data.",
         ]),
     sentinel("sentinel|flushconfig", 2).doc("2.8.4", "O(1)", "Write the configuration file").help(&[
         "FLUSHCONFIG",

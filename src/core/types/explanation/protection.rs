@@ -68,6 +68,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("strict-record", record),
     ("strict-outside", outside),
     (Finding::STRICT_FAILOVER, failover),
+    ("strict-writes", writes),
     ("strict-settings", settings),
 ];
 
@@ -246,6 +247,30 @@ fn failover(facts: &Facts, strict: &StrictFacts) -> Option<Gap> {
     };
     let found = gap(because, &short, (text.to_owned(), facts.kubectl(&["get", "pods"])));
     Some(if strict.refusal.is_some() { found } else { Gap { state: ProtectionState::Protected, ..found } })
+}
+
+/// The next primary must accept writes. Its replicas are the other nodes that count.
+fn writes(facts: &Facts, strict: &StrictFacts) -> Option<Gap> {
+    // The other checks report these.
+    if !strict.in_force || strict.refusal.is_some() || nodes(facts, strict).is_some() {
+        return None;
+    }
+    if strict.counting.is_empty() {
+        let because = "no replica has caught up with the primary since it started".to_owned();
+        let remedy = "If the nodes stay parked, decide whose data count with 'vedette promote'.";
+        return Some(gap(because, "Let the replicas catch up", in_words(remedy)));
+    }
+    let (left, least) = (strict.counting.len().saturating_sub(1) as u64, u64::from(strict.replicas));
+    let wrong = |node: &NodeSettings| {
+        node.min_replicas.filter(|value| *value > left && strict.counting.contains(&node.address))
+    };
+    let effect = format!("as the next primary it would refuse all writes, with only {left} in sync");
+    let found = directive(facts, strict, ("min-replicas-to-write", least), wrong, &effect)?;
+    if strict.uncounted.is_empty() {
+        return Some(found);
+    }
+    let remedy = format!("{}. Start the nodes that are down, and let all catch up.", strict.why_uncounted());
+    Some(gap(found.because, &format!("Repair the replicas of {}", facts.group), in_words(remedy)))
 }
 
 fn settings(facts: &Facts, strict: &StrictFacts) -> Option<Gap> {

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use super::detach;
 use super::outcome::{self, BUSY, Outcome, when_saved};
 use super::words::Words;
 use crate::engine::coordination::Coordination;
@@ -156,6 +157,8 @@ pub(crate) fn advance(group: &mut Group, coordination: &mut dyn Coordination, cx
             Purpose::Spread(serial) => spread(group, &round, serial, cx),
             Purpose::Set => Missed::reply(&missed(&round, |reply| reply.text() == Some("OK"))).into(),
             Purpose::CheckFailover => checked_failover(group, &round, cx).into(),
+            Purpose::Detach(link) => detach::stopped(group, &round, link, cx),
+            Purpose::SaveDetached(_) => detach::saved(&round),
         };
         outcome::finish(round.client, outcome, cx.out);
     }

@@ -8,10 +8,12 @@
 
 mod config;
 mod debug;
+mod detach;
 mod forget;
 pub(crate) mod maintenance;
 mod monitor;
 mod outcome;
+mod overwrite;
 mod query;
 mod room;
 mod rows;
@@ -66,6 +68,7 @@ pub(crate) fn command(
             _ => Reply::err("ERR Unknown reset option specified").into(),
         },
         "sentinel|reset" => monitor::reset_matching(state, coordination, words, now, out).into(),
+        "sentinel|detach" => detach::detach(state, client, words, now, out),
         "sentinel|forget" => forget::forget(state, client, words, now, out),
         "sentinel|failover" => monitor::failover_named(state, coordination, words, now, out).into(),
         "sentinel|flushconfig" => {

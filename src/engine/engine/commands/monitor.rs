@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::outcome::{BUSY, Outcome, when_saved};
 use super::words::Words;
-use super::{forget, outcome};
+use super::{forget, outcome, overwrite};
 use crate::engine::coordination::Coordination;
 use crate::engine::monitor::strict;
 use crate::engine::state::addresses::Lookup;
@@ -148,6 +148,9 @@ pub(crate) fn failover_named(
         Err(refusal) => return refusal,
     };
     let Some(id) = outcome::named_id(state, words, 2) else { return Reply::NO_SUCH_GROUP };
+    if let Some(refusal) = overwrite::refusal(state, id, &order, now, out) {
+        return refusal;
+    }
     if let Some(refusal) = strict_refusal(state, id, &order, now, out) {
         return Reply::error(format!("NOGOODSLAVE {refusal}"));
     }
@@ -175,25 +178,25 @@ fn order(state: &State, words: &Words<'_>) -> Result<Order, Reply> {
     if let Some(refusal) = words.refusal("FAILOVER", |_| false) {
         return Err(refusal);
     }
-    let mut at = 3;
+    let (mut at, mut primary_refusal) = (3, None);
     while at < words.len() {
         let value = || cut(words.text(at + 1).unwrap_or_default(), LONGEST_TEXT).to_owned();
         let has_value = at + 1 < words.len();
         match words.lower(at).as_slice() {
             b"coordinated" => order.wanted = Wanted::Coordinated,
             b"accept-loss" => order.accepts_loss = true,
+            b"overwrite" => (order.accepts_loss, order.overwrites) = (true, true),
             b"to" if has_value => {
                 let group = outcome::named(state, words, 2).ok_or(Reply::NO_SUCH_GROUP)?;
+                let refusal = Reply::error(format!("ERR '{}' has no replica '{}'", group.name, value()));
                 match forget::find(group, &value(), &state.shared.names) {
                     Some(InstanceRef::Replica(name)) => order.to = Some(name),
-                    // After a restart the primary of a strict group is parked, and may be the only node left.
-                    Some(InstanceRef::Primary) if group.is_strict() && !group.primary_works() => {
+                    Some(InstanceRef::Primary) => {
                         order.to = Some(group.primary.address.shown_with_port(false));
+                        // After a restart the primary of a strict group is parked, and may be the only node left.
+                        primary_refusal = (!group.is_strict() || group.primary_works()).then_some(refusal);
                     }
-                    _ => {
-                        let text = format!("ERR '{}' has no replica '{}'", group.name, value());
-                        return Err(Reply::error(text));
-                    }
+                    Some(InstanceRef::Peer(_) | InstanceRef::Former(_)) | None => return Err(refusal),
                 }
             }
             b"by" if has_value => order.requested.by = value(),
@@ -201,6 +204,12 @@ fn order(state: &State, words: &Words<'_>) -> Result<Order, Reply> {
             _ => return Err(Reply::err("ERR Unknown failover option specified")),
         }
         at += if matches!(words.lower(at).as_slice(), b"to" | b"by" | b"reason") { 2 } else { 1 };
+    }
+    if let Some(refusal) = primary_refusal.filter(|_| !order.overwrites) {
+        return Err(refusal);
+    }
+    if order.overwrites && (order.to.is_none() || order.wanted == Wanted::Coordinated) {
+        return Err(Reply::err("ERR OVERWRITE needs TO <address>, and excludes COORDINATED"));
     }
     if order.accepts_loss && order.to.is_none() {
         return Err(Reply::err("ERR ACCEPT-LOSS needs the replica: add TO <address>"));

@@ -72,6 +72,9 @@ fn primary(row: &mut Row, group: &Group) {
     row.number("quorum", group.quorum());
     row.number("failover-timeout", options.failover_timeout.as_millis());
     row.number("parallel-syncs", options.parallel_syncs);
+    if group.decisions.overwrites_at(group.config_epoch) {
+        row.number("overwrite-epoch", group.config_epoch);
+    }
     if let Some(script) = &options.notification_script {
         row.text("notification-script", script.as_str());
     }

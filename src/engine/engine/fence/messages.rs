@@ -51,6 +51,8 @@ pub(crate) struct Details {
     pub(crate) fork: Option<u64>,
     /// How many replicas are connected to it, including clients without a port.
     pub(crate) replicas: usize,
+    /// How many of them count for `min-replicas-to-write`. `None` if that setting is off.
+    pub(crate) good_replicas: Option<usize>,
     /// The number of its keys.
     pub(crate) keys: u64,
     /// It has given up its data for a full synchronization, although it still reports their replication id.

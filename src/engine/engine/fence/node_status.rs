@@ -26,7 +26,13 @@ pub(crate) fn parse_all(reply: &Reply) -> Option<(NodeStatus, Details)> {
     };
     // A replica that can't continue any stream reports the offset 1 or 0.
     let is_emptied = info.received.is_some_and(|received| received <= 1) && info.sent > 1;
-    let details = Details { fork: info.fork, replicas: info.connected_replicas, keys: info.keys, is_emptied };
+    let details = Details {
+        fork: info.fork,
+        replicas: info.connected_replicas,
+        good_replicas: info.good_replicas,
+        keys: info.keys,
+        is_emptied,
+    };
     let status = NodeStatus {
         run_id: RunId::from(info.run_id),
         replication_id: info.replication_id.to_owned(),

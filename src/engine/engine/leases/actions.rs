@@ -383,7 +383,7 @@ pub(crate) fn process_input(leased: &mut LeaseGroup, input: Input, cx: &mut Leas
     let asked =
         leading_service(leased, cx.objects).and_then(|service| service.annotations.get(AWAIT_PRIMARY));
     leased.machine.awaits_last_primary = asked.is_some_and(|value| value == "yes");
-    leased.machine.is_paused = cx.group.pause.holds(cx.base.now);
+    leased.machine.is_paused = cx.group.is_held_by_pause(cx.base.now);
     let mut inputs = VecDeque::from([input]);
     for _ in 0..MOST_INPUTS {
         let Some(input) = inputs.pop_front() else { return };

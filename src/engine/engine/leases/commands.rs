@@ -137,11 +137,14 @@ pub(crate) fn start_failover(
     if group.duties.observe {
         return Err("ERR This Sentinel only observes the group ('vedette observe yes')");
     }
-    let (Some(_), Some(observed)) = (leased.machine.committed(), leased.machine.observed()) else {
+    let overwrites = order.overwrites;
+    let Some(observed) =
+        leased.machine.observed().filter(|_| overwrites || leased.machine.committed().is_some())
+    else {
         return Err(NO_SUITABLE_REPLICA);
     };
     let is_held = observed.lease.holder.is_some() || leased.machine.claimed().is_some();
-    let waits = order.accepts_loss && leased.machine.can_be_overridden();
+    let waits = overwrites || order.accepts_loss && leased.machine.can_be_overridden();
     let running = leased.machine.has_request(now) || is_held && !waits;
     let reachable = manual::primary_may_answer(group, &state.shared, now);
     let planned = manual::check_request(group, &order, reachable, running, &state.shared, now)?;
@@ -151,7 +154,7 @@ pub(crate) fn start_failover(
             && order.to.as_ref().is_none_or(|to| *to == replica.name)
             && (priority != 0 || order.accepts_loss)
     };
-    if !group.is_strict() && !group.replicas.values().any(usable) {
+    if !overwrites && !group.is_strict() && !group.replicas.values().any(usable) {
         return Err(NO_SUITABLE_REPLICA);
     }
     let pod = |name: &String| leased.pods.iter().find(|(_, place)| place.shown == *name).map(|(uid, _)| uid);
@@ -165,6 +168,10 @@ pub(crate) fn start_failover(
         manual::record_request(cx.group, order, cx.base);
         let pause = planned.then(|| manual::write_pause(cx.group, cx.base));
         let input = match (target, pause) {
+            (Some(target), _) if overwrites => {
+                leased.machine.request_overwrite(target, now);
+                Input::Tick
+            }
             (Some(target), pause) => Input::FailoverTo(target, pause),
             (None, Some(pause)) => Input::Switchover(pause),
             (None, None) => Input::FailoverRequested,

@@ -165,7 +165,7 @@ impl Coordination for Leases {
             let known = self.groups.get(&group.id).and_then(|leased| leased.primary_run_id.as_deref());
             let is_same_primary = known == question.run_id && question.epoch == group.config_epoch;
             // A member that has not seen the pause yet must not reach the quorum.
-            down && !group.pause.holds(cx.now) && (is_same_primary || question.run_id.is_none())
+            down && !group.is_held_by_pause(cx.now) && (is_same_primary || question.run_id.is_none())
         });
         cx.reply(client, answer(down, None));
     }

@@ -94,7 +94,7 @@ pub(crate) fn gather(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
     let now = cx.base.now;
     let own = cx.group.primary.is_down()
         && !cx.base.shared.tilt.active()
-        && !cx.group.pause.holds(now)
+        && !cx.group.is_held_by_pause(now)
         && !access::is_own_fault(cx.group, cx.base);
     let held = own && leased.machine.committed().is_some() && !vetoed(leased, cx);
     let held = leased.machine.committed().filter(|_| held).cloned();

@@ -4,6 +4,7 @@
 //! thing will be. An extra evaluation changes nothing.
 
 pub(crate) mod access;
+pub(crate) mod by_hand;
 pub(crate) mod changes;
 pub(crate) mod fast_down;
 pub(crate) mod fencing;
@@ -22,6 +23,8 @@ pub(crate) mod rescue;
 pub(crate) mod returned;
 pub(crate) mod role;
 pub(crate) mod rounds;
+pub(crate) mod starved;
+pub(crate) mod stranded;
 pub(crate) mod strict;
 pub(crate) mod wishes;
 pub(crate) mod write_rules;
@@ -291,6 +294,9 @@ fn info_due(group: &Group, instance: &Instance, cx: &Context<'_>) -> Option<Time
     if instance.kind == Kind::Primary && group.duties.discover && group.is_strict() {
         period = period.min(FAST_INFO);
     }
+    if group.is_strict() && (by_hand::is_watched(group, cx.now) || starved::lacks_replicas(group)) {
+        period = period.min(FAST_INFO);
+    }
     // People wait for the end of this outage.
     if data.write_refusal.is_some() {
         period = period.min(FAST_INFO);
@@ -354,6 +360,7 @@ fn check_down(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>) {
         && instance.kind == Kind::Primary
     {
         deadlines.extend(role::demoted_deadline(group, cx));
+        deadlines.extend(stranded::deadline(group, cx).into_iter().chain(starved::deadline(group, cx)));
         if !reboot_after.is_zero() {
             deadlines.extend(data.rebooted_at.map(|at| at + reboot_after));
         }
@@ -380,6 +387,7 @@ fn check_down(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>) {
             if let Some(text) = reboot::reason(group, cx) {
                 cx.log(Level::Warning, Some(group), text);
             }
+            starved::announce(group, cx);
             primary_went_down(group, cx);
         }
     } else if !down && instance.is_down() {

@@ -90,6 +90,8 @@ pub(crate) fn announce(group: &mut Group, note: &Note, cx: &mut Context<'_>) -> 
                 cx.event(Level::Warning, "+strict-void", group, &which, "");
                 let why = if group.order.accepts_loss {
                     "an administrator accepts the loss"
+                } else if group.promoted_by_hand().kept.contains(&choice.name) {
+                    "the node was made a primary by hand, so its data count"
                 } else {
                     "too many data nodes have restarted to tell which has them"
                 };

@@ -28,6 +28,9 @@ pub(crate) fn begin(
     let number = group.rounds.last;
     let instances = match purpose {
         Purpose::CheckFailover => vec![&group.primary],
+        Purpose::Detach(link) | Purpose::SaveDetached(link) => {
+            group.former.values().filter(|node| node.link == link).collect()
+        }
         Purpose::Prepare(_) | Purpose::Spread(_) | Purpose::Set => group.peers.values().collect(),
     };
     let mut round = Round { client, purpose, until: cx.now + LIMIT, asked: [].into() };

@@ -13,6 +13,7 @@ use crate::engine::state::instance::{Instance, InstanceRef};
 use crate::engine::state::links::Link;
 use crate::engine::state::strict::{Standing, Wish};
 use crate::engine::strict::choose::{self, Insistence, Target};
+use crate::engine::strict::decision;
 use crate::engine::strict::node::{self, Node};
 use crate::engine::switchover::Order;
 use crate::protocol::resp::Reply;
@@ -70,10 +71,11 @@ pub(crate) fn listed(group: &Group, name: String, instance: &Instance, cx: &Cont
         is_foreign: !is_recorded && lineage::other_group(group, instance, cx).is_some(),
         ..Node::default()
     }
+    .with_promotions(&group.promoted_by_hand())
 }
 
 /// The nodes by their last INFO. With `is_fresh`, only INFO since the last change of the record counts.
-fn reported(group: &Group, is_fresh: bool, cx: &Context<'_>) -> Vec<Node> {
+pub(super) fn reported(group: &Group, is_fresh: bool, cx: &Context<'_>) -> Vec<Node> {
     let one = |(name, _, instance): (String, InstanceRef, &Instance)| {
         let mut node = listed(group, name, instance, cx);
         let is_connected = cx.shared.links.get(instance.link).is_some_and(Link::is_established)
@@ -112,7 +114,7 @@ pub(crate) fn target(group: &Group, order: &Order, shared: &Shared) -> Option<Ta
 /// Why a failover would be refused now. A planned switchover lets its target catch up, so it passes no target.
 pub(crate) fn refusal(group: &Group, target: Option<&Target>, cx: &Context<'_>) -> Option<String> {
     let record = group.strict.record.as_ref()?;
-    let refusal = choose::choose(record, &reported(group, false, cx), target).err()?;
+    let refusal = decision::choose(record, &reported(group, false, cx), target, false).err()?;
     Some(refusal.text(group.name.as_str(), record))
 }
 
@@ -177,10 +179,17 @@ fn find_work(group: &Group, wanted: Option<u32>, cx: &Context<'_>) -> Option<Str
         Some(_) | None => {}
     }
     let record = group.strict.record.as_ref()?;
-    let leader = leader.filter(|leader| leader.name == record.primary)?;
+    if let Some(node) = decision::promoted_by_hand(&nodes) {
+        let is_ready = decision::choose(record, &nodes, None, false).is_ok();
+        return is_ready.then(|| format!("'{}' was made a primary by hand", node.name));
+    }
+    // On Kubernetes a new Pod may have the primary's name.
+    let successor =
+        node::find(&nodes, &record.primary).filter(|_| leader.is_none() && group.pause.holds(cx.now));
+    let leader = leader.filter(|leader| leader.name == record.primary).or(successor)?;
     let status = leader.status.as_ref()?;
     if !leader.leads(record) {
-        let may_replace = !group.pause.holds(cx.now) || leader.is_recorded(record);
+        let may_replace = !group.pause.holds(cx.now) || decision::is_due_in_pause(record, &nodes);
         let is_due = may_replace && choose::choose(record, &nodes, None).is_ok();
         return is_due.then(|| "the recorded primary has restarted, or has lost its role".to_owned());
     }

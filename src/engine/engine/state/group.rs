@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::ballot;
 use super::ballot::Ballot;
+use super::decisions::Decisions;
 use super::demotions::Demotions;
 use super::duties::Duties;
 use super::failover::{Adoption, Failover, FailoverState};
@@ -15,7 +16,7 @@ use super::maintenance::{Pause, Rounds};
 use super::newer_config::{Inquiry, Outvoted};
 use super::refusals::Refusals;
 use super::reply_cache::CachedReply;
-use super::strict::Strict;
+use super::strict::{ByHand, SeenRole, Strict};
 use super::switchover::MissingRights;
 use super::syncs::Syncs;
 use crate::engine::switchover::Order;
@@ -72,8 +73,7 @@ pub(crate) struct Group {
     pub(crate) primary: Instance,
     pub(crate) replicas: Instances,
     pub(crate) peers: Instances,
-    /// Replicas that SENTINEL RESET removed from the list, until it is known whether they still follow the
-    /// primary.
+    /// Nodes that are not listed, as after SENTINEL RESET, until it is known whether they belong to the group.
     pub(crate) former: Instances,
     /// Replication ids that the group's primaries have had.
     pub(crate) histories: Vec<ReplId>,
@@ -116,6 +116,9 @@ pub(crate) struct Group {
     pub(crate) refuses_write_pause: bool,
     /// The pause of automatic failovers.
     pub(crate) pause: Pause,
+    /// The node to promote, while the primary and all other running nodes are replicas without a primary.
+    pub(crate) stranded: Option<InstanceRef>,
+    pub(crate) decisions: Decisions,
     /// Commands of clients that wait for the replies of other instances.
     pub(crate) rounds: Rounds,
     pub(crate) syncs: Syncs,
@@ -166,6 +169,25 @@ impl Group {
 
     pub(crate) const fn is_strict_or_wanted(&self) -> bool {
         self.is_strict() || self.options.strict > 0
+    }
+
+    /// The nodes of a strict group that people have made primaries.
+    pub(crate) fn promoted_by_hand(&self) -> ByHand {
+        let epoch = self.strict.record.as_ref().map(|record| record.epoch);
+        let has_taken_over =
+            |seen: &SeenRole| seen.was_open || !seen.was_paused && self.odown_since.is_some();
+        let all = self.strict.roles.iter().filter(|(_, seen)| seen.is_by_hand && Some(seen.epoch) == epoch);
+        let kept: Vec<_> = all.filter(|(_, seen)| seen.was_paused || has_taken_over(seen)).collect();
+        let successor = kept.first().filter(|(_, seen)| kept.len() == 1 && has_taken_over(seen));
+        ByHand {
+            successor: successor.map(|(name, _)| (*name).clone()),
+            kept: kept.into_iter().map(|(name, _)| name.clone()).collect(),
+        }
+    }
+
+    /// Whether a pause prevents an automatic failover. It leaves no running nodes without a primary.
+    pub(crate) fn is_held_by_pause(&self, now: Time) -> bool {
+        self.pause.holds(now) && self.stranded.is_none()
     }
 
     /// The daemons for which the primary is down, this one included.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::links::LinkId;
 use crate::protocol::resp::Reply;
 use crate::types::ids::ClientId;
 use crate::types::maintenance::{LONGEST_PAUSE, SavedPause};
@@ -53,6 +54,10 @@ pub(crate) enum Purpose {
     Set,
     /// Whether the primary accepts CLIENT PAUSE.
     CheckFailover,
+    /// The node on this link stops replicating, because it leaves the group.
+    Detach(LinkId),
+    /// That node saves its new role.
+    SaveDetached(LinkId),
 }
 
 /// One request to several instances, on behalf of a client.

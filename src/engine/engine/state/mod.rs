@@ -4,6 +4,7 @@
 pub(crate) mod addresses;
 pub mod ballot;
 pub(crate) mod context;
+pub(crate) mod decisions;
 pub(crate) mod demotions;
 pub(crate) mod disk;
 pub(crate) mod duties;
@@ -39,6 +40,7 @@ pub(crate) mod switchover;
 pub(crate) mod syncs;
 pub(crate) mod tilt;
 pub(crate) mod timers;
+pub(crate) mod unlisted;
 pub(crate) mod waiting;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -48,6 +48,8 @@ pub(crate) struct PeerConfig {
     pub(crate) seeks_votes: bool,
     /// Its primary is down or disconnected.
     pub(crate) doubts: bool,
+    /// An administrator has chosen its primary with OVERWRITE.
+    pub(crate) overwrites: bool,
 }
 
 impl PeerConfig {

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use super::State;
 use super::addresses::{Address, address};
 use super::ballot::Ballot;
 use super::context::Context;
+use super::decisions::Decisions;
 use super::fast_down::FastDown;
 use super::faults::Mistake;
 use super::group::{Group, Options};
@@ -18,6 +18,7 @@ use super::owners::Owner;
 use super::refusals::Refusals;
 use super::strict::Strict;
 use super::switchover::MissingRights;
+use super::{State, unlisted};
 use crate::engine::select::EMPTY_REPLICA_WAIT;
 use crate::engine::switchover::Order;
 use crate::protocol::resp::Reply;
@@ -102,6 +103,8 @@ pub(crate) fn add_group(state: &mut State, settings: GroupSettings, now: Time) -
         missing_rights: MissingRights::new(),
         refuses_write_pause: false,
         pause: Pause::restored(settings.pause, state.shared.node.began_at, now),
+        stranded: None,
+        decisions: Decisions::default(),
         rounds: Rounds::default(),
         syncs: super::syncs::Syncs::default(),
         refusals: Refusals::default(),
@@ -252,6 +255,9 @@ pub(crate) fn add_replica(group: &mut Group, at: &Address, cx: &mut Context<'_>)
     if at.same(&group.primary.address) || group.replicas.values().any(|known| known.address.same(at)) {
         return None;
     }
+    if group.decisions.detached_until(at).is_some_and(|until| cx.now < until) {
+        return None;
+    }
     insert_replica(group, at.clone(), cx)
 }
 
@@ -309,25 +315,6 @@ fn forget_replicas(group: &mut Group, cx: &mut Context<'_>) {
     }
 }
 
-/// Keeps a replica that SENTINEL RESET removes from the list, to ask it whether it still follows the primary.
-fn remember_replica(group: &mut Group, at: Address, cx: &mut Context<'_>) {
-    let key = at.shown_with_port(cx.shared.announce_hostnames || at.ip.is_none());
-    if group.former.contains(&key) {
-        return;
-    }
-    let link = cx.shared.links.create(false, cx.now);
-    cx.shared.owners.insert(link, Owner::Node(group.id, InstanceRef::Former(key.clone())));
-    group.former.insert(Instance::new(Kind::Replica, key, at, link, cx.now));
-}
-
-/// Forgets a replica that SENTINEL RESET removed, and closes its link.
-pub(crate) fn forget_former(group: &mut Group, name: &str, cx: &mut Context<'_>) {
-    if let Some(former) = group.former.remove(name) {
-        cx.release(former.link);
-        cx.shared.owners.remove(&former.link);
-    }
-}
-
 /// Returns a group to the state of a newly configured one, at its present address. Epochs and settings stay,
 /// and so do the peers if `keep_peers`.
 pub(crate) fn reset(group: &mut Group, keep_peers: bool, cx: &mut Context<'_>) {
@@ -336,7 +323,7 @@ pub(crate) fn reset(group: &mut Group, keep_peers: bool, cx: &mut Context<'_>) {
     let known: Vec<Address> = known.map(|replica| replica.address.clone()).collect();
     forget_replicas(group, cx);
     for address in known {
-        remember_replica(group, address, cx);
+        unlisted::add(group, address, cx);
     }
     if !keep_peers {
         // Until the daemons are discovered again, their former number counts for the quorum.
@@ -381,6 +368,17 @@ pub(crate) fn forget_primary_process(group: &mut Group, cx: &mut Context<'_>) {
         let (info_at, alive_at) = (data.info_at, data.alive_at);
         *data = DataNode { info_at, info_text: data.info_text.take(), alive_at, ..fresh };
     }
+}
+
+/// The primary was promoted again, so its data count. Ends all doubts about it.
+pub(crate) fn accept_primary(group: &mut Group, cx: &mut Context<'_>) {
+    for (holds, event) in [(group.primary.is_down(), "-sdown"), (group.odown_since.is_some(), "-odown")] {
+        if holds {
+            cx.event(Level::Warning, event, group, &InstanceRef::Primary, "");
+        }
+    }
+    group.last_data = None;
+    forget_primary_process(group, cx);
 }
 
 /// Makes the instance at `to` the group's primary. All others become its replicas.

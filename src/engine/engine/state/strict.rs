@@ -31,8 +31,42 @@ pub(crate) struct Strict {
     pub(crate) wishes: BTreeMap<String, Asked>,
     /// When no claim was last found to be needed, and the setting that the daemons agreed on then.
     pub(crate) calm: Option<(Time, Option<u32>)>,
+    /// How the nodes got their roles, by their names in the record.
+    pub(crate) roles: BTreeMap<String, SeenRole>,
+    /// The epoch of a primary that has lost its replicas while they could replace it, and since when.
+    pub(crate) starved: Option<(u64, Time)>,
     /// The refusal that was logged last.
     pub(crate) refusal: Option<String>,
+}
+
+/// The role of a node in its last INFO, and how it got it.
+#[derive(Clone, Debug)]
+pub(crate) struct SeenRole {
+    pub(crate) run_id: String,
+    pub(crate) conn: ConnId,
+    pub(crate) at: Time,
+    pub(crate) is_primary: bool,
+    /// The record's epoch when this process was first seen in this role.
+    pub(crate) epoch: u64,
+    /// This process was first seen during a pause.
+    pub(crate) began_in_pause: bool,
+    /// It has reported itself as a replica on this connection.
+    pub(crate) was_replica: bool,
+    /// It is a primary that no claim has promoted.
+    pub(crate) is_by_hand: bool,
+    /// The group had no working primary.
+    pub(crate) was_open: bool,
+    /// It was promoted during a pause. For a replica: it has reported during one.
+    pub(crate) was_paused: bool,
+}
+
+/// The nodes that people have made primaries, by their names in the record.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct ByHand {
+    /// None of them is demoted.
+    pub(crate) kept: Vec<String>,
+    /// The only one, if it has taken over from a primary that didn't work.
+    pub(crate) successor: Option<String>,
 }
 
 /// The last question to another daemon about its setting.

@@ -8,6 +8,7 @@
 
 mod admit;
 pub(crate) mod choose;
+pub(crate) mod decision;
 mod follow;
 mod hand_over;
 pub(crate) mod node;

@@ -2,6 +2,7 @@
 
 use crate::engine::fence::fences::Fences;
 use crate::engine::fence::messages::{Details, NodeStatus, Role};
+use crate::engine::state::strict::ByHand;
 use crate::types::ids::CallNo;
 use crate::types::strict::{PARKED, Record};
 use crate::types::time::Time;
@@ -23,8 +24,10 @@ pub(crate) struct Node {
     pub(crate) is_down: bool,
     /// It is about to be stopped.
     pub(crate) is_leaving: bool,
-    /// It holds the data of another group, and is never changed.
+    /// It is never changed: it holds the data of another group, or a person must decide about it.
     pub(crate) is_foreign: bool,
+    /// A person has made it a primary.
+    pub(crate) is_by_hand: bool,
 }
 
 impl Node {
@@ -33,6 +36,16 @@ impl Node {
         let (connection, answered_at) = fences.connection(key).unzip();
         let (status, details) = (fences.status(key).cloned(), fences.details(key));
         Self { status, details, connection, answered_at: answered_at.unwrap_or_default(), ..self }
+    }
+
+    /// Adds which nodes people have made primaries.
+    pub(crate) fn with_promotions(self, by_hand: &ByHand) -> Self {
+        let is_by_hand = by_hand.successor.as_ref() == Some(&self.name);
+        Self {
+            is_by_hand,
+            is_foreign: self.is_foreign || !is_by_hand && by_hand.kept.contains(&self.name),
+            ..self
+        }
     }
 
     /// Whether a command to it has no reply yet.

@@ -11,7 +11,7 @@ use super::choose::{self, Choice, Insistence, Target};
 use super::hand_over::{self, Outcome};
 use super::node::{self, Node};
 use super::step::{Note, Step, Stop, View};
-use super::{admit, follow};
+use super::{admit, decision, follow};
 use crate::engine::fence::messages::Command;
 use crate::engine::switchover::HandOver;
 use crate::types::ids::{CallNo, RunId};
@@ -62,6 +62,10 @@ pub(crate) struct Run {
     stopped: Option<(Time, Stop)>,
     /// When the wait for the old primary ends.
     waits_until: Option<Time>,
+    /// The connections of the nodes that were parked when that wait began.
+    parked: BTreeSet<CallNo>,
+    /// They were asked again after it.
+    has_asked_again: bool,
     promotions: u8,
     /// The last chosen node may lack confirmed writes.
     is_void: bool,
@@ -82,6 +86,8 @@ impl Run {
             confirmed: BTreeMap::new(),
             stopped: None,
             waits_until: None,
+            parked: BTreeSet::new(),
+            has_asked_again: false,
             promotions: 0,
             is_void: false,
             has_committed: false,
@@ -144,6 +150,11 @@ impl Run {
 
     /// `None`: another stage was entered.
     fn advance(&mut self, view: &View<'_>, now: Time) -> Option<Step> {
+        // A repair must not demote it. The next claim makes it the primary.
+        if self.is_reconfiguring() && !self.has_committed && decision::promoted_by_hand(view.nodes).is_some()
+        {
+            return self.enter(Stage::End, now);
+        }
         match (&mut self.stage, view.record) {
             (Stage::Admit(admission), _) => {
                 let step = admit::step(admission, view, self.entered_at, now);
@@ -209,15 +220,16 @@ impl Run {
             return Some(Step::Commit(None));
         }
         let is_planned = self.request.as_ref().is_some_and(|request| request.hand_over.is_some());
-        if is_planned && leads {
+        let is_by_hand = decision::promoted_by_hand(view.nodes).is_some();
+        if is_planned && leads && !is_by_hand {
             self.notes.push(Note::Replaces);
             return self.enter(Stage::HandOver(None), now);
         }
         // A primary that doesn't answer this daemon may well answer clients.
         self.request.take_if(|_| is_planned && primary.is_none());
-        // A pause of failovers doesn't hold up one that has already parked the primary.
-        let is_lost = primary.is_some_and(|node| !leads && (!view.is_paused || node.is_recorded(record)));
-        if self.request.is_some() || view.is_down || is_lost {
+        let is_lost =
+            primary.is_some() && !leads && (!view.is_paused || decision::is_due_in_pause(record, view.nodes));
+        if self.request.is_some() || view.is_down || is_lost || is_by_hand {
             self.notes.push(Note::Replaces);
             return self.enter(Stage::Park, now);
         }
@@ -240,6 +252,9 @@ impl Run {
                 return self.enter(Stage::Park, now);
             }
             Outcome::Refused(refusal) => self.notes.push(Note::Refused(refusal)),
+            Outcome::Undone if target.as_ref().is_some_and(|it| it.insistence == Insistence::AcceptsLoss) => {
+                return self.enter(Stage::Park, now);
+            }
             Outcome::Undone => self.notes.push(Note::Undone),
         }
         (self.request, self.release) = (None, Some(Command::UnblockWrites));
@@ -251,22 +266,37 @@ impl Run {
         let target = self.request.as_ref().and_then(|request| request.target.as_ref());
         let is_late = now >= self.entered_at + COMMAND_LIMIT;
         let is_pending = view.nodes.iter().any(Node::is_pending);
+        let mut nodes = decision::compared(record, view.nodes, target);
+        // Another claim would have closed the connection.
+        for node in nodes.iter_mut().filter(|node| self.promotions == 0 && node.is_primary()) {
+            node.is_by_hand |= node.connection.is_some_and(|it| self.parked.contains(&it));
+        }
+        let is_paused = view.is_paused && self.request.is_none();
         // If too few nodes would count, none is changed.
-        if let Err(refusal) = choose::choose(record, view.nodes, target) {
+        if let Err(refusal) = decision::choose(record, &nodes, target, is_paused) {
             if !is_late && (is_pending || view.nodes.iter().any(Node::is_awaited)) {
                 return Some(Step::Wait);
             }
             self.notes.push(Note::Refused(refusal));
             return self.enter(Stage::End, now);
         }
-        let is_stopped = |node: &Node| node.is_parked() || choose::is_uncommitted(record, node);
-        let must_stop = |node: &&Node| {
-            let can_stop = node.status.as_ref().is_some_and(|status| !status.loading) && !node.is_foreign;
-            can_stop && record.nodes.contains_key(&node.name) && !is_stopped(node)
+        // A primary whose data count goes on serving its clients and its replicas.
+        let imposed = decision::imposed(&nodes, target);
+        let kept = imposed.filter(|node| node.is_primary());
+        let is_stopped = |node: &Node| {
+            node.is_parked()
+                || choose::is_uncommitted(record, node)
+                || kept.is_some_and(|it| it.name == node.name)
         };
-        let running: Vec<&Node> = view.nodes.iter().filter(must_stop).collect();
-        let stopped: Vec<Node> = view.nodes.iter().filter(|node| is_stopped(node)).cloned().collect();
-        let choice = choose::choose(record, &stopped, target);
+        let must_stop = |node: &&Node| {
+            let can_stop = node.status.as_ref().is_some_and(|status| !status.loading);
+            let is_member = record.nodes.contains_key(&node.name) && !node.is_foreign
+                || imposed.is_some_and(|it| it.name == node.name);
+            can_stop && is_member && !is_stopped(node) && kept.is_none_or(|it| !node.follows(&it.address))
+        };
+        let running: Vec<&Node> = nodes.iter().filter(must_stop).collect();
+        let stopped: Vec<Node> = nodes.iter().filter(|node| is_stopped(node)).cloned().collect();
+        let choice = decision::choose(record, &stopped, target, is_paused);
         // A node that doesn't obey is left out after a short time.
         let is_patient = now < self.entered_at + PATIENCE || choice.is_err() && !is_late;
         let is_starving = self.waits_until.is_some_and(|until| now < until);
@@ -305,9 +335,16 @@ impl Run {
         if is_first {
             self.notes.push(Note::Parked(stopped.len()));
             self.notes.extend(self.waits_until.map(|_| Note::Waits(wait)));
+            let waiting = stopped.iter().filter(|node| stop == Stop::Starved && node.is_parked());
+            self.parked = waiting.filter_map(|node| node.connection).collect();
         }
         if self.waits_until.is_some_and(|until| now < until) {
             return Some(Step::Wait);
+        }
+        // A person may have promoted a node during the wait.
+        if !self.parked.is_empty() && !std::mem::replace(&mut self.has_asked_again, true) {
+            self.entered_at = now;
+            return Some(hand_over::ask(stopped.iter()));
         }
         let status = node::find(stopped, &choice.name).and_then(|node| node.status.as_ref());
         let Some(status) = status.filter(|_| self.promotions < MOST_PROMOTIONS) else {
@@ -316,7 +353,13 @@ impl Run {
         (self.promotions, self.is_void) = (self.promotions + 1, choice.is_void);
         self.notes.push(Note::Chosen(choice.clone()));
         self.enter(Stage::Promote(choice.name.clone(), status.run_id.clone()), now);
-        Some(Step::Send(vec![(choice.name.clone(), Command::Promote)]))
+        // Its clients stay connected. The daemons' connections are their evidence if this claim fails.
+        let is_by_hand =
+            node::find(stopped, &choice.name).is_some_and(|node| node.is_by_hand && node.is_primary());
+        Some(Step::Send(vec![(
+            choice.name.clone(),
+            if is_by_hand { Command::Ask } else { Command::Promote },
+        )]))
     }
 
     /// Commits the chosen node when it reports that it is a primary. Until then no node is told to follow it.

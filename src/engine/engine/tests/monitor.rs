@@ -209,7 +209,7 @@ fn no_instance_is_down_while_its_reply_may_be_unread() {
 fn a_primary_that_reports_to_be_a_replica_is_down_in_the_end() {
     let mut world = World::new(settings());
     world.run(1_000);
-    world.fake(PRIMARY).follows = Some(1);
+    world.fake(PRIMARY).follows = Some(2);
     world.run(11_000);
     assert!(world.saw("-role-change master mymaster 127.0.0.1 6379 new reported role is slave"));
     assert!(!world.saw("+sdown"));

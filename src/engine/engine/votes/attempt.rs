@@ -113,8 +113,8 @@ pub(crate) fn supersede(group: &mut Group, cx: &mut Context<'_>) {
 
 /// Ends an automatic attempt that has chosen no replica yet, if the group is paused. A later one is completed.
 pub(crate) fn end_if_paused(group: &mut Group, cx: &mut Context<'_>) {
-    let can_end = |failover: &Failover| !failover.forced && failover.promoted.is_none();
-    if group.pause.holds(cx.now) && group.failover.as_ref().is_some_and(can_end) {
+    let can_end = |failover: &Failover| !failover.forced && failover.state <= FailoverState::SelectReplica;
+    if group.is_held_by_pause(cx.now) && group.failover.as_ref().is_some_and(can_end) {
         cx.event(Level::Warning, "-failover-abort-paused", group, &InstanceRef::Primary, "");
         abort(group, FailoverResult::Superseded, cx);
     }

@@ -52,7 +52,7 @@ pub(crate) fn start_if_due(group: &mut Group, cx: &mut Context<'_>) {
     if group.failover.is_some() || group.odown_since.is_none() || attempt::is_adopting(group, cx) {
         return;
     }
-    if group.pause.holds(cx.now) {
+    if group.is_held_by_pause(cx.now) {
         return;
     }
     // Without its own vote this daemon can't be elected.
@@ -180,7 +180,7 @@ pub(crate) fn asked(question: &Question<'_>, client: ClientId, groups: &mut Grou
         group.peers.contains(run_id) || cx.shared.introductions.names(run_id) || run_id == cx.shared.my_id;
     // If the fleet has a key, only signed requests get a vote. During a pause the candidate has missed the pause.
     // In a strict group it doesn't know the record.
-    if is_known && question.is_signed && !group.pause.holds(cx.now) && !group.is_strict() {
+    if is_known && question.is_signed && !group.is_held_by_pause(cx.now) && !group.is_strict() {
         vote(group, question.epoch, run_id, cx);
     }
     // After a restart only the epoch of the last vote is known.

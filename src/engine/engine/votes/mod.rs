@@ -13,6 +13,7 @@ mod introductions;
 mod misnamed;
 mod newer_config;
 mod outvoted;
+mod promotion;
 mod remaining;
 mod share;
 mod strays;
@@ -25,7 +26,7 @@ use self::strict::Claims;
 use self::switchover::steps;
 use super::coordination::{Coordination, Plan};
 use super::monitor::opinions::{self, Question};
-use super::monitor::{former, lineage, pause};
+use super::monitor::{former, lineage, pause, stranded};
 use super::state::context::{Context, Saved};
 use super::state::failover::FailoverState;
 use super::state::group::Group;
@@ -67,6 +68,7 @@ impl Coordination for Votes {
             misnamed::follow_reported_primary(group, cx);
             outvoted::check(group, cx);
         }
+        stranded::update(group, &InstanceRef::Primary, cx);
         election::count_opinions(group, cx);
         if !self.claims.evaluate(group, cx) {
             attempt::end_if_paused(group, cx);
@@ -74,6 +76,7 @@ impl Coordination for Votes {
             // Each round enters a later state, so there are few rounds.
             while take_step(group, cx) {}
             remaining::advance(group, cx);
+            promotion::reconfigure(group, cx);
         }
         opinions::ask_peers(group, None, cx);
         former::resume_discovery(group, cx);
@@ -227,6 +230,9 @@ fn take_step(group: &mut Group, cx: &mut Context<'_>) -> bool {
     // This daemon is about to follow a newer configuration, so it must not act on the present one.
     if attempt::is_adopting(group, cx) || newer_config::is_pending(group, cx) {
         return false;
+    }
+    if let Some(goes_on) = promotion::step(group, cx) {
+        return goes_on;
     }
     match group.failover.as_ref().map(|failover| failover.state) {
         None => false,

@@ -7,6 +7,7 @@
 //! - The named node is a known replica of the group and reports itself as a primary, and its data continue
 //!   the group's history. A former primary that is back doesn't qualify.
 //! - The present primary follows the named node.
+//! - A known daemon holds it because of SENTINEL FAILOVER with OVERWRITE, and the node reports itself as a primary.
 //! - A majority of the daemons that reply hold that configuration.
 //! - A known daemon holds it, the named node is a known replica that reports itself as a primary, and the histories
 //!   can't tell more: the present primary has started anew, and the named node has not followed it since.
@@ -28,6 +29,7 @@ use crate::engine::state::group::Group;
 use crate::engine::state::instance::{DataNode, Instance, InstanceRef};
 use crate::engine::state::links::{MAX_PENDING, Request, Tag};
 use crate::engine::state::newer_config::{Inquiry, NewerConfig, PeerConfig};
+use crate::engine::state::registry;
 use crate::protocol::hello::{ABSURD_EPOCH, Hello};
 use crate::protocol::history::History;
 use crate::protocol::instance_flags;
@@ -130,6 +132,12 @@ pub(crate) fn decide(group: &mut Group, cx: &mut Context<'_>) {
     let awaited = !cx.due(inquiry.opened_at + PATIENCE, "newer configuration");
     let answers = answers(group, inquiry, cx);
     let silent = if awaited { count_silent(group, inquiry, cx) } else { 0 };
+    if let Some((from, to, epoch)) = confirmed_by_administrator(group, &answers, cx) {
+        if to.same(&group.primary.address) {
+            registry::accept_primary(group, cx);
+        }
+        return follow(group, from, to, epoch, cx);
+    }
     let confirmed = confirmed_by_node(group, cx)
         .or_else(|| confirmed_by_majority(group, &answers, silent, cx))
         .or_else(|| confirmed_by_leader(group, &answers, cx));
@@ -187,6 +195,19 @@ fn count_silent(group: &Group, inquiry: Inquiry, cx: &Context<'_>) -> usize {
         !answered && is_connected && !peer.is_down()
     };
     group.peers.values().filter(is_silent).count()
+}
+
+/// A newer configuration that an administrator has imposed on a known daemon, if that node is a primary.
+fn confirmed_by_administrator(
+    group: &Group,
+    answers: &[ConfigAnswer<'_>],
+    cx: &Context<'_>,
+) -> Option<(String, Address, u64)> {
+    let is_primary = |node: &&Instance| node.data().is_some_and(|data| data.role == Role::Primary);
+    let primaries = || group.replicas.values().chain([&group.primary]).filter(is_primary);
+    let mut newer = answers.iter().filter(|it| it.config.overwrites && it.config.epoch > newest_epoch(group));
+    let answer = newer.find(|it| primaries().any(|node| node.address.same(&it.primary)))?;
+    Some((answer.run_id.to_owned(), answer.primary.clone(), capped_epoch(answer.config.epoch, cx)))
 }
 
 /// A replica that a hello names as the primary, and that reports itself as one.
@@ -396,6 +417,7 @@ pub(crate) fn on_epoch(group: &mut Group, which: &InstanceRef, reply: &Reply) {
     peer.config.answered_at = None;
     let epoch = reply.field("config-epoch").and_then(|text| text.parse().ok());
     peer.config.epoch = epoch.filter(|epoch| *epoch < ABSURD_EPOCH).unwrap_or(0);
+    peer.config.overwrites = reply.field("overwrite-epoch").is_some();
     let flags = reply.field("flags").unwrap_or_default();
     peer.config.fails_over = instance_flags::is_being_replaced(flags);
     peer.config.seeks_votes = reply.field("failover-state") == Some(FailoverState::WaitStart.word());

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{confirm, newer_config, outvoted};
-use crate::engine::monitor::{lineage, requests, rescue, role};
+use crate::engine::monitor::{lineage, requests, rescue, role, stranded};
 use crate::engine::state::context::Context;
 use crate::engine::state::faults::Mistake;
 use crate::engine::state::group::Group;
@@ -153,7 +153,10 @@ pub(crate) fn on_replica_reports_replica(group: &mut Group, name: &str, cx: &mut
                 lineage::leave_unchanged(group, name, &reason, cx);
                 return;
             }
-            let wait = group.options.failover_timeout;
+            // Nodes start parked for strict mode, and its first record needs them as replicas.
+            let is_new = group.options.strict > 0 && stranded::is_parked(data);
+            let wait =
+                if is_new { cx.shared.periods.publish_period() } else { group.options.failover_timeout };
             let quiet = group.replicas.get(name).is_some_and(|replica| replica.no_recent_down(wait, cx.now));
             if !follows_primary
                 && group.failover.is_none()

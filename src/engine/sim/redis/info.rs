@@ -23,6 +23,9 @@ impl FakeRedis {
         }
         let rows: Vec<_> = self.replicas().collect();
         let _ = write!(text, "connected_slaves:{}\r\n", rows.len());
+        if self.min_replicas > 0 {
+            let _ = write!(text, "min_slaves_good_slaves:{}\r\n", self.good_replicas(now));
+        }
         for (n, (ip, port, online)) in rows.into_iter().enumerate() {
             let state = if online { "online" } else { "send_bulk" };
             let offset = if online { self.offset } else { 0 };

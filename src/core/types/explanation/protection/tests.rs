@@ -155,3 +155,25 @@ fn a_parked_node_is_called_parked() {
         explanation.checkup
     );
 }
+
+#[test]
+fn a_group_is_not_protected_if_its_next_primary_would_refuse_writes() {
+    let too_high = explained(|_, strict| strict.settings[1].min_replicas = Some(2));
+    assert_eq!(too_high.checkup.findings[0].short, "Set min-replicas-to-write to 1");
+    // With 'strict 2' two of four nodes suffice for a failover, but not for a write.
+    let growing = explained(|_, strict| {
+        (strict.wanted, strict.replicas, strict.nodes) = (2, 2, 4);
+        strict.settings.iter_mut().for_each(|node| node.min_replicas = Some(2));
+        strict
+            .uncounted
+            .push(UncountedNode { node: "10.0.4.1:6379".to_owned(), why: "is loading its data".to_owned() });
+    });
+    assert_eq!(growing.checkup.findings[0].short, "Repair the replicas of orders");
+    for explanation in [too_high, growing] {
+        let text = explanation.protection.unwrap().text;
+        assert!(
+            text.starts_with("not protected, because 10.0.2.1:6379 has min-replicas-to-write 2"),
+            "{text}"
+        );
+    }
+}

@@ -81,6 +81,8 @@ pub(crate) struct HeldLease {
     pub(crate) planned: Option<HandOver>,
     /// The node that an administrator requested as the next primary.
     pub(crate) target: Option<Target>,
+    /// The data of that node count, whatever its role and history are.
+    pub(crate) overwrites: bool,
     /// The old primary, if a planned switchover has made it a replica, until its clients are disconnected.
     pub(crate) demoted_primary: Option<Instance>,
     /// The candidate that is being promoted, and when it was first sent the command.

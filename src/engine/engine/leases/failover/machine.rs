@@ -33,7 +33,7 @@ pub fn handle(machine: &mut FailoverMachine, input: Input, now: Time, out: &mut 
         Input::Nodes(nodes) => {
             machine.nodes = nodes;
             if !machine.primary_is_down() {
-                machine.request.take_if(|request| request.is_override);
+                machine.request.take_if(|request| request.is_override && !request.overwrites);
             }
         }
         Input::Gathered(gathered) => {
@@ -268,7 +268,8 @@ fn claim(
     let has_chosen = left.is_some_and(|left| left.candidate.is_some());
     let waits = |it: &FailoverRequest| it.is_override && has_chosen || it.pause.is_some() && left.is_some();
     let request = machine.request.as_ref().filter(|request| !waits(request));
-    let forced = kind == Purpose::Failover && machine.has_request(now) && request.is_some();
+    let overwrites = machine.has_request(now) && request.is_some_and(|request| request.overwrites);
+    let forced = overwrites || kind == Purpose::Failover && machine.has_request(now) && request.is_some();
     let request = request.filter(|request| forced && (left.is_none() || request.is_override));
     let planned =
         request.and_then(|request| request.pause).map(|pause| HandOver::new(pause, now + READY_LIMIT));
@@ -310,6 +311,7 @@ fn claim(
         forced,
         planned,
         target,
+        overwrites,
         demoted_primary: None,
         promote_sent: None,
         not_promoted: BTreeSet::new(),

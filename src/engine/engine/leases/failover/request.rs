@@ -23,6 +23,8 @@ pub(crate) struct FailoverRequest {
     /// An override ends when the primary answers again: it would then lose writes that the administrator doesn't
     /// know about.
     pub(crate) is_override: bool,
+    /// It has OVERWRITE. It is an override whatever the primary does.
+    pub(crate) overwrites: bool,
 }
 
 impl FailoverRequest {
@@ -38,6 +40,6 @@ impl FailoverRequest {
         let accepts_loss = target.as_ref().is_some_and(|target| target.accepts_loss);
         let is_override = accepts_loss && primary_is_down && pause.is_none();
         let wait = if is_override { TIMEOUT.saturating_add(longest_choice) } else { TIMEOUT };
-        Self { until: now + wait, pause, target, is_override }
+        Self { until: now + wait, pause, target, is_override, overwrites: false }
     }
 }

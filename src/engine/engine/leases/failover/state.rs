@@ -11,6 +11,7 @@ use super::progress::{FORCED, Failover, Outcome, Past, SWITCHOVER};
 use super::request::FailoverRequest;
 use super::rules::{Rule, Rules};
 use super::service::Router;
+use crate::engine::state::strict::ByHand;
 use crate::engine::strict::step::Note;
 use crate::engine::switchover::HandOver;
 use crate::types::ids::{CallNo, ClaimId, GroupName, PodUid, RunId, Version};
@@ -131,6 +132,12 @@ impl FailoverMachine {
     pub(crate) fn primary_is_down(&self) -> bool {
         let node = |primary: &Primary| self.nodes.get(&primary.instance.uid);
         self.remembered.as_ref().is_some_and(|primary| node(primary).is_none_or(|node| node.down))
+    }
+
+    /// SENTINEL FAILOVER with OVERWRITE. The next input acts on it.
+    pub(crate) fn request_overwrite(&mut self, target: super::messages::Target, now: Time) {
+        let request = FailoverRequest::new(None, Some(target), true, self.config.cold_start_wait, now);
+        self.request = Some(FailoverRequest { overwrites: true, ..request });
     }
 
     /// Whether a request with ACCEPT-LOSS may wait for the end of the present claim: the primary is down, the
@@ -347,6 +354,8 @@ pub(crate) struct StrictFacts {
     pub(crate) max_lag: Duration,
     /// Too few nodes would count, so no claim for an automatic failover begins.
     pub(crate) is_refused: bool,
+    /// The Pods that people have made primaries.
+    pub(crate) by_hand: ByHand,
     pub(crate) notes: Vec<Note>,
 }
 

@@ -18,7 +18,7 @@ use super::progress::{Fence, MOST_TRIED, Outcome, Past, Step};
 use super::rules::Rule;
 use super::state::FailoverMachine;
 use super::{choose, founding, lineage, strict, switchover};
-use crate::types::ids::CallNo;
+use crate::types::ids::{CallNo, PodUid};
 use crate::types::lease::Purpose;
 use crate::types::time::Time;
 
@@ -98,7 +98,13 @@ fn choose_primary(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Output
     }
     let Some(failover) = hold.failover() else { return };
     let epoch = if missing { failover.epoch.max(machine.next_epoch(hold.kind)) } else { failover.epoch };
-    let chosen = if missing {
+    let imposed = hold.target.as_ref().filter(|_| hold.overwrites).map(|target| &target.uid);
+    if imposed.is_some_and(|uid| hold.fences.awaits_answer(uid)) {
+        return;
+    }
+    let chosen = if let Some(chosen) = imposed.and_then(|uid| overwriting(machine, hold, uid)) {
+        chosen
+    } else if missing {
         let waited = now >= hold.claimed_at + machine.config.cold_start_wait;
         if choose::primary_data_pending(machine, hold, machine.remembered.as_ref()) {
             return ask_again(machine, now, out);
@@ -172,6 +178,14 @@ fn choose_primary(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Output
         out.push(Output::Promise(epoch));
     }
     machine.put(lease, After::Go(Stage::Promote), now, out);
+}
+
+/// The node that OVERWRITE names, unless it has failed or lost its data since the request.
+fn overwriting(machine: &FailoverMachine, hold: &HeldLease, uid: &PodUid) -> Option<Instance> {
+    let status =
+        hold.fences.status(uid).filter(|it| !it.loading && !hold.not_promoted.contains(&it.run_id))?;
+    choose::instance(uid, status, &machine.nodes)
+        .filter(|it| !status.empty || !others_may_hold_data(hold, it))
 }
 
 // === Promote and commit ===

@@ -52,7 +52,10 @@ fn nodes(machine: &FailoverMachine, hold: &HeldLease, record: Option<&Record>) -
             is_foreign: !is_member && hold.fences.status(uid).is_some_and(is_unknown),
             ..Node::default()
         };
-        node.with_answer(&hold.fences, uid)
+        // After the commit, monitoring may still report the nodes of the former epoch.
+        let is_over = hold.run.as_ref().is_some_and(|run| run.has_committed());
+        let node = node.with_answer(&hold.fences, uid);
+        if is_over { node } else { node.with_promotions(&machine.strict.by_hand) }
     };
     by_name(machine, &hold.lease).into_iter().map(one).collect()
 }

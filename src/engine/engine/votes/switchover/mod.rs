@@ -47,7 +47,10 @@ pub(crate) fn manual_failover(
     let planned = manual::check_request(group, &order, reachable, running, cx.shared, cx.now)?;
     // Whether a replica is linked to the primary is checked again later: the last INFO may be as old as its
     // period.
-    if !candidates::may_be_found(group, &order, cx) && !is_report_awaited(group, &order, cx) {
+    if !order.overwrites
+        && !candidates::may_be_found(group, &order, cx)
+        && !is_report_awaited(group, &order, cx)
+    {
         return Err(NO_SUITABLE_REPLICA);
     }
     if let Some(replaced) = group.failover.take() {

@@ -1,5 +1,6 @@
 //! Strict groups with votes and with Leases, and a client that remembers every confirmed write.
 
+mod decisions;
 mod faults;
 mod scenarios;
 

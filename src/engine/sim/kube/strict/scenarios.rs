@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::{Coordination, DOWN_AFTER, Fleet, SIZE};
 use crate::protocol::resp::Reply;
 
-fn in_both(nodes: usize, replicas: usize, play: impl Fn(&mut Fleet)) {
+pub(super) fn in_both(nodes: usize, replicas: usize, play: impl Fn(&mut Fleet)) {
     for coordination in [Coordination::Votes, Coordination::Leases] {
         let mut fleet = Fleet::new(1, coordination, nodes, replicas);
         fleet.run_for(Duration::from_secs(6));
@@ -15,18 +15,18 @@ fn in_both(nodes: usize, replicas: usize, play: impl Fn(&mut Fleet)) {
 }
 
 impl Fleet {
-    fn expect(&mut self, what: &'static str, holds: bool) {
+    pub(super) fn expect(&mut self, what: &'static str, holds: bool) {
         if !holds {
             self.world.rules.break_rule(what, String::new());
         }
     }
 
-    fn has_logged(&self, text: &str) -> bool {
+    pub(super) fn has_logged(&self, text: &str) -> bool {
         self.world.log.iter().any(|line| line.contains(text))
     }
 
     /// Cuts these nodes from all other hosts.
-    fn isolate(&mut self, pods: &[usize]) {
+    pub(super) fn isolate(&mut self, pods: &[usize]) {
         let world = &mut self.world;
         let (near, far): (Vec<_>, Vec<_>) =
             world.pods.iter().enumerate().partition(|(at, _)| pods.contains(at));
@@ -41,7 +41,7 @@ impl Fleet {
     }
 
     /// The time until another primary than the present one confirms a write.
-    fn outage(&mut self) -> Duration {
+    pub(super) fn outage(&mut self) -> Duration {
         let (began, before) = (self.world.now, self.newest);
         let is_over =
             self.run_to(Duration::from_secs(60), |it| it.newest > before && it.confirmed_at >= it.newest);
@@ -49,7 +49,7 @@ impl Fleet {
         self.confirmed_at.since(began)
     }
 
-    fn set_strict(&mut self, replicas: &str) {
+    pub(super) fn set_strict(&mut self, replicas: &str) {
         let daemons = if self.coordination == Coordination::Votes { SIZE } else { 1 };
         for at in 0..daemons {
             self.world.command(at, &["SENTINEL", "SET", "g", "strict", replicas]);

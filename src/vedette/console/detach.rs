@@ -1,0 +1,84 @@
+//! `vedette detach`: a running replica leaves its group, and keeps its data.
+
+use super::args::ConnectArgs;
+use super::confirm::confirmed;
+use super::node_args::NodeArgs;
+use super::promote::find;
+use super::source::Source;
+use super::table::{Terminal, printable};
+use super::{Exit, Failure};
+use crate::agent::options::address;
+use crate::protocol::resp::Reply;
+use crate::types::explanation::{Facts, shell_word};
+use crate::types::maintenance::is_unknown_subcommand;
+
+const UNCHANGED: &str = "Nothing was changed";
+const UNFINISHED: &str =
+    "While the node follows the primary, the daemons find it again. Then repeat this command";
+
+pub(super) async fn run(args: &NodeArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
+    let mut first = Source::new(&args.connect)?;
+    let facts = first.explain_one(&args.group).await?.facts;
+    let (node, at) = (find(&first, &facts, &args.node)?, &args.node);
+    step(&mut first, args, "CHECK", UNCHANGED).await?;
+    if node.down {
+        let group = shell_word(&args.group);
+        return Err(Failure::Refused(format!(
+            "{at} is down. To forget it: vedette reset {group} --stale --gone-for 1"
+        )));
+    }
+    let mut others = others(&facts, args).await?;
+    let text = format!(
+        "{at} leaves '{}', keeps its data, and becomes a primary of its own. Replicas that remain: {}.",
+        args.group,
+        facts.replicas.len().saturating_sub(1)
+    );
+    terminal.paragraph("", &text)?;
+    if !args.yes && !confirmed(&printable(&format!("Detach {at}?")))? {
+        terminal.line("Nothing was changed.")?;
+        return Ok(Exit::Found);
+    }
+    // The first daemon refuses STOP if its FORGET is too old. So no other daemon has discovered the node again.
+    for daemon in std::iter::once(&mut first).chain(&mut others) {
+        step(daemon, args, "FORGET", UNFINISHED).await?;
+    }
+    let reply = step(&mut first, args, "STOP", UNFINISHED).await?;
+    terminal.line(&format!("Done: {at} has left the group."))?;
+    if let Some(why) = reply.text().filter(|text| *text != "OK") {
+        terminal.paragraph(
+            "",
+            &format!("It has not saved its role ({why}). Remove 'replicaof' from its file."),
+        )?;
+    }
+    terminal.line("If its command line has --replicaof, remove that before its next start.")?;
+    if node.server.guards_writes == Some(true) {
+        terminal.line("It accepts writes after CONFIG SET min-replicas-to-write 0.")?;
+    }
+    Ok(Exit::Done)
+}
+
+/// The other daemons, if all of them can forget the node.
+async fn others(facts: &Facts, args: &NodeArgs) -> Result<Vec<Source>, Failure> {
+    let mut all = Vec::new();
+    for daemon in facts.daemons.iter().skip(1) {
+        let at = address(&daemon.address).map_err(|error| Failure::Usage(error.to_owned()))?;
+        let mut other = Source::new(&ConnectArgs { at: Some(at), ..args.connect.clone() })?;
+        step(&mut other, args, "CHECK", "That daemon would take the node back, so nothing was changed")
+            .await?;
+        all.push(other);
+    }
+    Ok(all)
+}
+
+/// `state` ends the message of a failure.
+async fn step(daemon: &mut Source, args: &NodeArgs, step: &str, state: &str) -> Result<Reply, Failure> {
+    let why = match daemon.ask(&["SENTINEL", "DETACH", &args.group, &args.node, step]).await {
+        Ok(Ok(reply)) => return Ok(reply),
+        Ok(Err(text)) if is_unknown_subcommand(&text) => {
+            format!("{} is a genuine Sentinel, or an older vedette", daemon.at)
+        }
+        Ok(Err(text)) => format!("{} refuses: {text}", daemon.at),
+        Err(failure) => failure.to_string(),
+    };
+    Err(Failure::Refused(format!("{why}. {state}")))
+}
