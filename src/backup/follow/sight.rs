@@ -74,7 +74,7 @@ impl Sight {
             (is_loading, Bar::Loads),
             (!is_linked, Bar::HasNoLink),
         ];
-        let first_byte = details.backlog_first_byte.filter(|_| details.has_backlog == Some(true));
+        let first_byte = details.backlog_first_byte.filter(|_| info.has_backlog == Some(true));
         Ok(Self {
             at,
             time_ms: time_ms.ok_or("has no server_time_usec in its INFO")?,

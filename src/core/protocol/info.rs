@@ -76,7 +76,30 @@ pub struct Info<'a> {
     pub refused_for_replicas: u64,
     pub refused_for_memory: u64,
     pub memory: Memory<'a>,
-    persistent: bool,
+    /// `repl_backlog_active`.
+    pub has_backlog: Option<bool>,
+    pub files: Files,
+}
+
+/// What a server has read from its files, and written to them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Files {
+    /// The keys in the last snapshot that it has loaded, also as the base of an append-only file.
+    pub loaded_keys: Option<u64>,
+    /// Changes of data since its start or its last snapshot.
+    pub changes: Option<u64>,
+    /// Snapshots that it has begun since its start.
+    saves: Option<u64>,
+    /// The bytes of its append-only file, now and after the last rewrite.
+    pub append_size: Option<u64>,
+    pub append_base: Option<u64>,
+}
+
+impl Files {
+    /// Whether no command has changed data since the server started.
+    pub(crate) fn is_unchanged(&self) -> bool {
+        (self.changes, self.saves) == (Some(0), Some(0))
+    }
 }
 
 /// What decides whether a server has memory for a write.
@@ -164,7 +187,12 @@ impl<'a> Info<'a> {
                 "connected_slaves" => info.connected_replicas = value.parse().unwrap_or(0),
                 "aof_enabled" => info.appends = value != "0",
                 "aof_rewrite_in_progress" | "aof_rewrite_scheduled" => info.rewrites |= value != "0",
-                "rdb_last_load_keys_loaded" => info.persistent = value != "0",
+                "rdb_last_load_keys_loaded" => info.files.loaded_keys = value.parse().ok(),
+                "rdb_changes_since_last_save" => info.files.changes = value.parse().ok(),
+                "rdb_saves" => info.files.saves = value.parse().ok(),
+                "aof_current_size" => info.files.append_size = value.parse().ok(),
+                "aof_base_size" => info.files.append_base = value.parse().ok(),
+                "repl_backlog_active" => info.has_backlog = Some(value != "0"),
                 "aof_last_write_status" => info.has_failed_write = value == "err",
                 "min_slaves_good_slaves" => info.good_replicas = value.parse().ok(),
                 "errorstat_NOREPLICAS" => {
@@ -203,8 +231,6 @@ impl<'a> Info<'a> {
             id: repl_id(self.replication_id)?,
             previous: repl_id(self.previous_id),
             offset: self.offset(),
-            keys: self.keys,
-            persistent: self.persistent || self.appends,
         })
     }
 }

@@ -4,6 +4,8 @@
 #[doc(hidden)]
 pub mod cluster;
 pub mod commands;
+#[doc(hidden)]
+pub mod copy;
 pub mod glob;
 pub mod hello;
 #[doc(hidden)]

@@ -91,7 +91,7 @@ reasons! {
     MemoryTooSmall [Ready] "the memory limit or `maxmemory` is below the size of the data",
     TooFewDatabases [Ready] "`databases` would be lower than the data or the files may need",
     VolumeFull [Ready] "a server can't write its append-only file",
-    OnlyCopy [Ready] "an instance without a volume has keys, and the primary has none",
+    OnlyCopy [Ready] "an instance without a volume has data that the primary lacks",
     NotPersistent [Ready] "`replicas` is 0, but the servers save no file, so they keep running",
     VersionTooOld [Ready] "a replica can't read the primary's data",
     PodRefused [Ready] "a quota or a policy refuses a Pod",

@@ -16,6 +16,10 @@ pub const CHECK: &str = "history";
 #[doc(hidden)]
 pub const PROMISES_VOID: &str = "The promises of strict mode were void: confirmed writes may be lost.";
 
+/// The result of a record that tells of discarded writes without a failover.
+#[doc(hidden)]
+pub const WRITES_DISCARDED: &str = "writes_discarded";
+
 /// The finding for a history that may lack failovers. `problem` is the reason, without a full stop.
 #[cfg(feature = "daemon")]
 #[doc(hidden)]
@@ -164,6 +168,9 @@ impl FailoverRecord {
             }
             (true, Reason::Requested) => {
                 format!("{group}: switched over from {from} to {to}. Writes waited {time}.")
+            }
+            (false, Reason::Unknown) if self.discarded.is_some() => {
+                format!("{group}: writes of {from} were or may have been discarded.")
             }
             (_, Reason::Unknown) => format!("{group}: {to} replaced {from}."),
             (false, Reason::PrimaryDown) => format!(

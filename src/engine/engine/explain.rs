@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::coordination::{Coordination, Plan};
-use super::monitor::{changes, password, requests};
+use super::monitor::{changes, losses, password, requests};
 use super::select::Candidate;
 use super::state::State;
 use super::state::addresses::Address;
@@ -15,6 +15,7 @@ use super::state::ballot::Ballot;
 use super::state::context::Context;
 use super::state::group::Group;
 use super::state::instance::{Instance, Kind};
+use crate::protocol::copy::DataCopy;
 use crate::protocol::info::Info;
 use crate::protocol::role::Role;
 use crate::types::explanation::{
@@ -55,7 +56,8 @@ pub(crate) fn explain(
     let groups = ids.iter().filter_map(|id| groups.get(id));
     groups
         .map(|group| {
-            Explanation::new(facts(group, coordination, &cx)).with_observations(&observations(group, &cx))
+            let explanation = Explanation::new(facts(group, coordination, &cx));
+            losses::explain(explanation.with_observations(&observations(group, &cx)), group, &cx)
         })
         .collect()
 }
@@ -270,6 +272,7 @@ fn replicas(group: &Group, ranking: Vec<(Candidate, Option<Obstacle>)>, cx: &Con
 /// The replication offsets in the primary's last INFO: the primary's own, and what each replica had acknowledged.
 struct Acknowledged<'a> {
     own: Option<u64>,
+    line: Option<DataCopy>,
     replicas: Vec<(&'a str, u16, u64)>,
 }
 
@@ -277,11 +280,11 @@ impl<'a> Acknowledged<'a> {
     fn of(group: &'a Group) -> Self {
         let text = group.primary.data().and_then(|data| data.info_text.as_ref());
         let Some(info) = text.and_then(Info::parse) else {
-            return Self { own: None, replicas: Vec::new() };
+            return Self { own: None, line: None, replicas: Vec::new() };
         };
         let acknowledged = info.replicas.iter().filter(|_| !group.primary.is_down());
         let replicas = acknowledged.filter_map(|replica| Some((replica.host, replica.port, replica.offset?)));
-        Self { own: Some(info.sent), replicas: replicas.collect() }
+        Self { own: Some(info.sent), line: group.copies.of_primary(), replicas: replicas.collect() }
     }
 
     /// Whether the primary lists this replica as online.
@@ -294,7 +297,9 @@ impl<'a> Acknowledged<'a> {
     fn behind(&self, replica: &Instance, cx: &Context<'_>) -> Option<u64> {
         let names = &cx.shared.names;
         let listed = self.replicas.iter().find(|(host, port, _)| names.equals(&replica.address, host, *port));
-        let reported = replica.data().filter(|data| data.info_at.is_some()).map(|data| data.offset);
+        let reported = replica.copy().zip(self.line).and_then(|(own, line)| {
+            own.within(&line).map(|shared| shared.offset()).or(own.is_empty().then_some(0))
+        });
         // Offsets only rise, so the replica has at least as much as either report says.
         let offset = listed.map(|(_, _, offset)| *offset).max(reported)?;
         Some(self.own?.saturating_sub(offset))

@@ -87,8 +87,10 @@ pub(crate) fn overwriting_node(group: &Group, to: &str, cx: &Context<'_>) -> Res
     }
     // Linked nodes differ only because their reports are of different times.
     let would_lose_all = |other: &DataNode| {
-        data.history.zip(other.history).is_some_and(|(own, theirs)| {
-            own.keys == 0 && theirs.keys > 0 && !(own.id == theirs.id && (data.link_up || other.link_up))
+        data.copy.zip(other.copy).is_some_and(|(own, theirs)| {
+            own.is_empty()
+                && !theirs.is_empty()
+                && !(own.has_stream_of(&theirs) && (data.link_up || other.link_up))
         })
     };
     let nodes = group.replicas.values().chain([&group.primary]);

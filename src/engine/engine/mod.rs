@@ -271,6 +271,7 @@ impl Engine {
         monitor::former::search(group, &mut cx);
         monitor::by_hand::update(group, &mut cx);
         monitor::starved::update(group, &cx);
+        monitor::stand_in::decide(group, &mut cx);
         for which in group.instance_refs() {
             monitor::poll(group, &which, &mut cx);
         }
@@ -280,6 +281,7 @@ impl Engine {
         commands::maintenance::advance(group, &mut *self.coordination, &mut cx);
         self.coordination.evaluate(group, &mut cx);
         monitor::rescue::report(group, &mut cx);
+        monitor::losses::settle(group, &mut cx);
         cx.shared.timers.set(Key::Group(id), cx.wake);
     }
 

@@ -14,6 +14,8 @@ pub(crate) const EMPTY_REPLICA_WAIT: Duration = Duration::from_secs(60);
 pub(crate) enum Holding {
     /// All that its primary sent it.
     All,
+    /// It has read its data from its files, and is not known to lack anything.
+    Reloaded,
     /// It is loading data, or has not finished a synchronization since it became a replica. What it holds may be old.
     Part,
     /// It is empty, although the group had data.
@@ -30,10 +32,10 @@ pub(crate) struct Candidate {
     pub(crate) stray: bool,
     /// The primary itself has become its replica and is linked to it, so both have the same data or soon
     /// will. Choosing it completes a switchover whose daemon has died, with the same result whichever daemon
-    /// leads.
+    /// leads. Also set for a replica that was promoted while the primary was away.
     pub(crate) followed: bool,
     pub(crate) holding: Holding,
-    /// It lost its link earlier than another replica, which has received more.
+    /// Another replica has writes that it lacks, and the priority must not outweigh that.
     pub(crate) lags: bool,
     /// It has lately refused to change its role.
     pub(crate) refuses: bool,

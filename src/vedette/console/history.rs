@@ -11,7 +11,7 @@ use super::table::{Terminal, date, day};
 use super::{Exit, Failure};
 use crate::agent::options::address;
 use crate::types::explanation::{Explanation, grouped, millis, size, span};
-use crate::types::history::{CHECK, FailoverRecord, PROMISES_VOID, Reason};
+use crate::types::history::{CHECK, FailoverRecord, PROMISES_VOID, Reason, WRITES_DISCARDED};
 use crate::types::rescue::Discarded;
 
 /// Limit for the number of other daemons that are asked for their records.
@@ -175,6 +175,11 @@ fn list(records: &[FailoverRecord], with_group: bool, terminal: &mut Terminal) -
     for record in records.iter().filter(|record| record.promises_void) {
         terminal.paragraph("", &format!("{}, epoch {}: {PROMISES_VOID}", record.group, record.epoch))?;
     }
+    for (record, discarded) in records.iter().filter_map(|record| Some((record, record.discarded.as_ref()?)))
+    {
+        let (group, when, amount) = (&record.group, date(record.started_at), discarded.amount());
+        terminal.paragraph("", &format!("{group}, {when}: {} discarded {amount} of writes.", record.from))?;
+    }
     let unknown =
         records.iter().filter(|record| record.reason == Reason::Unknown && !record.leader.is_empty());
     let daemons = Vec::from_iter(unknown.map(|record| record.leader.as_str()).collect::<BTreeSet<_>>());
@@ -204,6 +209,9 @@ fn phases(record: &FailoverRecord, terminal: &mut Terminal) -> Result<(), Failur
     }
     if record.promises_void {
         terminal.line(PROMISES_VOID)?;
+    }
+    if record.result.as_deref() == Some(WRITES_DISCARDED) {
+        return Ok(());
     }
     if record.reason == Reason::Unknown {
         let daemon = if record.leader.is_empty() { "Another daemon" } else { &record.leader };

@@ -101,6 +101,9 @@ impl Terminal {
     pub(super) fn explanation(&mut self, explanation: &Explanation) -> io::Result<()> {
         let answers = [&explanation.can_write, &explanation.doing, &explanation.advice];
         self.answers(answers, explanation.facts.now)?;
+        if let Some(loss) = explanation.loss() {
+            self.paragraph(&format!("{:ANSWERS$}", "Lost writes"), loss)?;
+        }
         let Some(protection) = &explanation.protection else { return Ok(()) };
         self.paragraph(&format!("{:ANSWERS$}", "Strict mode"), &protection.text)
     }

@@ -393,7 +393,7 @@ impl Driver {
 
     fn observe(&self, observation: &Observation) {
         self.metrics.core.observe(observation);
-        self.admin.observe(observation);
+        self.admin.observe(observation, self.clock.since_1970());
         if let Observation::Discarded { group, .. } = observation {
             self.mark_changed(group.as_str());
         }

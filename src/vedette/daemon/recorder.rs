@@ -10,7 +10,7 @@ use crate::types::Time;
 use crate::types::action::Event;
 use crate::types::explanation::{Daemon, Facts, Node};
 use crate::types::history::{
-    DaemonReport, FailoverRecord, FailoverStep, NodeReport, Reason, StepName, agreement,
+    DaemonReport, FailoverRecord, FailoverStep, NodeReport, Reason, StepName, WRITES_DISCARDED, agreement,
 };
 use crate::types::rescue::Discarded;
 use crate::types::text::with_port;
@@ -158,25 +158,42 @@ impl Recorder {
         }
     }
 
-    /// Adds what an old primary has discarded to the last failover that replaced it. Returns the record if it has ended,
-    /// and so must be saved again.
+    /// Adds what a node has discarded to the failover that replaced it, or else to a record of its own. Returns the
+    /// record if it has ended, and so must be saved. `wall` is the time in milliseconds since 1970.
     pub(crate) fn add_discarded(
         &mut self,
         group: &str,
         node: &str,
         discarded: &Discarded,
+        wall: u64,
     ) -> Option<FailoverRecord> {
         let running = self.running.get_mut(group).map(|running| &mut running.record);
         if let Some(record) = running.filter(|record| record.from == node && record.to.is_some()) {
             record.discarded = Some(discarded.clone());
             return None;
         }
-        let mut finished = self.finished.get_mut(group)?.iter_mut().rev();
-        let last = finished.find(|record| record.is_switched() && record.from == node)?;
-        let record = Arc::make_mut(last);
-        // A second report is about a later promotion that no failover made.
-        record.discarded.get_or_insert_with(|| discarded.clone());
-        Some(record.clone())
+        let mut finished = self.finished.get_mut(group).into_iter().flatten().rev();
+        let last =
+            finished.find(|it| it.is_switched() && (it.from == node || it.to.as_deref() == Some(node)));
+        // A second amount is about a later promotion that no failover made.
+        let is_open =
+            |record: &FailoverRecord| record.discarded.as_ref().is_none_or(|known| known.bytes.is_none());
+        if let Some(record) = last.filter(|it| it.from == node && is_open(it)).map(Arc::make_mut) {
+            record.discarded = record
+                .discarded
+                .take()
+                .into_iter()
+                .chain([discarded.clone()])
+                .reduce(Discarded::completed_by);
+            return Some(record.clone());
+        }
+        let record = FailoverRecord {
+            result: Some(WRITES_DISCARDED.to_owned()),
+            discarded: Some(discarded.clone()),
+            ..new_record(group, node.to_owned(), Reason::Unknown, wall)
+        };
+        self.add(record.clone());
+        Some(record)
     }
 
     /// The groups that have finished failovers. This includes groups that were removed since.
@@ -265,25 +282,7 @@ impl Recorder {
     }
 
     fn begin(&mut self, name: &str, from: String, reason: Reason, began_at: Time, started_at: u64) {
-        let record = FailoverRecord {
-            group: name.to_owned(),
-            epoch: 0,
-            reason,
-            requested: None,
-            result: None,
-            leader: String::new(),
-            from,
-            to: None,
-            started_at,
-            without_primary_us: None,
-            took_us: None,
-            behind: None,
-            promises_void: false,
-            discarded: None,
-            daemons: Vec::new(),
-            nodes: Vec::new(),
-            steps: Vec::new(),
-        };
+        let record = new_record(name, from, reason, started_at);
         let running = Running {
             record,
             began_at,
@@ -400,6 +399,28 @@ impl Recorder {
                 self.finished.remove(name);
             }
         }
+    }
+}
+
+fn new_record(name: &str, from: String, reason: Reason, started_at: u64) -> FailoverRecord {
+    FailoverRecord {
+        group: name.to_owned(),
+        epoch: 0,
+        reason,
+        requested: None,
+        result: None,
+        leader: String::new(),
+        from,
+        to: None,
+        started_at,
+        without_primary_us: None,
+        took_us: None,
+        behind: None,
+        promises_void: false,
+        discarded: None,
+        daemons: Vec::new(),
+        nodes: Vec::new(),
+        steps: Vec::new(),
     }
 }
 

@@ -3,6 +3,7 @@
 mod administrators;
 mod certificates;
 mod clients;
+mod copies;
 mod credentials;
 mod files;
 mod forged;

@@ -34,7 +34,6 @@ pub struct Details<'a> {
     pub is_shutting_down: bool,
     /// The ports of the replicas that wait for a snapshot or receive one. A backup announces one above 65535.
     pub synchronizing_ports: Vec<&'a str>,
-    pub has_backlog: Option<bool>,
     /// A rewrite of the append-only file waits for another fork to end.
     pub is_rewrite_scheduled: Option<bool>,
     /// The last rewrite of that file has failed.
@@ -96,7 +95,6 @@ impl<'a> Details<'a> {
             "module" => self.modules.extend(value.split(',').find_map(|pair| pair.strip_prefix("name="))),
             "slave_read_only" => self.is_read_only = flag,
             "shutdown_in_milliseconds" => self.is_shutting_down = true,
-            "repl_backlog_active" => self.has_backlog = flag,
             "aof_rewrite_scheduled" => self.is_rewrite_scheduled = flag,
             "aof_last_bgrewrite_status" => self.has_failed_rewrite = Some(value == "err"),
             "tcp_port" => self.port = value.parse().ok(),

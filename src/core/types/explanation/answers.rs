@@ -396,6 +396,9 @@ pub(super) fn advice(facts: &Facts, remedies: &[Remedy], findings: &[Finding]) -
     if let Some((short, why)) = missing_member(facts) {
         return action(&short, &why);
     }
+    if let Some(finding) = findings.iter().find(|finding| finding.check == super::discarded::CHECK) {
+        return action(&finding.short, &format!("{}.", finding.title));
+    }
     let (detail, line) = match findings.len() {
         0 => ("All checks passed.".to_owned(), "do nothing".to_owned()),
         1 => (

@@ -8,6 +8,7 @@ mod answers;
 mod backups;
 mod choice;
 mod commands;
+mod discarded;
 mod facts;
 mod findings;
 mod fleet;

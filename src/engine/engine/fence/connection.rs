@@ -52,6 +52,7 @@ enum Expected {
 
 /// What follows from a reply.
 #[derive(Debug, PartialEq, Eq)]
+#[expect(clippy::large_enum_variant, reason = "it is never stored")]
 pub(crate) enum ReplyOutcome {
     /// More replies are expected.
     Nothing,

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use crate::engine::state::copies::Evidence;
+use crate::protocol::copy::DataCopy;
 use crate::types::ids::RunId;
 
 /// The role that a data node reports.
@@ -44,7 +46,7 @@ pub struct NodeStatus {
     pub empty: bool,
 }
 
-/// What only strict mode needs from the same answer.
+/// What else the same answer shows, and what monitoring knows about that node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Details {
     /// The offset at which its earlier history ends.
@@ -53,10 +55,25 @@ pub(crate) struct Details {
     pub(crate) replicas: usize,
     /// How many of them count for `min-replicas-to-write`. `None` if that setting is off.
     pub(crate) good_replicas: Option<usize>,
-    /// The number of its keys.
-    pub(crate) keys: u64,
+    /// `None` while it loads its data.
+    pub(crate) evidence: Option<Evidence>,
+    /// `appendfsync always`. Only known in strict groups.
+    pub(crate) syncs_always: bool,
+    /// It was promoted while the primary was away.
+    pub(crate) stands_in: bool,
     /// It has given up its data for a full synchronization, although it still reports their replication id.
     pub(crate) is_emptied: bool,
+}
+
+impl Details {
+    /// The copy of the node that has reported this status.
+    pub(crate) fn copy(&self, status: &NodeStatus) -> DataCopy {
+        let stated = || {
+            DataCopy::new(&status.replication_id, status.offset, status.empty)
+                .continuing(&status.earlier_id, self.fork)
+        };
+        self.evidence.map_or_else(stated, |evidence| evidence.copy)
+    }
 }
 
 /// A command for a data node. It is sent in one MULTI together with INFO.

@@ -2,6 +2,7 @@
 
 use super::messages::{Details, NodeStatus, Role};
 use crate::engine::state::addresses::{Address, literal};
+use crate::engine::state::copies::Evidence;
 use crate::protocol::info::Info;
 use crate::protocol::resp::Reply;
 use crate::protocol::role;
@@ -30,8 +31,9 @@ pub(crate) fn parse_all(reply: &Reply) -> Option<(NodeStatus, Details)> {
         fork: info.fork,
         replicas: info.connected_replicas,
         good_replicas: info.good_replicas,
-        keys: info.keys,
+        evidence: Evidence::of(&info),
         is_emptied,
+        ..Details::default()
     };
     let status = NodeStatus {
         run_id: RunId::from(info.run_id),

@@ -11,7 +11,7 @@ use super::service::leading_service;
 use super::state::{LeaseContext, LeaseGroup};
 use super::{report, rescue, service};
 use crate::engine::fence::connection::{FencedConnection, ReplyOutcome};
-use crate::engine::monitor::{fencing, holdings, requests};
+use crate::engine::monitor::{fencing, holdings, requests, stand_in};
 use crate::engine::state::instance::InstanceRef;
 use crate::engine::state::refusals::is_wrong_password;
 use crate::protocol::resp::Reply;
@@ -383,7 +383,7 @@ pub(crate) fn process_input(leased: &mut LeaseGroup, input: Input, cx: &mut Leas
     let asked =
         leading_service(leased, cx.objects).and_then(|service| service.annotations.get(AWAIT_PRIMARY));
     leased.machine.awaits_last_primary = asked.is_some_and(|value| value == "yes");
-    leased.machine.is_paused = cx.group.is_held_by_pause(cx.base.now);
+    leased.machine.is_paused = stand_in::is_failover_paused(cx.group, cx.base);
     let mut inputs = VecDeque::from([input]);
     for _ in 0..MOST_INPUTS {
         let Some(input) = inputs.pop_front() else { return };

@@ -49,8 +49,8 @@ use self::calls::Recipient;
 use self::failover::{Input, Listed};
 use self::state::{GroupPod, LeaseContext, LeaseGroup, Leases, with_group};
 use super::coordination::{Coordination, Plan};
-use super::monitor::former;
 use super::monitor::opinions::{Question, answer, ask_peers, asked, void_stale};
+use super::monitor::{former, stand_in};
 use super::state::addresses::{Address, parse_address};
 use super::state::context::Context;
 use super::state::group::Group;
@@ -165,7 +165,7 @@ impl Coordination for Leases {
             let known = self.groups.get(&group.id).and_then(|leased| leased.primary_run_id.as_deref());
             let is_same_primary = known == question.run_id && question.epoch == group.config_epoch;
             // A member that has not seen the pause yet must not reach the quorum.
-            down && !group.is_held_by_pause(cx.now) && (is_same_primary || question.run_id.is_none())
+            down && !stand_in::is_failover_paused(group, cx) && (is_same_primary || question.run_id.is_none())
         });
         cx.reply(client, answer(down, None));
     }

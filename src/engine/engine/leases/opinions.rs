@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::actions;
 use super::failover::{Count, Fence, Gathered, Input, Needed, Opinion, Opinions, Primary, Rest, start_after};
 use super::state::{LeaseContext, LeaseGroup};
-use crate::engine::monitor::access;
+use crate::engine::monitor::{access, stand_in};
 use crate::engine::state::instance::{Instance, InstanceRef};
 use crate::types::action::{Level, Observation, Phase};
 use crate::types::ids::RunId;
@@ -94,7 +94,7 @@ pub(crate) fn gather(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
     let now = cx.base.now;
     let own = cx.group.primary.is_down()
         && !cx.base.shared.tilt.active()
-        && !cx.group.is_held_by_pause(now)
+        && !stand_in::is_failover_paused(cx.group, cx.base)
         && !access::is_own_fault(cx.group, cx.base);
     let held = own && leased.machine.committed().is_some() && !vetoed(leased, cx);
     let held = leased.machine.committed().filter(|_| held).cloned();

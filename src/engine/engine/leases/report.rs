@@ -15,6 +15,13 @@ use crate::types::objects::{Event, Regarding};
 
 /// Reports what changed since the last call.
 pub(crate) fn report(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
+    if let Some(loss) = cx.group.copies.loss.as_mut().filter(|loss| loss.is_new) {
+        loss.is_new = false;
+        let text = loss.text.clone();
+        if !cx.group.duties.observe {
+            write_event(leased, true, "WritesDiscarded", &text, cx);
+        }
+    }
     // Nearly always there is no claim of this member, neither now nor before.
     if leased.progress.is_none() && leased.machine.claimed().is_none() {
         return;

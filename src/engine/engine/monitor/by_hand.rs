@@ -16,6 +16,7 @@ use crate::engine::state::group::Group;
 use crate::engine::state::instance::Instance;
 use crate::engine::state::strict::SeenRole;
 use crate::protocol::history::repl_id;
+use crate::protocol::info::Info;
 use crate::protocol::role::Role;
 use crate::types::action::Level;
 use crate::types::strict::Record;
@@ -92,20 +93,21 @@ fn see(
     let was_replica = !is_primary || last.is_some_and(|last| last.conn == conn && last.was_replica);
     let is_recorded = record.has_process(name, &node.run_id);
     // A primary that starts from a snapshot continues a history too, but it has a backlog.
-    let lacks_backlog = || {
-        let mut lines = data.info_text.iter().flat_map(|text| text.split(|byte| *byte == b'\n'));
-        lines.any(|line| line.starts_with(b"repl_backlog_active:0"))
+    let has_forked_without_backlog = || {
+        let info = data.info_text.as_deref().and_then(Info::parse);
+        info.is_some_and(|info| info.fork.is_some() && info.has_backlog == Some(false))
     };
     let was_promoted = || {
         last.is_some_and(|last| last.is_by_hand)
             || if is_recorded {
                 history.previous == repl_id(&record.id)
             } else {
-                data.fork.is_some() && lacks_backlog()
+                has_forked_without_backlog()
             }
     };
     let is_unguarded = data.refused_writes.is_some_and(|writes| writes.good_replicas.is_none());
-    let is_restored = name == record.primary && began_in_pause && (history.keys > 0 || data.loading);
+    let is_restored =
+        name == record.primary && began_in_pause && data.copy.is_none_or(|copy| !copy.is_empty());
     let is_by_hand = is_primary
         && epoch == record.epoch
         && !(name == record.primary && is_recorded)

@@ -1,9 +1,9 @@
 //! Opens the connections of a claim, and reads their replies. Both coordinations use it.
 
 use super::rescue::{self, Next};
-use super::{changes, requests};
+use super::{changes, requests, sightings};
 use crate::engine::fence::connection::{FencedConnection, ReplyOutcome};
-use crate::engine::fence::messages::{Command, NodeStatus, Role};
+use crate::engine::fence::messages::{Command, Details, NodeStatus, Role};
 use crate::engine::state::addresses::Address;
 use crate::engine::state::context::Context;
 use crate::engine::state::demotions::Position;
@@ -70,12 +70,14 @@ pub(crate) fn on_reply<K>(
         ReplyOutcome::Send(requests) => {
             cx.out.extend(requests.drain(..).map(|args| Action::Send { conn, args }));
         }
-        ReplyOutcome::Answer(_, status, _) => {
+        ReplyOutcome::Answer(_, status, details) => {
+            sightings::complete(details, status, &connection.address, group);
             // A replica whose full synchronization broke off has deleted its data, although it had a link before.
-            let had_more = group.last_data.is_some_and(|last| last.keys > 0 && status.offset < last.offset);
+            let had_more =
+                group.copies.of_primary().is_some_and(|last| last.beyond(&details.copy(status)).is_certain());
             let is_emptied = status.empty && !status.linked && status.role != Role::Primary && had_more;
             status.was_linked &= !is_emptied;
-            if let Some(position) = position(status, &connection.address, group) {
+            if let Some(position) = position(status, details) {
                 let role =
                     if status.role == Role::Primary { role::Role::Primary } else { role::Role::Replica };
                 rescue::note(group, &connection.address, position, role, cx.now);
@@ -97,7 +99,7 @@ pub(crate) fn instead_of(
 ) -> Option<Command> {
     let overwrites =
         matches!(command, Command::Follow(primary) if primary != PARKED) && status.role == Role::Primary;
-    let position = position(status, at, group).filter(|_| overwrites)?;
+    let position = position(status, &Details::default()).filter(|_| overwrites)?;
     match rescue::next(group, at, status.run_id.as_str(), position, cx) {
         Next::Demote => None,
         Next::DisconnectClients => Some(Command::DisconnectClients),
@@ -105,17 +107,11 @@ pub(crate) fn instead_of(
     }
 }
 
-/// Only monitoring knows the node's own fork.
-fn position(status: &NodeStatus, at: &Address, group: &Group) -> Option<Position> {
-    let id = repl_id(&status.replication_id)?;
-    let monitored =
-        group.replicas.values().find(|replica| replica.address.same(at)).and_then(rescue::position);
+fn position(status: &NodeStatus, details: &Details) -> Option<Position> {
     Some(Position {
-        id,
+        id: repl_id(&status.replication_id)?,
         previous: repl_id(&status.earlier_id),
-        fork: monitored.filter(|monitored| monitored.id == id).and_then(|monitored| monitored.fork),
         offset: status.offset,
-        is_empty: status.empty,
-        is_loading: status.loading,
+        copy: (!status.loading).then(|| details.copy(status)),
     })
 }

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use bytes::Bytes;
 
 use super::role::ReportedRole;
-use super::{fast_down, former, holdings, lineage, reboot, requests, rescue, returned, role};
+use super::{fast_down, former, lineage, requests, rescue, returned, role, sightings};
 use crate::engine::state::addresses::{Address, Lookup, address};
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
@@ -55,7 +55,6 @@ pub(crate) fn on_info_reply(
         data.role_at = cx.now;
     }
     data.history = history;
-    data.fork = info.fork;
     if info.role == Some(Role::Replica) {
         data.replica_history = history.map(|history| history.id);
         data.priority = info.priority.unwrap_or(data.priority);
@@ -75,13 +74,10 @@ pub(crate) fn on_info_reply(
     });
     fast_down::reported(group, which, cx);
     note_run_id(group, which, info.run_id, cx);
-    reboot::on_info_reply(group, which, cx.now);
+    sightings::on_info_reply(group, which, &info, cx);
     rescue::on_info_reply(group, which, asked_at);
     if note_links(group, which, &info, cx) && had_no_link {
         returned::note_new_link(group, cx);
-    }
-    if *which == InstanceRef::Primary {
-        holdings::note_primary(group);
     }
     let blind = group.discovery_paused_until.is_some_and(|until| cx.now < until);
     if !group.duties.discover || blind {
@@ -160,7 +156,6 @@ fn note_run_id(group: &mut Group, which: &InstanceRef, run_id: &str, cx: &mut Co
         return;
     }
     let watch_reboots = *which == InstanceRef::Primary && !group.options.reboot_down_after.is_zero();
-    let last_keys = group.last_data.map_or(0, |history| history.keys);
     let Some(instance) = group.get_mut(which) else { return };
     if instance.run_id == run_id {
         return;
@@ -170,9 +165,7 @@ fn note_run_id(group: &mut Group, which: &InstanceRef, run_id: &str, cx: &mut Co
     if rebooted {
         if let Some(data) = instance.data_mut() {
             data.restarted = true;
-            data.earlier_keys = last_keys;
             data.was_linked = false;
-            data.loaded_at = None;
             data.rebooted_at = watch_reboots.then_some(cx.now).or(data.rebooted_at);
         }
         cx.event(Level::Notice, "+reboot", group, which, "");

@@ -3,10 +3,11 @@
 //! The address of a node that died may be given to a node of another application, and two fleets may use the
 //! same group name. A node of another group is left unchanged. These rules decide, in this order:
 //!
-//! 1. A node that has a replication history in common with this group belongs to it.
-//! 2. A node belongs to another group if it follows a primary or has a replica that this group doesn't have,
+//! 1. A node that has left the primary's stream belongs to a fleet with another name, if that fleet's hellos claim it.
+//! 2. A node that has a replication history in common with this group belongs to it.
+//! 3. A node belongs to another group if it follows a primary or has a replica that this group doesn't have,
 //!    or if hellos on its channel name another primary.
-//! 3. Any other node is a former node of this group that was restarted, with data from a file or without
+//! 4. Any other node is a former node of this group that was restarted, with data from a file or without
 //!    data.
 
 use crate::engine::state::State;
@@ -16,8 +17,8 @@ use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef};
 use crate::engine::state::links::{LinkId, Links};
 use crate::engine::state::owners::Owner;
-use crate::engine::state::signs::{Sign, VALID};
-use crate::protocol::hello::Hello;
+use crate::engine::state::signs::Sign;
+use crate::protocol::hello::{CHANNEL, Hello};
 use crate::protocol::history::{History, ReplId};
 use crate::protocol::role::Role;
 use crate::types::action::Level;
@@ -25,8 +26,6 @@ use crate::types::time::Time;
 
 /// Most replication ids that are kept of a group's primaries. The oldest is removed first.
 const MAX_HISTORIES: usize = 16;
-/// Most daemons of another fleet with the same group name that are kept.
-const MAX_FOREIGN_DAEMONS: usize = 64;
 
 /// Whether a node shares a history with a group: it holds one of the group's histories, or it continues one
 /// and its process `was_replica` in the group. Another process may only have loaded an old snapshot.
@@ -82,10 +81,29 @@ pub(crate) fn may_be_foreign(group: &Group, replica: &Instance, names: &Names) -
     is_unrelated(group, replica) && (is_primary || other_primary(group, replica, names).is_some())
 }
 
+/// Whether another fleet has taken a node over, although it has a history in common with this group.
+fn is_claimed(group: &Group, replica: &Instance, cx: &Context<'_>) -> bool {
+    let Some(data) = replica.data().filter(|_| !group.has_second_name) else { return false };
+    data.sign.as_ref().is_some_and(|sign| sign.is_stranger && sign.is_confirmed(cx.now))
+        && (data.role == Role::Primary || other_primary(group, replica, &cx.shared.names).is_some())
+        && data.copy.zip(group.copies.of_primary()).is_some_and(|(own, line)| !line.descends_from(&own))
+}
+
+/// Why the node that is monitored as the primary belongs to another fleet: it follows a node outside this group, and
+/// has passed on that fleet's hellos since. This holds also while its link is down.
+pub(crate) fn owner_of_primary<'g>(group: &'g Group, cx: &Context<'_>) -> Option<&'g str> {
+    let data = group.primary.data().filter(|data| data.role == Role::Replica && !group.has_second_name)?;
+    let sign = data.sign.as_ref().filter(|sign| sign.is_fresh(data.primary_changed_at))?;
+    // The address of a primary that has died may lead to a replica of another group.
+    let is_reused = group.primary_confirmed && data.restarted;
+    let is_outside = !has_node(group, data.primary_host.as_deref()?, data.primary_port, &cx.shared.names);
+    (is_outside && !is_reused).then_some(sign.text.as_str())
+}
+
 /// Why a node that is listed as a replica belongs to another group, for the log.
 pub(crate) fn other_group(group: &Group, replica: &Instance, cx: &Context<'_>) -> Option<String> {
     let names = &cx.shared.names;
-    if !may_be_foreign(group, replica, names) {
+    if !may_be_foreign(group, replica, names) && !is_claimed(group, replica, cx) {
         return None;
     }
     let data = replica.data()?;
@@ -140,39 +158,47 @@ pub(crate) fn is_from_other_fleet(group: &Group, hello: &Hello<'_>, cx: &Context
 /// Records a hello on a data node's channel. Returns whether its sender may belong to this fleet. Another
 /// fleet that uses the same group name must not become known through a node that it has taken over.
 pub(crate) fn note_foreign_hello(state: &mut State, link: LinkId, text: &str, now: Time) -> bool {
-    let Some(Owner::Node(id, InstanceRef::Replica(name))) = state.shared.owners.get(&link) else {
-        return true;
-    };
+    let Some(Owner::Node(id, which)) = state.shared.owners.get(&link) else { return true };
     // Another fleet may have a key: its hellos end with a signature.
     let hello = Hello::parse(text).or_else(|| Hello::parse(text.rsplit_once(',')?.0));
     let (Some(hello), Some(group)) = (hello, state.groups.get_mut(id)) else { return true };
-    let (Some(replica), names) = (group.replicas.get(name), &state.shared.names) else { return true };
+    let (Some(node), names) = (group.get(which), &state.shared.names) else { return true };
     let (host, port) = (hello.primary_host, hello.primary_port);
-    if !names.equals(&replica.address, host, port) && has_node(group, host, port, names) {
+    let same_name = hello.group == group.name.as_str();
+    if names.equals(&group.primary.address, host, port) {
+        group.has_second_name |= !same_name;
         return true;
     }
-    let foreign = may_be_foreign(group, replica, names);
+    let is_listed =
+        |peer: &Instance| peer.run_id == hello.run_id || names.equals(&peer.address, hello.host, hello.port);
+    let is_older = same_name && hello.config_epoch < group.config_epoch;
+    let is_primary = *which == InstanceRef::Primary;
+    let is_stranger =
+        !same_name || is_primary && state.shared.verified(CHANNEL, text).and_then(Hello::parse).is_none();
+    if is_primary && !is_stranger
+        || !names.equals(&node.address, host, port) && has_node(group, host, port, names)
+    {
+        return true;
+    }
+    let is_known = group.peers.contains(hello.run_id);
+    let foreign = !is_primary && may_be_foreign(group, node, names);
     // The subscription can deliver a hello before INFO shows the node's group. The sender's next hello counts.
-    let too_early = !is_identified(replica, &state.shared.links) && !group.peers.contains(hello.run_id);
-    let same_name = hello.group == group.name.as_str();
-    // A daemon of this fleet that has missed a switch, or was configured with an old address, holds an older
-    // configuration.
-    let older = hello.config_epoch < group.config_epoch || group.peers.contains(hello.run_id);
-    let known = group.foreign_daemons.get(hello.run_id).is_some_and(|heard_at| now.since(*heard_at) <= VALID);
-    let in_doubt = same_name && older && !known;
+    let counts = is_known || !foreign && is_identified(node, &state.shared.links);
+    // A daemon of this fleet has missed a switch, or was set up again from its first file.
+    if is_older && group.peers.values().any(is_listed) {
+        return counts;
+    }
     let other: String = hello.group.chars().take(64).flat_map(char::escape_debug).collect();
     let text = format!("hellos on its channel name {host}:{port} as the primary of '{other}'");
-    if let Some(data) = group.replicas.get_mut(name).and_then(Instance::data_mut) {
-        data.sign = Some(Sign::heard(data.sign.as_ref(), in_doubt, text, now));
+    if let Some(data) = group.get_mut(which).and_then(Instance::data_mut) {
+        let earlier = data.sign.as_ref();
+        data.sign = Some(if is_stranger {
+            Sign::from_stranger(earlier, text, now)
+        } else {
+            Sign::heard(earlier, is_older || is_known, text, now)
+        });
     }
-    let outsider = foreign && same_name && !in_doubt;
-    if outsider {
-        group.foreign_daemons.retain(|_, heard_at| now.since(*heard_at) <= VALID);
-        if group.foreign_daemons.len() < MAX_FOREIGN_DAEMONS {
-            group.foreign_daemons.insert(hello.run_id.to_owned(), now);
-        }
-    }
-    !outsider && !too_early
+    counts || !same_name
 }
 
 #[cfg(test)]
@@ -185,8 +211,6 @@ mod tests {
             id: [id; 20],
             previous: previous.map(|id| [id; 20]),
             offset: 1,
-            keys: 1,
-            persistent: false,
         };
         let known = [[1; 20], [2; 20]];
         assert!(is_related(&history(2, None), false, &known));

@@ -12,6 +12,7 @@ pub(crate) mod former;
 pub(crate) mod holdings;
 pub(crate) mod info;
 pub(crate) mod lineage;
+pub(crate) mod losses;
 pub(crate) mod opinions;
 pub(crate) mod password;
 pub(crate) mod pause;
@@ -23,6 +24,8 @@ pub(crate) mod rescue;
 pub(crate) mod returned;
 pub(crate) mod role;
 pub(crate) mod rounds;
+pub(crate) mod sightings;
+pub(crate) mod stand_in;
 pub(crate) mod starved;
 pub(crate) mod stranded;
 pub(crate) mod strict;
@@ -368,7 +371,10 @@ fn check_down(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>) {
     }
     let first = deadlines.into_iter().min();
     let fast = *which == InstanceRef::Primary
-        && (group.fast.down() || group.down_evidence.is_some() || reboot::came_back_empty(group, cx.now));
+        && (group.fast.down()
+            || group.down_evidence.is_some()
+            || reboot::came_back_with_less(group, cx.now)
+            || stand_in::find(group).is_some());
     let down = first.is_some_and(|at| cx.due(at, "down-after")) || fast;
     if down && !instance.is_down() {
         if !fast && first.is_some_and(|at| at > cx.shared.input_complete_until) {
@@ -419,6 +425,7 @@ pub(crate) fn on_disconnect(
     {
         data.info_pending = 0;
         data.role_pending = false;
+        sightings::on_disconnect(group, which, cx);
     }
     let name = match channel {
         Channel::Command => "-cmd-link-reconnection",

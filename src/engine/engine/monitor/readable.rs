@@ -3,6 +3,7 @@
 //! An empty replica answers that no key exists, and one that loads its data answers with errors. Client libraries read
 //! from every replica that lacks the flag `s_down`.
 
+use super::reboot;
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef};
@@ -28,12 +29,12 @@ pub(crate) fn update(group: &mut Group, cx: &mut Context<'_>) {
 fn lacks_data(group: &Group, replica: &Instance, cx: &Context<'_>) -> Option<bool> {
     let data = replica.data().filter(|_| !replica.is_down())?;
     // A primary that this daemon has never reached may have keys.
-    if !group.last_data.map_or(group.primary.is_down(), |last| last.keys > 0) {
+    if !reboot::line(group).map_or(group.primary.is_down(), |line| !line.is_empty()) {
         return Some(false);
     }
     if data.info_at.is_some() {
         let is_linked = data.role == Role::Replica && data.link_up;
-        return Some(!is_linked && (data.loading || data.history?.keys == 0));
+        return Some(!is_linked && (data.loading || data.copy?.is_empty()));
     }
     // Clients ask right after a replica's discovery. Until it answers, the primary's report counts.
     let text = group.primary.data().filter(|data| data.info_at == Some(cx.now))?.info_text.as_ref()?;

@@ -1,7 +1,7 @@
 //! A primary that restarts within down-after, and the data that it has afterwards.
 //!
-//! Its replicas reconnect once a second and copy whatever data it has. So a primary that comes back without
-//! its data is replaced at once, and one that takes longer than down-after to load its data is not waited
+//! Its replicas reconnect once a second and copy whatever data it has. So a primary that comes back with
+//! less is replaced at once, and one that takes longer than down-after to load its data is not waited
 //! for. Both happen only while a replica still has the data of the earlier process.
 
 use std::time::Duration;
@@ -9,7 +9,8 @@ use std::time::Duration;
 use super::{requests, role};
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
-use crate::engine::state::instance::{DataNode, Instance, InstanceRef};
+use crate::engine::state::instance::{Instance, InstanceRef};
+use crate::protocol::copy::{DataCopy, Excess};
 use crate::protocol::role::Role;
 use crate::types::time::Time;
 
@@ -17,12 +18,12 @@ use crate::types::time::Time;
 const FIRST_RETRY: Duration = Duration::from_millis(20);
 /// A restarted primary is compared with its replicas for this time after it has loaded its data. Later a
 /// replica that could not reach it may still have data that clients have deleted since.
-const CHECK_TIME: Duration = Duration::from_secs(10);
+pub(super) const CHECK_TIME: Duration = Duration::from_secs(10);
 /// The wait between two attempts is multiplied by `1 + groups / GROUPS_PER_SHARE`.
 const GROUPS_PER_SHARE: usize = 16;
 
 /// Whether a replica has the data of the primary's earlier process, and can replace the primary.
-pub(crate) fn holds_data(group: &Group, replica: &Instance) -> bool {
+fn holds_data(group: &Group, replica: &Instance) -> bool {
     let present = group.primary.data().and_then(|data| data.history).map(|history| history.id);
     !replica.is_down()
         && replica.data().is_some_and(|data| {
@@ -31,30 +32,38 @@ pub(crate) fn holds_data(group: &Group, replica: &Instance) -> bool {
         })
 }
 
-/// Whether a replica of this group has restarted too, and has read most of what the primary lost from its own files.
-/// An append-only file holds no replication history, so only the numbers of keys can be compared.
-fn has_read_data_back(group: &Group, replica: &Instance) -> bool {
-    let (Some(primary), Some(data)) = (group.primary.data(), replica.data()) else { return false };
-    let (Some(present), Some(own)) = (primary.history, data.history) else { return false };
-    let is_usable = !replica.is_down() && data.priority != 0 && !data.loading;
-    let has_restarted = data.never_linked && !data.linked_run_id.is_empty();
-    is_usable && has_restarted && present.keys.saturating_mul(2) < own.keys.min(primary.earlier_keys)
+/// Whether a replica has writes that the primary has lost at its restart, and can replace it. A replica that has
+/// restarted too replaces only an empty primary, and so does any replica after a pause: people restore backups that way.
+fn has_lost_writes(group: &Group, replica: &Instance) -> bool {
+    let primary = group.primary.data().filter(|data| data.role == Role::Primary).and_then(|data| data.copy);
+    let (Some(restart), Some(primary), Some(data)) = (group.copies.restart(), primary, replica.data()) else {
+        return false;
+    };
+    let before = &restart.before.copy;
+    let is_empty = primary.has_known_start() && !primary.is_related(before);
+    let has_restarted = data.never_linked && !data.linked_run_id.is_empty() && data.priority != 0;
+    let counts = holds_data(group, replica) && (is_empty || !restart.is_intended)
+        || is_empty && has_restarted && !replica.is_down();
+    counts
+        && before.beyond(&primary) != Excess::Nothing
+        && data.copy.is_some_and(|own| own.beyond_on(before, &primary).is_certain())
 }
 
-/// A replica that has most of the data that the primary lost at its restart.
-fn replica_with_lost_data(group: &Group, now: Time) -> Option<&Instance> {
-    let data = group.primary.data().filter(|data| data.role == Role::Primary && !data.loading)?;
-    data.loaded_at.filter(|at| now <= *at + CHECK_TIME)?;
-    let history = data.history.filter(|_| group.duties.compare_data)?;
-    let lacks = |held: &DataNode| held.history.is_some_and(|held| history.lacks_most(&held));
-    group.replicas.values().find(|replica| {
-        holds_data(group, replica) && replica.data().is_some_and(lacks) || has_read_data_back(group, replica)
-    })
+/// A replica for which the restarted primary is replaced.
+fn replica_with_lost_writes(group: &Group, now: Time) -> Option<&Instance> {
+    group.copies.restart().filter(|restart| now < restart.since + CHECK_TIME && group.duties.compare_data)?;
+    group.replicas.values().find(|replica| has_lost_writes(group, replica))
 }
 
-/// Whether the primary came back without its data, while a replica has the data.
-pub(crate) fn came_back_empty(group: &Group, now: Time) -> bool {
-    replica_with_lost_data(group, now).is_some()
+/// Whether the primary has just come back without writes that a replica has.
+pub(crate) fn came_back_with_less(group: &Group, now: Time) -> bool {
+    replica_with_lost_writes(group, now).is_some()
+}
+
+/// The copy that a new primary should continue: the primary's, unless it has lost writes that a replica has.
+pub(crate) fn line(group: &Group) -> Option<DataCopy> {
+    let restart = group.copies.restart().filter(|_| primary_lost_data(group));
+    restart.map(|restart| restart.before.copy).or(group.copies.of_primary())
 }
 
 /// When a primary that loads its data counts as down. `None` while no replica has the data.
@@ -66,9 +75,9 @@ pub(crate) fn loading_deadline(group: &Group) -> Option<Time> {
 
 /// Whether only a replica with the data of the primary's earlier process may replace the primary, and this one lacks
 /// them.
-pub(crate) fn lacks_data_at_stake(group: &Group, replica: &Instance, now: Time) -> bool {
-    if came_back_empty(group, now) {
-        return !holds_data(group, replica) && !has_read_data_back(group, replica);
+pub(crate) fn lacks_data_at_stake(group: &Group, replica: &Instance) -> bool {
+    if primary_lost_data(group) {
+        return !has_lost_writes(group, replica);
     }
     let loads = group.primary.data().is_some_and(|data| data.loading_since.is_some());
     loads && !holds_data(group, replica) && group.replicas.values().any(|other| holds_data(group, other))
@@ -76,15 +85,11 @@ pub(crate) fn lacks_data_at_stake(group: &Group, replica: &Instance, now: Time) 
 
 /// Why a primary that replies counts as down, for the log.
 pub(crate) fn reason(group: &Group, cx: &Context<'_>) -> Option<String> {
-    let keys = |node: &Instance| node.data().and_then(|data| data.history).map_or(0, |history| history.keys);
-    if let Some(replica) = replica_with_lost_data(group, cx.now) {
+    if let Some(replica) = replica_with_lost_writes(group, cx.now) {
         return Some(format!(
-            "The primary of '{}' was restarted and has {} keys, but its replica '{}' has {}. The primary \
-             counts as down, so that it is replaced before its replicas copy the smaller data set",
-            group.name,
-            keys(&group.primary),
-            replica.name,
-            keys(replica)
+            "The primary of '{}' has restarted without writes that its replica '{}' has. The primary counts as \
+             down, so that it is replaced before its replicas copy it",
+            group.name, replica.name
         ));
     }
     loading_deadline(group).filter(|at| *at <= cx.now)?;
@@ -118,28 +123,9 @@ pub(crate) fn note_loading(group: &mut Group, which: &InstanceRef, text: &str, c
     }
 }
 
-/// INFO shows when a restarted process has loaded its data.
-pub(crate) fn on_info_reply(group: &mut Group, which: &InstanceRef, now: Time) {
-    if let Some(data) = group.get_mut(which).and_then(Instance::data_mut)
-        && data.restarted
-        && !data.loading
-    {
-        data.loaded_at.get_or_insert(now);
-    }
-}
-
-/// Whether the primary was restarted and has less data than a replica that could replace it.
+/// Whether the primary has restarted, and lacks writes of a replica that could replace it.
 pub(crate) fn primary_lost_data(group: &Group) -> bool {
-    let Some(data) = group.primary.data().filter(|data| data.restarted && data.role == Role::Primary) else {
-        return false;
-    };
-    let Some(history) = data.history else { return false };
-    let promotable = |replica: &&Instance| {
-        !replica.is_down()
-            && replica.data().is_some_and(|data| data.role == Role::Replica && data.priority != 0)
-    };
-    let mut held = group.replicas.values().filter(promotable).filter_map(|replica| replica.data()?.history);
-    held.any(|held| history.lacks(&held))
+    group.copies.restart().is_some() && group.replicas.values().any(|replica| has_lost_writes(group, replica))
 }
 
 /// Whether a connected replica has not answered INFO since that time.
@@ -162,7 +148,8 @@ pub(crate) fn on_primary_pong(group: &mut Group, cx: &mut Context<'_>) {
     if early && info_is_awaited(group, rebooted_at, cx) {
         return;
     }
-    if !primary_lost_data(group) {
+    let is_loading = group.primary.data().is_some_and(|data| data.loading);
+    if !is_loading && !primary_lost_data(group) {
         if let Some(data) = group.primary.data_mut() {
             data.rebooted_at = None;
         }
@@ -170,10 +157,4 @@ pub(crate) fn on_primary_pong(group: &mut Group, cx: &mut Context<'_>) {
         // INFO shows whether the data are back.
         requests::ask_info(group, &InstanceRef::Primary, cx);
     }
-}
-
-/// Whether a replica has copied the data set of a primary that had lost its own.
-pub(crate) fn is_emptied(group: &Group, replica: &Instance, primary_lost_data: bool) -> bool {
-    let id = |instance: &Instance| instance.data().and_then(|data| data.history).map(|history| history.id);
-    primary_lost_data && id(replica).is_some() && id(replica) == id(&group.primary)
 }

@@ -1,12 +1,13 @@
 //! Takes over a new record of a strict group, and reports the progress of a claim.
 
-use super::requests;
 use super::strict::{address_in, named};
+use super::{losses, requests};
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::InstanceRef;
 use crate::engine::state::registry;
 use crate::engine::strict::step::Note;
+use crate::protocol::copy::Excess;
 use crate::types::action::Level;
 use crate::types::explanation::span;
 use crate::types::strict::Record;
@@ -97,6 +98,7 @@ pub(crate) fn announce(group: &mut Group, note: &Note, cx: &mut Context<'_>) -> 
                 };
                 let text = format!("This failover of '{}' may lose confirmed writes: {why}", group.name);
                 cx.log(Level::Warning, Some(group), text.clone());
+                losses::note(group, Excess::Unknown, text.clone(), cx);
                 return Some(text);
             }
         }

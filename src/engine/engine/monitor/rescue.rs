@@ -6,16 +6,18 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use super::{changes, requests};
+use super::{changes, losses, requests};
 use crate::engine::state::addresses::Address;
 use crate::engine::state::context::Context;
 use crate::engine::state::demotions::{Demotion, Position, Stage};
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef, Kind};
+use crate::protocol::copy::Excess;
+use crate::protocol::history::History;
 use crate::protocol::role::Role;
 use crate::types::action::{Action, Level, Observation};
 use crate::types::explanation::grouped;
-use crate::types::rescue::{Discarded, Outcome, Request, TIME_LIMIT};
+use crate::types::rescue::{Outcome, Request, TIME_LIMIT};
 use crate::types::time::Time;
 
 /// How long a comparison waits for the INFO of the old and the new primary.
@@ -76,7 +78,7 @@ pub(crate) fn next(
 ) -> Next {
     let (name, term) = (key(at), (run_id.to_owned(), position.previous));
     // A node refuses SLAVEOF and PSYNC while it loads its data.
-    if position.is_loading || group.demotions.get(&name).is_none_or(|known| known.term != term) {
+    if position.is_loading() || group.demotions.get(&name).is_none_or(|known| known.term != term) {
         let nodes: Vec<String> =
             group.replicas.values().chain([&group.primary]).map(|node| key(&node.address)).collect();
         group.demotions.retain(|name, _| nodes.contains(name));
@@ -101,7 +103,8 @@ pub(crate) fn next(
                 return Next::Wait;
             }
             let position = demotion.position;
-            let has_nothing = position.is_empty || primary.and_then(|it| position.beyond(&it)) == Some(0);
+            let has_nothing =
+                position.is_empty() || primary.is_some_and(|it| position.beyond(&it) == Excess::Nothing);
             if let Some(ip) = at.ip.filter(|_| !(is_known && has_nothing)) {
                 (demotion.stage, demotion.since, demotion.is_fetching) = (Stage::Rescuing, cx.now, true);
                 request_snapshot(group, name, SocketAddr::new(ip, at.port), cx);
@@ -182,8 +185,8 @@ pub(crate) fn note(group: &mut Group, at: &Address, position: Position, role: Ro
     }
     // A primary without a backlog takes a new id when it is asked for a snapshot.
     let is_same =
-        position.id == demotion.position.id || demotion.position.is_loading || role == Role::Primary;
-    if position.is_loading || demotion.stage == Stage::Released && demotion.is_measured {
+        position.id == demotion.position.id || demotion.position.is_loading() || role == Role::Primary;
+    if position.is_loading() || demotion.stage == Stage::Released && demotion.is_measured {
         return;
     }
     if is_same {
@@ -206,10 +209,10 @@ pub(crate) fn report(group: &mut Group, cx: &mut Context<'_>) {
             continue;
         }
         demotion.stage = Stage::Reported;
-        let bytes = both.and_then(|(last, primary)| last.beyond(&primary));
+        let excess = both.map_or(Excess::Unknown, |(last, primary)| last.beyond(&primary));
         // Its last INFO showed no keys.
-        let was_empty = last.is_none() && demotion.saved.is_none() && demotion.position.is_empty;
-        if bytes == Some(0) || was_empty {
+        let was_empty = last.is_none() && demotion.saved.is_none() && demotion.position.is_empty();
+        if excess == Excess::Nothing || was_empty {
             continue;
         }
         let saved = demotion.saved.take();
@@ -221,22 +224,20 @@ pub(crate) fn report(group: &mut Group, cx: &mut Context<'_>) {
             (Some(_), None) => ". Its snapshot may lack the last ones".to_owned(),
             (None, _) => String::new(),
         };
-        let why = match (bytes, both) {
+        let why = match (excess.bytes(), both) {
             (Some(_), _) => "",
             (None, Some(_)) => " (their replication histories can't be compared)",
             (None, None) => " (an INFO came too late to compare their offsets)",
         };
-        let discarded = Discarded { bytes, snapshot: saved.map(|saved| saved.arguments) };
         let text = format!(
             "The old primary '{node}' of '{}' has {} of writes that the new primary lacks{why}, and discards them as a \
              replica{fate}",
             group.name,
-            discarded.amount()
+            losses::amount(excess)
         );
-        cx.log(Level::Warning, Some(group), text);
         let shown = group.replicas.values().map(|replica| &replica.address).find(|at| key(at) == node);
         let node = shown.map_or(node, |at| at.shown_with_port(cx.shared.announce_hostnames));
-        cx.observe(Observation::Discarded { group: group.name.clone(), node, discarded });
+        losses::report(group, node, (excess, saved.map(|saved| saved.arguments)), text, cx);
     }
 }
 
@@ -245,9 +246,9 @@ fn key(at: &Address) -> String {
 }
 
 /// By the instance's last INFO.
-pub(crate) fn position(node: &Instance) -> Option<Position> {
-    let data = node.data()?;
-    Some(Position::new(&data.history?, data.fork, data.loading))
+fn position(node: &Instance) -> Option<Position> {
+    let History { id, previous, offset } = node.data()?.history?;
+    Some(Position { id, previous, offset, copy: node.copy() })
 }
 
 /// The position of the primary that replaces `old`, by an INFO from after its promotion.

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use super::requests;
 use super::requests::PACE;
+use super::{lineage, requests};
 use crate::engine::state::context::Context;
 use crate::engine::state::failover::FailoverState;
 use crate::engine::state::freshness::{FRESH_FOR, ROLE_TIMEOUT};
@@ -157,6 +157,9 @@ pub(crate) fn note_role(
 /// is awaited. That takes less time if the new primary is known, as after the server's own FAILOVER command.
 pub(crate) fn demoted_deadline(group: &Group, cx: &Context<'_>) -> Option<Time> {
     let data = group.primary.data().filter(|data| data.role == Role::Replica)?;
+    if lineage::owner_of_primary(group, cx).is_some() {
+        return None;
+    }
     let periods = &cx.shared.periods;
     let usual = group.options.down_after + periods.info_period() * 2;
     let is_primary = |node: &Instance| node.data().is_some_and(|data| data.role == Role::Primary);

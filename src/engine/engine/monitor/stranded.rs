@@ -5,6 +5,7 @@ use super::{holdings, lineage};
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{DataNode, Instance, InstanceRef};
+use crate::protocol::copy::Excess;
 use crate::protocol::role::Role;
 use crate::types::strict::PARKED;
 use crate::types::text::with_port;
@@ -45,26 +46,23 @@ pub(crate) fn update(group: &mut Group, home: &InstanceRef, cx: &mut Context<'_>
 fn choose(group: &Group, which: &InstanceRef, cx: &mut Context<'_>) -> Option<InstanceRef> {
     let home = group.get(which)?;
     end_of_wait(group, home, cx).filter(|end| cx.due(*end, "nodes without a primary"))?;
-    let own = home.data()?.history?;
+    let (own, line) = (home.copy()?, group.copies.of_primary());
     let up = || group.replicas.values().filter(|node| !node.is_down());
     let has_kept_running = up().filter_map(Instance::data).any(|data| !data.never_linked);
-    let is_complete = group.last_data.is_some_and(|last| own.id == last.id && own.offset >= last.offset);
+    let is_complete =
+        line.is_some_and(|line| own.descends_from(&line) && line.beyond(&own) == Excess::Nothing);
     // A node that is down may have the only recent data.
     if !has_kept_running && !is_complete && up().count() < group.replicas.len() {
         holdings::end_of_wait(group).filter(|end| cx.due(*end, "nodes that are down"))?;
     }
     let rank = |node: &Instance| {
-        let (data, history) = node.data().and_then(|data| Some((data, data.history?)))?;
-        let has_more = if history.id == own.id {
-            history.offset > own.offset
-        } else {
-            own.keys == 0 && history.keys > 0
-        };
-        has_more.then_some((data.priority != 0, !data.never_linked, history.offset))
+        let (data, copy) = node.data().zip(node.copy())?;
+        let has_more = copy.beyond_on(&line.unwrap_or_default(), &own).is_certain();
+        has_more.then_some((data.priority != 0, !data.never_linked, copy.offset()))
     };
     let best = up().filter_map(|node| Some((rank(node)?, &node.name))).max();
     let Some(((may_be_promoted, ..), name)) = best else { return Some(which.clone()) };
     // For a restore, people pause the group and stop all its nodes.
-    let may_be_restored = group.pause.holds(cx.now) && own.keys > 0 && !has_kept_running;
+    let may_be_restored = group.pause.holds(cx.now) && !own.is_empty() && !has_kept_running;
     (may_be_promoted && !may_be_restored).then(|| InstanceRef::Replica(name.clone()))
 }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use super::lineage;
+use super::{lineage, sightings};
 use crate::engine::fence::messages::Role;
 use crate::engine::fence::node_status;
 use crate::engine::state::addresses::{Address, address};
@@ -87,9 +87,11 @@ pub(super) fn reported(group: &Group, is_fresh: bool, cx: &Context<'_>) -> Vec<N
                 && data.info_at.is_some_and(|at| answers(at) && (!is_fresh || at > group.strict.changed_at))
         });
         let text = data.and_then(|data| data.info_text.clone());
-        if let Some((mut status, details)) = text.and_then(|text| node_status::parse_all(&Reply::Bulk(text)))
+        if let Some((mut status, mut details)) =
+            text.and_then(|text| node_status::parse_all(&Reply::Bulk(text)))
         {
             respell(&mut status.role, group, cx.shared);
+            sightings::complete(&mut details, &status, &instance.address, group);
             (node.status, node.details) = (Some(status), details);
         }
         node

@@ -31,7 +31,11 @@ pub(super) fn poll(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>)
     if is_pending || !cx.due(due, "write rules") {
         return;
     }
-    for (pattern, part) in [("repl-backlog-ttl", RulesPart::Backlog), ("min-*", RulesPart::Writes)] {
+    for (pattern, part) in [
+        ("repl-backlog-ttl", RulesPart::Backlog),
+        ("appendfsync", RulesPart::Fsync),
+        ("min-*", RulesPart::Writes),
+    ] {
         cx.send(link, words([group.renamed("CONFIG"), "GET", pattern]), Tag::Rules(part));
     }
     if let Some(data) = group.get_mut(which).and_then(Instance::data_mut) {
@@ -39,12 +43,16 @@ pub(super) fn poll(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>)
     }
 }
 
-/// Takes the reply to one of the two requests. After an error the last values stay: a failover needs `max_lag`.
+/// Takes the reply to one of the requests. After an error the last values stay: a failover needs `max_lag`.
 pub(crate) fn on_reply(group: &mut Group, which: &InstanceRef, part: RulesPart, reply: &Reply) {
     let Some(data) = group.get_mut(which).and_then(Instance::data_mut) else { return };
     let number = |names: &[&str]| names.iter().find_map(|name| reply.field(name)?.parse::<u64>().ok());
     if part == RulesPart::Backlog {
         data.rules_poll.backlog_ttl = number(&["repl-backlog-ttl"]);
+        return;
+    }
+    if part == RulesPart::Fsync {
+        data.rules_poll.syncs_always = reply.field("appendfsync") == Some("always");
         return;
     }
     let rules = || {

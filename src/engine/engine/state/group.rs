@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::ballot;
 use super::ballot::Ballot;
+use super::copies::Copies;
 use super::decisions::Decisions;
 use super::demotions::Demotions;
 use super::duties::Duties;
@@ -20,7 +21,7 @@ use super::strict::{ByHand, SeenRole, Strict};
 use super::switchover::MissingRights;
 use super::syncs::Syncs;
 use crate::engine::switchover::Order;
-use crate::protocol::history::{History, ReplId};
+use crate::protocol::history::ReplId;
 use crate::protocol::role::Role;
 use crate::types::ids::{GroupId, GroupName};
 use crate::types::settings::HostPort;
@@ -77,10 +78,9 @@ pub(crate) struct Group {
     pub(crate) former: Instances,
     /// Replication ids that the group's primaries have had.
     pub(crate) histories: Vec<ReplId>,
-    /// What the primary held when it last reported.
-    pub(crate) last_data: Option<History>,
-    /// Daemons of another fleet that uses the same group name, with the time of their last hello.
-    pub(crate) foreign_daemons: BTreeMap<String, Time>,
+    pub(crate) copies: Copies,
+    /// Hellos have named its primary as that of another group, too. So such hellos show no other owner of a node.
+    pub(crate) has_second_name: bool,
     /// Objectively down since.
     pub(crate) odown_since: Option<Time>,
     /// Evidence that the primary is down before down-after is over.
@@ -183,11 +183,6 @@ impl Group {
             successor: successor.map(|(name, _)| (*name).clone()),
             kept: kept.into_iter().map(|(name, _)| name.clone()).collect(),
         }
-    }
-
-    /// Whether a pause prevents an automatic failover. It leaves no running nodes without a primary.
-    pub(crate) fn is_held_by_pause(&self, now: Time) -> bool {
-        self.pause.holds(now) && self.stranded.is_none()
     }
 
     /// The daemons for which the primary is down, this one included.

@@ -6,6 +6,7 @@ use bytes::Bytes;
 
 use super::addresses::Address;
 use super::ballot::Ballot;
+use super::copies::Promotion;
 use super::freshness::Freshness;
 use super::links::{Link, LinkId};
 use super::newer_config::{NewerConfig, PeerConfig};
@@ -14,6 +15,7 @@ use super::refusals::RefusedWrites;
 use super::replication::Replication;
 use super::signs::Sign;
 use super::strict::{RulesPoll, WriteRules};
+use crate::protocol::copy::DataCopy;
 use crate::protocol::history::{History, ReplId};
 use crate::protocol::role::Role;
 use crate::types::explanation::WriteRefusal;
@@ -84,18 +86,14 @@ impl Displaced {
     }
 
     /// Whether this is certainly the node that was replaced, and not another node at the same address: it is
-    /// the same process, writes or continues the same history, or holds about as many keys as `successor`.
+    /// the same process, or writes or continues the same history.
     pub(crate) fn is_same_node(&self, run_id: &str, now: &History, successor: &History) -> bool {
         let same_process = !self.run_id.is_empty() && self.run_id == run_id;
         let same_history =
             successor.previous == Some(now.id) || self.history.is_some_and(|id| now.continues(id));
-        let as_many = successor.keys >= MIN_KEYS && now.keys.abs_diff(successor.keys) <= successor.keys / 10;
-        same_process || same_history || as_many
+        same_process || same_history
     }
 }
-
-/// Two nodes with at least this many keys, and about equally many, are taken to have the same data.
-const MIN_KEYS: u64 = 100;
 
 /// What only data nodes have.
 #[derive(Debug)]
@@ -127,8 +125,6 @@ pub(crate) struct DataNode {
     pub(crate) linked_run_id: String,
     /// The primary: when a replica first got a new link to it after it had gone down.
     pub(crate) return_reported_at: Option<Time>,
-    /// The primary: how many keys its earlier process had.
-    pub(crate) earlier_keys: u64,
     /// Replicas: they received something from their primary at this time or later.
     pub(crate) primary_contact_at: Option<Time>,
     pub(crate) priority: u32,
@@ -142,11 +138,10 @@ pub(crate) struct DataNode {
     pub(crate) rebooted_at: Option<Time>,
     /// The run id has changed since the instance got its present role in the group.
     pub(crate) restarted: bool,
-    /// When the restarted process was first seen with its data loaded.
-    pub(crate) loaded_at: Option<Time>,
     pub(crate) history: Option<History>,
-    /// The last offset that it has of the history before the present one.
-    pub(crate) fork: Option<u64>,
+    /// `None` while it loads its data.
+    pub(crate) copy: Option<DataCopy>,
+    pub(crate) promotion: Option<Promotion>,
     /// The history that it held when it last reported itself as a replica.
     pub(crate) replica_history: Option<ReplId>,
     /// Primaries: why it refuses writes, by its last INFO.
@@ -198,7 +193,6 @@ impl DataNode {
             full_syncs: Rise::default(),
             was_linked: false,
             return_reported_at: None,
-            earlier_keys: 0,
             linked_run_id: String::new(),
             primary_contact_at: None,
             priority: 100,
@@ -208,13 +202,13 @@ impl DataNode {
             script_kill_sent: false,
             rebooted_at: None,
             restarted: false,
-            loaded_at: None,
             write_refusal: None,
             refused_writes: None,
             write_rules: None,
             rules_poll: RulesPoll::default(),
             history: None,
-            fork: None,
+            copy: None,
+            promotion: None,
             replica_history: None,
             loading: false,
             loading_since: None,
@@ -366,6 +360,11 @@ impl Instance {
         }
     }
 
+    /// Its copy of the data, by its last INFO.
+    pub(crate) fn copy(&self) -> Option<DataCopy> {
+        self.data()?.copy
+    }
+
     pub(crate) const fn peer(&self) -> Option<&Peer> {
         match &self.detail {
             Detail::Peer(peer) => Some(peer),
@@ -423,8 +422,8 @@ pub(crate) enum InstanceRef {
 mod tests {
     use super::*;
 
-    fn history(id: u8, offset: u64, keys: u64) -> History {
-        History { id: [id; 20], previous: None, offset, keys, persistent: false }
+    fn history(id: u8) -> History {
+        History { id: [id; 20], previous: None, offset: 0 }
     }
 
     #[test]
@@ -436,14 +435,14 @@ mod tests {
             reports_primary_since: None,
             slaveof_sent_at: None,
         };
-        let from = |id: u8, previous: u8| History { previous: Some([previous; 20]), ..history(id, 0, 0) };
+        let from = |id: u8, previous: u8| History { previous: Some([previous; 20]), ..history(id) };
         let successor = from(2, 1);
-        assert!(displaced.is_stale_primary("a", &history(1, 9, 9), &successor), "resumed after a freeze");
+        assert!(displaced.is_stale_primary("a", &history(1), &successor), "resumed after a freeze");
         assert!(
             displaced.is_stale_primary("a", &from(1, 8), &successor),
             "resumed after a freeze; it had been promoted before"
         );
-        assert!(displaced.is_stale_primary("b", &history(3, 0, 0), &successor), "restarted without data");
+        assert!(displaced.is_stale_primary("b", &history(3), &successor), "restarted without data");
         assert!(displaced.is_stale_primary("b", &from(3, 1), &successor), "restarted with its data");
         assert!(
             !displaced.is_stale_primary("a", &from(3, 1), &successor),
@@ -458,7 +457,7 @@ mod tests {
             "it was a replica of another node"
         );
         assert!(
-            !displaced.is_stale_primary("a", &history(2, 0, 0), &successor),
+            !displaced.is_stale_primary("a", &history(2), &successor),
             "it is a replica of the successor"
         );
         let later = History { previous: None, ..successor };

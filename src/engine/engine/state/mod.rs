@@ -4,6 +4,7 @@
 pub(crate) mod addresses;
 pub mod ballot;
 pub(crate) mod context;
+pub(crate) mod copies;
 pub(crate) mod decisions;
 pub(crate) mod demotions;
 pub(crate) mod disk;

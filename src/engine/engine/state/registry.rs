@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use super::addresses::{Address, address};
 use super::ballot::Ballot;
 use super::context::Context;
+use super::copies::Copies;
 use super::decisions::Decisions;
 use super::fast_down::FastDown;
 use super::faults::Mistake;
@@ -83,8 +84,8 @@ pub(crate) fn add_group(state: &mut State, settings: GroupSettings, now: Time) -
         peers: Instances::default(),
         former: Instances::default(),
         histories: Vec::new(),
-        last_data: None,
-        foreign_daemons: BTreeMap::new(),
+        copies: Copies::default(),
+        has_second_name: false,
         odown_since: None,
         fast: FastDown::default(),
         config_epoch: settings.config_epoch,
@@ -377,7 +378,10 @@ pub(crate) fn accept_primary(group: &mut Group, cx: &mut Context<'_>) {
             cx.event(Level::Warning, event, group, &InstanceRef::Primary, "");
         }
     }
-    group.last_data = None;
+    group.copies.accepted.clone_from(&group.primary.run_id);
+    for data in group.replicas.values_mut().filter_map(Instance::data_mut) {
+        data.promotion = None;
+    }
     forget_primary_process(group, cx);
 }
 
@@ -395,9 +399,10 @@ pub(crate) fn switch(group: &mut Group, to: Address, cx: &mut Context<'_>) {
     let kept = |node: &Instance, displaced: Option<Displaced>, now: Time| {
         let data = node.data()?;
         let (linked_run_id, announced) = (data.linked_run_id.clone(), data.announced);
+        let promotion = data.promotion.filter(|promotion| promotion.is_apart);
         Some((
             node.address.clone(),
-            DataNode { displaced, linked_run_id, announced, ..DataNode::new(Role::Replica, now) },
+            DataNode { displaced, linked_run_id, announced, promotion, ..DataNode::new(Role::Replica, now) },
         ))
     };
     let known = group

@@ -32,6 +32,11 @@ impl Replication {
         }
     }
 
+    /// When a link last came or went.
+    pub(crate) const fn changed_at(&self) -> Time {
+        self.changed_at
+    }
+
     /// Whether another change is to be expected.
     pub(crate) fn is_forming(&self, now: Time) -> bool {
         let wait = if self.all > 0 && self.up == self.all { STEADY } else { FORMING_TIME };

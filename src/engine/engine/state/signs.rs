@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::types::time::Time;
 
 /// A sign counts for this time after it was last seen: several hello periods.
-pub(crate) const VALID: Duration = Duration::from_secs(15);
+const VALID: Duration = Duration::from_secs(15);
 /// Any client that may publish on the node can forge a hello. So one hello proves nothing: another must
 /// follow after this time.
 const APART: Duration = Duration::from_secs(1);
@@ -18,6 +18,8 @@ pub(crate) struct Sign {
     first_at: Time,
     last_at: Time,
     in_doubt: bool,
+    /// The sender is certainly no daemon of this group: it uses another name, or another fleet key.
+    pub(crate) is_stranger: bool,
     /// What the latest hello says, for the log.
     pub(crate) text: String,
 }
@@ -26,7 +28,11 @@ impl Sign {
     /// Records a hello that came at `now`. It is `in_doubt` if its sender may belong to this fleet.
     pub(crate) fn heard(earlier: Option<&Self>, in_doubt: bool, text: String, now: Time) -> Self {
         let first_at = earlier.filter(|sign| sign.is_fresh(now)).map_or(now, |sign| sign.first_at);
-        Self { first_at, last_at: now, in_doubt, text }
+        Self { first_at, last_at: now, in_doubt, is_stranger: false, text }
+    }
+
+    pub(crate) fn from_stranger(earlier: Option<&Self>, text: String, now: Time) -> Self {
+        Self { is_stranger: true, ..Self::heard(earlier, false, text, now) }
     }
 
     /// Whether such a hello came recently.

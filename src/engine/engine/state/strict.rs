@@ -100,10 +100,11 @@ pub(crate) struct WriteRules {
     pub(crate) backlog_ttl: u64,
 }
 
-/// Which of the two requests for the [`WriteRules`] a reply answers.
+/// Which of the requests for the [`WriteRules`] a reply answers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RulesPart {
     Backlog,
+    Fsync,
     Writes,
 }
 
@@ -114,6 +115,8 @@ pub(crate) struct RulesPoll {
     pub(crate) asked: Option<(ConnId, Time)>,
     /// From the first reply.
     pub(crate) backlog_ttl: Option<u64>,
+    /// `appendfsync always`.
+    pub(crate) syncs_always: bool,
     /// Why the replies gave no rules.
     pub(crate) error: Option<String>,
 }

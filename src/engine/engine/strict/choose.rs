@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 
 use super::node::{self, Node};
 use super::refusal::{Lack, Refusal};
+use super::survivor;
 use crate::engine::fence::messages::NodeStatus;
 use crate::engine::state::strict::Why;
 use crate::types::strict::Record;
@@ -108,13 +109,9 @@ pub(crate) fn choose(record: &Record, nodes: &[Node], target: Option<&Target>) -
         return chosen(node, false);
     }
     let loaded = || members().filter(|node| node.status.as_ref().is_some_and(|status| !status.loading));
-    let likeliest = loaded().max_by_key(|node| likelihood(record, node));
-    // A replica that kept running may have lost its link long ago.
-    let has_more_keys = |node: &&Node| likeliest.is_some_and(|other| node.details.keys > other.details.keys);
-    let reloaded = loaded().find(|node| node.name == record.primary && position(record, node).is_none());
-    let likeliest = reloaded.filter(has_more_keys).or(likeliest);
+    let (likeliest, is_best) = survivor::find(record, loaded()).unzip();
     // No further node can answer, as after a power cut.
-    let is_final = safe.is_none() && loaded().count() == record.nodes.len();
+    let is_final = safe.is_none() && loaded().count() == record.nodes.len() && is_best == Some(true);
     // Data are never replaced by none.
     let keeps_data = |node: &&Node| has_data(node) || !loaded().any(has_data);
     let void = match insistence {
@@ -157,12 +154,4 @@ fn preference<'n>(record: &Record, node: &'n Node) -> impl Ord + use<'n> {
         Reverse(priority),
         Reverse(&node.name),
     )
-}
-
-/// Which node probably has the most data, if the record can't tell. A node that restarts from an append-only file has
-/// lost its replication id and its offset.
-fn likelihood<'n>(record: &Record, node: &'n Node) -> impl Ord + use<'n> {
-    let at = position(record, node).filter(|at| at.offset >= record.fork);
-    let offset = node.status.as_ref().map(|status| status.offset);
-    (has_data(node), at, node.name == record.primary, offset, Reverse(&node.name))
 }

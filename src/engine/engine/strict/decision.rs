@@ -4,6 +4,7 @@
 use super::choose::{self, Choice, Insistence, Target};
 use super::node::{self, Node};
 use super::refusal::{Lack, Refusal};
+use crate::protocol::copy::Excess;
 use crate::types::strict::{MOST_NODES, Record};
 
 fn has_data(node: &Node) -> bool {
@@ -57,9 +58,10 @@ pub(crate) fn choose(
 fn primary_has_all_of(record: &Record, nodes: &[Node], name: &str) -> bool {
     let primary =
         node::find(nodes, &record.primary).filter(|node| node.is_parked() && !node.details.is_emptied);
-    let own = primary.and_then(|node| node.status.as_ref()).filter(|status| !status.busy);
-    own.zip(node::find(nodes, name).and_then(|node| node.status.as_ref()))
-        .is_some_and(|(own, other)| own.replication_id == other.replication_id && own.offset >= other.offset)
+    let copy = |node: &Node| Some(node.details.copy(node.status.as_ref()?));
+    let own = primary.filter(|node| node.status.as_ref().is_some_and(|status| !status.busy)).and_then(copy);
+    own.zip(node::find(nodes, name).and_then(copy))
+        .is_some_and(|(own, other)| other.beyond(&own) == Excess::Nothing)
 }
 
 /// Whether one of these nodes is certain to have every confirmed write.

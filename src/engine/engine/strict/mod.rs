@@ -15,5 +15,6 @@ pub(crate) mod node;
 pub(crate) mod refusal;
 pub(crate) mod run;
 pub(crate) mod step;
+mod survivor;
 #[cfg(test)]
 mod tests;

@@ -48,11 +48,12 @@ impl Refusal {
         if matches!(self.lack, Lack::Target(_)) {
             return format!("{text} The node with the most data is {offer}");
         }
-        let _ = write!(
-            text,
-            " Confirmed writes may exist only there. Bring a node back, or give these writes up: SENTINEL FAILOVER \
-             {group} TO {offer} ACCEPT-LOSS"
-        );
+        let advice = if self.answering < all {
+            "Confirmed writes may exist only there. Bring a node back, or give these writes up"
+        } else {
+            "It is unknown which node has all confirmed writes. Compare their data, and choose one"
+        };
+        let _ = write!(text, " {advice}: SENTINEL FAILOVER {group} TO {offer} ACCEPT-LOSS");
         if self.answering <= record.confirming() {
             let replicas = self.answering - 1;
             let _ = write!(

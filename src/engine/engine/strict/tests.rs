@@ -16,20 +16,20 @@ use crate::types::strict::Record;
 use crate::types::time::Time;
 
 const PRIMARY: &str = "role:master";
-const PARKED: &str = "role:slave master_host:127.0.0.1 master_port:1";
+pub(super) const PARKED: &str = "role:slave master_host:127.0.0.1 master_port:1";
 const UNLINKED: &str = "role:slave master_host:p master_port:1";
 const LINKED: &str = "role:slave master_host:p master_port:1 master_link_status:up";
 /// Another process, with other data.
-const RESTARTED: &str = "run_id:new master_replid:other master_repl_offset:0";
+pub(super) const RESTARTED: &str = "run_id:new master_replid:other master_repl_offset:0";
 
 /// The primary is `p`. Each node's run id is its name.
-fn record(names: &[&str]) -> Record {
+pub(super) fn record(names: &[&str]) -> Record {
     let nodes = names.iter().map(|name| ((*name).to_owned(), (*name).to_owned())).collect();
     Record { replicas: 1, primary: "p".to_owned(), id: "x".to_owned(), nodes, ..Record::default() }
 }
 
 /// A node with these fields of INFO.
-fn node(name: &str, fields: &[&str]) -> Node {
+pub(super) fn node(name: &str, fields: &[&str]) -> Node {
     let fields = fields.join(" ").replace("run_id:new", &format!("run_id:new-{name}"));
     let info = format!("run_id:{name} master_replid:x master_repl_offset:50 {fields}").replace(' ', "\r\n");
     let (status, details) = parse_all(&Reply::bulk(info)).unwrap();
@@ -57,19 +57,6 @@ fn view<'a>(record: &'a Record, nodes: &'a [Node]) -> View<'a> {
         is_paused: false,
         max_lag: Duration::ZERO,
         parallel_syncs: 1,
-    }
-}
-
-#[test]
-fn a_primary_that_has_read_more_keys_back_comes_before_a_replica_that_kept_running() {
-    for (keys, expected) in [("db0:keys=103", "p"), ("db0:keys=3", "a")] {
-        let nodes = [
-            node("a", &[PARKED, "db0:keys=3"]),
-            node("b", &[PARKED, RESTARTED]),
-            node("p", &[PARKED, RESTARTED, keys]),
-        ];
-        let choice = choose(&record(&["a", "b", "p"]), &nodes, None).unwrap();
-        assert_eq!((choice.name.as_str(), choice.is_void), (expected, true));
     }
 }
 

@@ -33,7 +33,7 @@ fn run_with_hellos(world: &mut World, at: u16, hello: &str, seconds: usize) {
 
 /// Receives a hello on the latest subscription at a port. The list still contains older ones that were
 /// refused.
-fn receive_hello_on_latest(world: &mut World, at: u16, hello: &str) {
+pub(super) fn receive_hello_on_latest(world: &mut World, at: u16, hello: &str) {
     let conn = *world.conns.iter().rfind(|(_, (port, subscribed))| *port == at && *subscribed).unwrap().0;
     let words = ["message", "__sentinel__:hello", hello].map(|word| Reply::bulk(word.to_owned()));
     world.handle(Input::Frame { conn, reply: Reply::Array(words.to_vec()) });
@@ -126,20 +126,6 @@ fn the_address_of_the_old_primary_can_be_reused_too() {
     world.run(500);
     run_with_hellos(&mut world, PRIMARY, &hello_of("other", PRIMARY), 40);
     assert_eq!((slaveof_count(&world, PRIMARY), warnings(&world)), (0, 1), "{:#?}", world.events);
-}
-
-#[test]
-fn an_old_primary_with_as_many_keys_as_the_new_one_is_demoted_at_once() {
-    let mut world = failed_over();
-    announce_switch(&mut world);
-    for port in [PRIMARY, REPLICA_A] {
-        world.fake(port).extra = KEYS.to_owned();
-    }
-    world.run(10_000);
-    announce_switch(&mut world);
-    replace(&mut world, PRIMARY, None);
-    world.run(500);
-    assert_eq!(slaveof_count(&world, PRIMARY), 1, "{:#?}", world.events);
 }
 
 #[test]
@@ -263,7 +249,7 @@ fn restart_without_data(change: impl Fn(&mut World)) -> World {
 fn a_primary_that_restarts_without_its_data_is_replaced_at_once() {
     let mut world = restart_without_data(|_| {});
     assert!(world.saw("+sdown master"), "{:#?}", world.events);
-    assert!(world.logs.iter().any(|text| text.contains("has 0 keys")), "{:#?}", world.logs);
+    assert!(world.logs.iter().any(|text| text.contains("has restarted without writes")), "{:#?}", world.logs);
     world.peers_answer(&opinion(true, &id('a'), 1));
     world.run(1_500);
     assert!(world.saw("+switch-master"), "{:#?}", world.events);

@@ -18,6 +18,7 @@ use crate::types::time::Time;
 
 mod access;
 mod consent;
+mod copies;
 mod elections;
 mod epochs;
 mod explain;

@@ -321,11 +321,15 @@ fn restart_primary(history: (char, char), offset: u64, run: u64) -> World {
     let mut settings = settings();
     settings.groups[0].reboot_down_after = Duration::from_millis(200);
     let mut world = World::new(settings);
+    for port in [REPLICA_A, REPLICA_B] {
+        world.fake(port).extra = "db0:keys=1\r\n".to_owned();
+    }
     world.run(3_000);
     world.kill(PRIMARY);
     world.fake(PRIMARY).run_id = id('d');
     world.fake(PRIMARY).history = history;
     world.fake(PRIMARY).offset = offset;
+    world.fake(PRIMARY).extra = format!("second_repl_offset:{}\r\n", offset + 1);
     world.run(100);
     world.revive(PRIMARY);
     world.run(run);
@@ -340,8 +344,7 @@ fn a_primary_that_restarts_without_its_data_is_down() {
 
 #[test]
 fn a_primary_that_restarts_with_its_data_is_not_down() {
-    assert!(!restart_primary(('d', '1'), 5, 5_000).saw("+sdown master"), "it continues the history");
-    assert!(!restart_primary(('d', '0'), 100, 5_000).saw("+sdown master"), "its offset is not lower");
+    assert!(!restart_primary(('d', '1'), 100, 5_000).saw("+sdown master"));
 }
 
 /// The known offsets of the replicas are older than their last writes.
@@ -350,6 +353,9 @@ fn the_offsets_of_the_replicas_are_requested_again() {
     let mut settings = settings();
     settings.groups[0].reboot_down_after = Duration::from_millis(200);
     let mut world = World::new(settings);
+    for port in [REPLICA_A, REPLICA_B] {
+        world.fake(port).extra = "db0:keys=1\r\n".to_owned();
+    }
     for port in [PRIMARY, REPLICA_A, REPLICA_B] {
         world.fake(port).offset = 0;
     }

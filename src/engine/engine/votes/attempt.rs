@@ -1,7 +1,7 @@
 //! A failover attempt that this daemon leads: its states, its commit and its end.
 
 use super::turns;
-use crate::engine::monitor::{changes, requests};
+use crate::engine::monitor::{changes, requests, stand_in};
 use crate::engine::state::context::{Context, Deferred, Saved, words};
 use crate::engine::state::failover::{Failover, FailoverState};
 use crate::engine::state::faults::Mistake;
@@ -114,7 +114,7 @@ pub(crate) fn supersede(group: &mut Group, cx: &mut Context<'_>) {
 /// Ends an automatic attempt that has chosen no replica yet, if the group is paused. A later one is completed.
 pub(crate) fn end_if_paused(group: &mut Group, cx: &mut Context<'_>) {
     let can_end = |failover: &Failover| !failover.forced && failover.state <= FailoverState::SelectReplica;
-    if group.is_held_by_pause(cx.now) && group.failover.as_ref().is_some_and(can_end) {
+    if stand_in::is_failover_paused(group, cx) && group.failover.as_ref().is_some_and(can_end) {
         cx.event(Level::Warning, "-failover-abort-paused", group, &InstanceRef::Primary, "");
         abort(group, FailoverResult::Superseded, cx);
     }

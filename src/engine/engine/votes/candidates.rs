@@ -1,16 +1,18 @@
 //! The replicas as candidates for the next primary.
 
+use std::cmp::Reverse;
 use std::time::Duration;
 
 use crate::engine::monitor::holdings::{self, Known};
 use crate::engine::monitor::rescue::{self, Ranked};
-use crate::engine::monitor::{changes, lineage, reboot, role};
+use crate::engine::monitor::{changes, lineage, reboot, role, stand_in};
 use crate::engine::select::{Candidate, Holding};
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
-use crate::engine::state::instance::{DataNode, Instance, InstanceRef};
+use crate::engine::state::instance::{Instance, InstanceRef};
 use crate::engine::state::links::Link;
 use crate::engine::switchover::Order;
+use crate::protocol::copy::{DataCopy, Relation};
 use crate::protocol::role::Role;
 use crate::types::explanation::Obstacle;
 use crate::types::time::Time;
@@ -35,7 +37,6 @@ const REFUSAL_COUNTS_FOR: Duration = Duration::from_secs(60);
 /// How much of the data a candidate must hold.
 struct DataRule {
     known: Known,
-    primary_lost_data: bool,
     least: Holding,
 }
 
@@ -46,36 +47,29 @@ impl DataRule {
         let is_own = |replica: &Instance| lineage::other_group(group, replica, cx).is_none();
         let known = Known::of(group, is_own);
         // A primary that came back without its data has nothing to wait for.
-        let is_empty = reboot::came_back_empty(group, cx.now);
-        let has_waited =
-            accepts_loss || is_empty || holdings::end_of_wait(group).is_some_and(|end| end <= cx.now);
+        let has_waited = accepts_loss
+            || reboot::primary_lost_data(group)
+            || holdings::end_of_wait(group).is_some_and(|end| end <= cx.now);
         let has_reported = |replica: &Instance| replica.data().is_some_and(|data| data.info_at.is_some());
         let up = group.replicas.values().filter(|replica| !replica.is_down() && has_reported(replica));
-        let mut rule = Self {
-            known,
-            primary_lost_data: is_empty || reboot::primary_lost_data(group),
-            least: Holding::All,
-        };
+        let up = up.filter(|replica| is_own(replica) && !reboot::lacks_data_at_stake(group, replica));
         // A replica that lost the primary long ago is never promoted, and may have less than one that has restarted.
         let held = |replica: &Instance| {
             let is_outdated = last_resort(group, replica, cx) == Some(false);
-            rule.holding(group, replica).max(if is_outdated { Holding::Part } else { Holding::All })
+            known.holding(replica).max(if is_outdated { Holding::Part } else { Holding::Reloaded })
         };
-        rule.least = match (rule.known.may_have_data(), has_waited) {
+        let least = match (known.may_have_data(), has_waited) {
             (false, _) => Holding::Nothing,
-            (true, false) => Holding::All,
-            (true, true) => up.filter(|replica| is_own(replica)).map(held).min().unwrap_or(Holding::All),
+            (true, false) => Holding::Reloaded,
+            (true, true) => up.map(held).min().unwrap_or(Holding::Reloaded),
         };
-        rule
+        Self { known, least }
     }
 
-    fn holding(&self, group: &Group, replica: &Instance) -> Holding {
-        let is_emptied = reboot::is_emptied(group, replica, self.primary_lost_data);
-        if is_emptied { Holding::Nothing } else { self.known.holding(replica) }
-    }
-
-    fn excludes(&self, group: &Group, replica: &Instance, cx: &Context<'_>) -> bool {
-        self.holding(group, replica) > self.least || reboot::lacks_data_at_stake(group, replica, cx.now)
+    fn excludes(&self, group: &Group, replica: &Instance) -> bool {
+        let lacks_data =
+            self.known.holding(replica) > self.least || reboot::lacks_data_at_stake(group, replica);
+        lacks_data && stand_in::find(group).is_none_or(|node| node.name != replica.name)
     }
 }
 
@@ -107,7 +101,8 @@ fn max_link_down(group: &Group, cx: &Context<'_>) -> Duration {
 fn last_resort(group: &Group, replica: &Instance, cx: &Context<'_>) -> Option<bool> {
     let data = replica.data()?;
     let link_down = Duration::from_millis(data.link_down_ms);
-    if link_down <= max_link_down(group, cx) {
+    // However old its data are, they may be newer than those of a restarted primary.
+    if link_down <= max_link_down(group, cx) || reboot::primary_lost_data(group) {
         return None;
     }
     // INFO rounds down to whole seconds.
@@ -119,6 +114,12 @@ fn last_resort(group: &Group, replica: &Instance, cx: &Context<'_>) -> Option<bo
 /// The warning about lost writes if this replica is a last resort, or lacks data. `None` for other replicas.
 pub(crate) fn possible_loss(group: &Group, which: &InstanceRef, cx: &Context<'_>) -> Option<String> {
     let replica = group.get(which)?;
+    if stand_in::find(group).is_some_and(|node| node.name == replica.name) {
+        return Some(format!(
+            "'{}' of '{}' was promoted while the primary was away, so it keeps that role",
+            replica.name, group.name
+        ));
+    }
     if last_resort(group, replica, cx).is_none() {
         return holdings::warning(group, replica).or_else(|| priority_warning(group, replica));
     }
@@ -155,7 +156,7 @@ fn last_resort_limit(group: &Group, rule: &DataRule, cx: &Context<'_>) -> Option
         else {
             continue;
         };
-        let lacks_data = rule.excludes(group, replica, cx);
+        let lacks_data = rule.excludes(group, replica);
         if data.priority == 0 || lacks_data || lineage::other_group(group, replica, cx).is_some() {
             continue;
         }
@@ -205,22 +206,30 @@ fn obstacle(
         });
     }
     let other = lineage::other_group(group, replica, cx).map(|because| Obstacle::OtherGroup { because });
-    other.or_else(|| rule.excludes(group, replica, cx).then_some(Obstacle::LacksData))
+    other.or_else(|| rule.excludes(group, replica).then_some(Obstacle::LacksData))
 }
 
 fn millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// Whether a replica has less than the `newest` one because it was cut off, and not only by the usual delay of
-/// replication. It lost its link earlier, or lacks even what the primary had at its last report.
-fn lags_behind(group: &Group, replica: &Instance, newest: &DataNode) -> bool {
-    let Some(data) = replica.data().filter(|data| data.role == Role::Replica && !data.link_up) else {
-        return false;
-    };
-    let was_cut_earlier = newest.link_up || data.link_down_ms > newest.link_down_ms + SAME_CUT;
-    data.offset < newest.offset
-        && (was_cut_earlier || group.last_data.is_some_and(|last| data.offset < last.offset))
+/// Whether a replica has less than its `rival`, and not only by the usual delay of replication. It lost its link
+/// earlier, or lacks even what the primary had at its last report. If strict mode is wanted, each byte counts.
+fn lags_behind(group: &Group, replica: &Instance, rival: &Instance, line: &DataCopy) -> bool {
+    let (Some(data), Some(other)) = (replica.data(), rival.data()) else { return false };
+    let (Some(own), Some(theirs)) = (data.copy, other.copy) else { return false };
+    // While the primary writes, the reports of linked replicas are from different moments.
+    let is_final = !data.link_up || group.primary.is_down() || !own.has_stream_of(&theirs);
+    let was_cut_earlier =
+        !data.link_up && (other.link_up || data.link_down_ms > other.link_down_ms + SAME_CUT);
+    data.role == Role::Replica
+        && is_final
+        && theirs.compare_on(line, &own) == Relation::Contains
+        && theirs.beyond_on(line, &own).is_certain()
+        && (was_cut_earlier
+            || data.never_linked
+            || group.options.strict > 0
+            || line.beyond(&own).is_certain())
 }
 
 /// All replicas as candidates, each with what prevents its promotion.
@@ -230,18 +239,29 @@ fn candidates(
     resort: Option<u64>,
     cx: &Context<'_>,
 ) -> Vec<(Candidate, Option<Obstacle>)> {
-    let followed = role::followed(group, cx);
-    let up = group.replicas.values().filter(|replica| !replica.is_down()).filter_map(Instance::data);
-    let newest = up.filter(|data| data.role == Role::Replica).max_by_key(|data| data.offset);
+    let followed = role::followed(group, cx).or_else(|| stand_in::find(group));
+    let line = rule.known.line.unwrap_or_default();
+    let is_rival = |replica: &&Instance| {
+        !replica.is_down()
+            && replica.data().is_some_and(|data| data.role == Role::Replica && data.priority != 0)
+    };
+    // Only the foremost replica of each stream matters.
+    let mut rivals: Vec<&Instance> = group.replicas.values().filter(is_rival).collect();
+    rivals.sort_by_cached_key(|rival| {
+        (rival.data().map(|data| data.replica_history), Reverse(rival.copy().map(|it| it.offset())))
+    });
+    rivals.dedup_by_key(|rival| rival.data().map(|data| data.replica_history));
     let candidate = |replica: &Instance| {
         let obstacle = obstacle(group, replica, rule, resort, cx);
+        let lags = rivals.iter().any(|rival| lags_behind(group, replica, rival, &line));
+        let holding = rule.known.holding(replica);
         let candidate = Candidate {
             name: replica.name.clone(),
             run_id: replica.run_id.clone(),
-            holding: rule.holding(group, replica),
+            holding: if lags { holding.max(Holding::Reloaded) } else { holding },
             stray: replica.data().is_some_and(|data| data.role == Role::Primary),
             followed: followed.is_some_and(|followed| followed.name == replica.name),
-            lags: newest.is_some_and(|newest| lags_behind(group, replica, newest)),
+            lags,
             refuses: changes::role_refusal(group, replica, cx)
                 .is_some_and(|refusal| cx.now.since(refusal.at) < REFUSAL_COUNTS_FOR),
             priority: replica.data().map_or(0, |data| data.priority),

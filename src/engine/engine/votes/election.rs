@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::{attempt, candidates, epochs, newer_config, share, turns};
 use crate::engine::monitor::opinions::{self, Question};
-use crate::engine::monitor::{access, requests, returned};
+use crate::engine::monitor::{access, requests, returned, stand_in};
 use crate::engine::state::Groups;
 use crate::engine::state::ballot::{self, votes};
 use crate::engine::state::context::{Context, Deferred, Saved};
@@ -30,7 +30,8 @@ pub(crate) fn count_opinions(group: &mut Group, cx: &mut Context<'_>) {
     let opinions =
         1 + group.peers.values().filter_map(Instance::peer).filter(|peer| peer.reports_down).count();
     let quorum = usize::try_from(group.quorum()).unwrap_or(usize::MAX);
-    let down = group.primary.is_down() && opinions >= quorum && !access::is_own_fault(group, cx);
+    let is_agreed = opinions >= quorum || stand_in::is_only_witness(group);
+    let down = group.primary.is_down() && is_agreed && !access::is_own_fault(group, cx);
     if down && group.odown_since.is_none() {
         group.odown_since = Some(cx.now);
         group.turn_at = Some(cx.now + turns::first_delay(group, cx));
@@ -52,7 +53,7 @@ pub(crate) fn start_if_due(group: &mut Group, cx: &mut Context<'_>) {
     if group.failover.is_some() || group.odown_since.is_none() || attempt::is_adopting(group, cx) {
         return;
     }
-    if group.is_held_by_pause(cx.now) {
+    if stand_in::is_failover_paused(group, cx) {
         return;
     }
     // Without its own vote this daemon can't be elected.
@@ -180,7 +181,7 @@ pub(crate) fn asked(question: &Question<'_>, client: ClientId, groups: &mut Grou
         group.peers.contains(run_id) || cx.shared.introductions.names(run_id) || run_id == cx.shared.my_id;
     // If the fleet has a key, only signed requests get a vote. During a pause the candidate has missed the pause.
     // In a strict group it doesn't know the record.
-    if is_known && question.is_signed && !group.is_held_by_pause(cx.now) && !group.is_strict() {
+    if is_known && question.is_signed && !stand_in::is_failover_paused(group, cx) && !group.is_strict() {
         vote(group, question.epoch, run_id, cx);
     }
     // After a restart only the epoch of the last vote is known.

@@ -1,7 +1,9 @@
-//! If `sentinel monitor` names a replica, the primary that this replica reports is monitored instead.
+//! If `sentinel monitor` names a replica, the primary that this replica reports is monitored instead, unless
+//! another fleet manages it.
 
 use std::net::IpAddr;
 
+use crate::engine::monitor::lineage;
 use crate::engine::state::addresses::{Address, address, literal};
 use crate::engine::state::context::{Context, Deferred, Saved};
 use crate::engine::state::failover::Adoption;
@@ -14,12 +16,22 @@ use crate::types::action::Level;
 /// was no failover yet. The node must have reported itself as a replica for two hello periods. Within this
 /// time other daemons announce a newer configuration, and a switchover that is under way ends.
 pub(crate) fn follow_reported_primary(group: &mut Group, cx: &mut Context<'_>) {
+    if let Some(reason) = lineage::owner_of_primary(group, cx) {
+        let text = format!(
+            "The primary of '{}' is a replica that another fleet manages: {reason}. It is not replaced while it \
+             follows that fleet's primary",
+            group.name
+        );
+        return cx.warn_once(Some(group), &format!("the owner of {}", group.name), text);
+    }
     let configured = group.config_epoch == 0 && !group.primary_confirmed;
     let is_busy = group.failover.is_some() || group.adoption.is_some();
     // A node whose link is down may follow a replica: a switchover leaves it like this if its leader dies.
     let follows = |data: &&DataNode| data.role == Role::Replica && data.link_up;
     let Some(data) = group.primary.data().filter(follows) else { return };
-    if !configured || is_busy || !cx.due(data.role_at + cx.shared.periods.discovery(), "configured replica") {
+    // The hellos of its primary's daemons arrive only while the link is up.
+    let since = data.role_at.max(data.replication.changed_at());
+    if !configured || is_busy || !cx.due(since + cx.shared.periods.discovery(), "configured replica") {
         return;
     }
     let Some(host) = data.primary_host.clone() else { return };

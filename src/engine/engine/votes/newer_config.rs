@@ -30,6 +30,7 @@ use crate::engine::state::instance::{DataNode, Instance, InstanceRef};
 use crate::engine::state::links::{MAX_PENDING, Request, Tag};
 use crate::engine::state::newer_config::{Inquiry, NewerConfig, PeerConfig};
 use crate::engine::state::registry;
+use crate::protocol::copy::Relation;
 use crate::protocol::hello::{ABSURD_EPOCH, Hello};
 use crate::protocol::history::History;
 use crate::protocol::instance_flags;
@@ -308,7 +309,7 @@ fn confirmed_by_leader(
 
 /// Whether a node may have been promoted while the present primary was stopped, as after the loss of a site. A primary
 /// that starts from an append-only file has a new history, and one that starts from a snapshot can't be told from a
-/// promoted replica. So nothing speaks against that node, unless it is the former primary or has far less data.
+/// promoted replica. So nothing speaks against that node, unless it is the former primary or the present one has all its data.
 fn outlived_primary(group: &Group, node: &Instance, cx: &Context<'_>) -> bool {
     let (Some(data), Some(primary)) = (node.data(), group.primary.data()) else { return false };
     let (Some(own), Some(present)) = (data.history, primary.history) else { return false };
@@ -317,7 +318,10 @@ fn outlived_primary(group: &Group, node: &Instance, cx: &Context<'_>) -> bool {
         && data.freshness.is_fresh(cx.now)
         && data.other_replica.is_none()
         && !is_former
-        && own.keys.saturating_mul(2) >= present.keys
+        && data
+            .copy
+            .zip(primary.copy)
+            .is_none_or(|(own, present)| own.compare(&present) != Relation::IsContained)
 }
 
 /// Saves the newer configuration, and follows it afterwards.

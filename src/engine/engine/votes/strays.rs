@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{confirm, newer_config, outvoted};
-use crate::engine::monitor::{lineage, requests, rescue, role, stranded};
+use crate::engine::monitor::{lineage, requests, rescue, role, stand_in, stranded};
 use crate::engine::state::context::Context;
 use crate::engine::state::faults::Mistake;
 use crate::engine::state::group::Group;
@@ -50,6 +50,17 @@ pub(crate) fn on_replica_reports_primary(group: &mut Group, name: &str, cx: &mut
     let Some(replica) = group.replicas.get(name) else { return };
     if let Some(reason) = lineage::other_group(group, replica, cx) {
         lineage::leave_unchanged(group, name, &reason, cx);
+        return;
+    }
+    if stand_in::is_left_alone(group, replica, cx) {
+        if group.primary_works() && long_enough {
+            let text = format!(
+                "'{name}' of '{0}' was promoted beside a working primary. It is left unchanged. Decide with \
+                 'vedette promote {0} {name}' or 'vedette detach {0} {name}', or make it a replica again",
+                group.name
+            );
+            cx.warn_once(Some(group), &format!("{name} was promoted"), text);
+        }
         return;
     }
     if may_demote_now(group, name, cx) {

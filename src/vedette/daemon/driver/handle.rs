@@ -54,12 +54,12 @@ impl AdminState {
         Self { began_at, ..Self::default() }
     }
 
-    pub(super) fn observe(&self, observation: &Observation) {
+    pub(super) fn observe(&self, observation: &Observation, wall: u64) {
         if let Observation::Phase { phase: Phase::Pause, took } = observation {
             self.recorder.borrow_mut().writes_were_held(*took);
         }
         if let Observation::Discarded { group, node, discarded } = observation {
-            let changed = self.recorder.borrow_mut().add_discarded(group.as_str(), node, discarded);
+            let changed = self.recorder.borrow_mut().add_discarded(group.as_str(), node, discarded, wall);
             if let (Some(record), Some(store)) = (changed, self.store.get()) {
                 store.save(record);
             }

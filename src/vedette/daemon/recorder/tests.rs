@@ -150,3 +150,14 @@ fn old_records_are_removed() {
     assert_eq!((records.len(), records[99].started_at), (MOST_PER_GROUP, 1_000_050));
     assert_eq!(recorder.order.len(), MOST_PER_GROUP);
 }
+
+#[test]
+fn a_loss_belongs_to_the_failover_that_replaced_the_node_or_has_its_own_record() {
+    let mut recorder = Recorder::default();
+    play(&mut recorder, &[(1000, "+sdown", PRIMARY), (1097, "+switch-master", SWITCH)]);
+    let discarded = Discarded { bytes: Some(7), snapshot: None };
+    let results = ["10.0.0.1:6379", "10.0.0.2:6379"]
+        .map(|node| recorder.add_discarded("m", node, &discarded, 0).unwrap().result.unwrap());
+    assert_eq!(results, ["switched", WRITES_DISCARDED]);
+    assert_eq!(recorder.records("m").len(), 2);
+}

@@ -1,7 +1,7 @@
 //! Chooses the new primary among the fenced nodes.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::fences::Fences;
@@ -15,8 +15,9 @@ use super::rules::Rule;
 use super::state::FailoverMachine;
 use crate::engine::select::{self, Candidate, Holding};
 use crate::engine::switchover::MAX_LAG;
+use crate::protocol::copy::DataCopy;
 use crate::types::explanation::Obstacle;
-use crate::types::ids::{PodUid, RunId};
+use crate::types::ids::PodUid;
 use crate::types::lease::Purpose;
 use crate::types::time::Time;
 
@@ -94,20 +95,40 @@ fn obstacle(status: &NodeStatus, lease: &GroupLease, data: bool) -> Option<Obsta
 /// Chooses the replica to promote by Sentinel's rules. Excluded are the old primary, unless it already became
 /// a replica; nodes in `not_promoted`; nodes that load or are in a full synchronization; nodes that have
 /// restarted or have another history; and empty nodes, if any node has data.
-pub(crate) fn choose_replica(
-    fences: &Fences,
-    nodes: &BTreeMap<PodUid, Listed>,
-    lease: &GroupLease,
-    from: Option<&Instance>,
-    not_promoted: &BTreeSet<RunId>,
-) -> Option<Instance> {
+///
+/// A node that was promoted while the primary was away comes first. A restarted node is chosen if it certainly has more.
+fn choose_replica(machine: &FailoverMachine, hold: &HeldLease, from: Option<&Instance>) -> Option<Instance> {
+    let (fences, nodes, line) = (&hold.fences, &machine.nodes, recorded_line(hold.lease.primary.as_ref()));
+    let usable = || {
+        fences.statuses().filter(|(uid, status)| {
+            let is_old =
+                status.role == Role::Primary && from.is_some_and(|from| from.is(uid, &status.run_id));
+            !is_old && !status.busy && !hold.not_promoted.contains(&status.run_id) && nodes.contains_key(*uid)
+        })
+    };
+    if let Some((uid, status)) =
+        usable().find(|(uid, it)| it.role == Role::Primary && fences.details(uid).stands_in)
+    {
+        return instance(uid, status, nodes);
+    }
     let data = any_has_data(fences);
-    best(fences.statuses(), nodes, |uid, status| {
-        obstacle(status, lease, data).is_some()
-            || not_promoted.contains(&status.run_id)
-            || !nodes.contains_key(uid)
-            || status.role == Role::Primary && from.is_some_and(|from| from.is(uid, &status.run_id))
-    })
+    let is_whole =
+        |status: &NodeStatus| status.priority != 0 && obstacle(status, &hold.lease, data).is_none();
+    let whole = || usable().filter(|(_, status)| is_whole(status));
+    let has_more =
+        |one: &PodUid, other: &PodUid| fences.copy(one).beyond_on(&line, &fences.copy(other)).is_certain();
+    // Before strict mode has its first record, the priority must not cost a confirmed write.
+    let is_strict = machine.strict.is_set;
+    let replica = best(whole(), nodes, |uid, _| is_strict && whole().any(|(other, _)| has_more(other, uid)))?;
+    let restarted = usable().filter(|(uid, it)| !it.was_linked && fences.copy(uid).descends_from(&line));
+    let is_passed =
+        |uid: &PodUid| fences.is_surpassed(uid, &line) || !whole().all(|(other, _)| has_more(uid, other));
+    best(restarted, nodes, |uid, _| is_passed(uid)).or(Some(replica))
+}
+
+/// The stream of the recorded primary.
+pub(super) fn recorded_line(primary: Option<&Primary>) -> DataCopy {
+    primary.map(|primary| DataCopy::new(&primary.replication_id, primary.offset, false)).unwrap_or_default()
 }
 
 /// The replicas as candidates, if all of them could be fenced and reported what `statuses` has. Each has what
@@ -137,8 +158,8 @@ pub(crate) fn is_recorded_primary(primary: &Primary, uid: &PodUid, node: &Listed
 
 /// Chooses the primary when no node holds the recorded history. Data nodes lose their replication id when
 /// they restart, and the replicas of a restarted primary adopt its new id. The recorded primary's Pod comes
-/// first, also if it was recreated under the same name, unless another node of the same history is ahead of
-/// it. Next comes the best of the others. An empty node is chosen only if `all` nodes have answered and all
+/// first, also if it was recreated under the same name, unless another node contains its
+/// data. Next comes the best of the others. An empty node is chosen only if `all` nodes have answered and all
 /// are empty.
 pub(crate) fn choose_restarted(
     fences: &Fences,
@@ -148,11 +169,7 @@ pub(crate) fn choose_restarted(
 ) -> Option<Instance> {
     let recorded = &lease.primary.as_ref()?.instance;
     let data = any_has_data(fences);
-    let behind = |status: &NodeStatus| {
-        fences
-            .statuses()
-            .any(|(_, other)| other.replication_id == status.replication_id && other.offset > status.offset)
-    };
+    let line = recorded_line(lease.primary.as_ref());
     // A node that isn't known to belong to the group can hold any data.
     let known = |uid: &PodUid, status: &NodeStatus| {
         nodes.get(uid).is_some_and(|node| belongs_to_group(lease, (uid, &node.pod), status))
@@ -164,7 +181,7 @@ pub(crate) fn choose_restarted(
         let number = pod_order(uid, nodes);
         let same = *uid == &recorded.uid || number.is_some_and(|(_, pod)| pod == recorded.pod);
         let followed = status.role == Role::Primary;
-        (!same || behind(status), !followed, Reverse(status.offset), number)
+        (fences.is_surpassed(uid, &line), !same, !followed, Reverse(status.offset), number)
     })?;
     instance(uid, status, nodes)
 }
@@ -207,13 +224,10 @@ fn named(
 /// Chooses the replica that replaces a primary that is down. If an administrator requested a target, only that
 /// node is considered. With ACCEPT-LOSS the target may lack writes, but it may not be empty while another
 /// node has data.
-fn replacement(
-    hold: &HeldLease,
-    nodes: &BTreeMap<PodUid, Listed>,
-    from: Option<&Instance>,
-) -> Option<Instance> {
+fn replacement(machine: &FailoverMachine, hold: &HeldLease, from: Option<&Instance>) -> Option<Instance> {
+    let nodes = &machine.nodes;
     let Some(target) = &hold.target else {
-        return choose_replica(&hold.fences, nodes, &hold.lease, from, &hold.not_promoted);
+        return choose_replica(machine, hold, from);
     };
     let data = any_has_data(&hold.fences);
     named(hold, target, nodes, |status| {
@@ -259,7 +273,7 @@ pub(crate) fn candidate(
     }
     let previous = failover.candidate.as_ref().filter(|candidate| can_serve(machine, hold, candidate));
     let continued = previous.filter(|candidate| !hold.not_promoted.contains(&candidate.run_id));
-    let replica = || replacement(hold, &machine.nodes, failover.from.as_ref());
+    let replica = || replacement(machine, hold, failover.from.as_ref());
     // If no other node can be promoted, the same one is tried again.
     let retried = || previous.cloned();
     let no_recorded_data = !any_holds_recorded_data(&hold.fences, &hold.lease);

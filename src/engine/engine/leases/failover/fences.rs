@@ -2,11 +2,23 @@
 
 use super::instance::Instance;
 use super::messages::Role;
+use crate::protocol::copy::{DataCopy, Relation};
 use crate::types::ids::PodUid;
 
 pub(crate) type Fences = crate::engine::fence::fences::Fences<PodUid>;
 
 impl Fences {
+    /// A node's copy of the data. Empty if it has not answered.
+    pub(crate) fn copy(&self, node: &PodUid) -> DataCopy {
+        self.status(node).map(|status| self.details(node).copy(status)).unwrap_or_default()
+    }
+
+    /// Whether another node has all that this one has of `line`, and may have more.
+    pub(crate) fn is_surpassed(&self, node: &PodUid, line: &DataCopy) -> bool {
+        let (own, mut loaded) = (self.copy(node), self.statuses().filter(|(_, status)| !status.loading));
+        loaded.any(|(other, _)| self.copy(other).compare_on(line, &own) == Relation::Contains)
+    }
+
     /// Whether this process is fenced and is a replica. Then no earlier command can promote it any more.
     pub(crate) fn is_replica(&self, instance: &Instance) -> bool {
         self.status(&instance.uid).is_some_and(|status| {

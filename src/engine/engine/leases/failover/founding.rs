@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::choose::{has_recorded_history, instance, pod_order};
+use super::choose::{has_recorded_history, instance, pod_order, recorded_line};
 use super::fences::Fences;
 use super::instance::Instance;
 use super::lease::Primary;
@@ -23,18 +23,19 @@ pub(crate) enum Found {
 }
 
 fn most_data<'g>(
-    all: &[(&'g PodUid, &'g NodeStatus)],
+    fences: &'g Fences,
     data: bool,
     nodes: &BTreeMap<PodUid, Listed>,
     remembered: Option<&Primary>,
 ) -> Option<(&'g PodUid, &'g NodeStatus)> {
-    let eligible =
-        all.iter().filter(|(_, status)| !status.busy && status.priority != 0 && (!data || !status.empty));
-    let best = eligible.min_by_key(|(uid, status)| {
+    let eligible = fences
+        .statuses()
+        .filter(|(_, status)| !status.busy && status.priority != 0 && (!data || !status.empty));
+    let line = recorded_line(remembered);
+    eligible.min_by_key(|(uid, status)| {
         let known = has_recorded_history(status, remembered);
-        (status.empty, !known, Reverse(status.offset), pod_order(uid, nodes))
-    });
-    best.copied()
+        (status.empty, fences.is_surpassed(uid, &line), !known, Reverse(status.offset), pod_order(uid, nodes))
+    })
 }
 
 /// Finds the primary when no Lease names one:
@@ -55,7 +56,7 @@ pub(crate) fn find_primary(
         |(_, status): &&(&PodUid, &NodeStatus)| status.role == Role::Primary && (!data || !status.empty);
     let primaries: Vec<(&PodUid, &NodeStatus)> = all.iter().filter(leads).copied().collect();
     let found = match primaries.as_slice() {
-        [] => most_data(&all, data, nodes, remembered),
+        [] => most_data(fences, data, nodes, remembered),
         [only] => {
             let others = || all.iter().filter(|(uid, there)| *uid != only.0 && may_hold_data(there));
             let address = nodes.get(only.0).map(|node| node.address.as_str());
@@ -71,7 +72,7 @@ pub(crate) fn find_primary(
             } else if others().any(|(_, there)| there.busy) {
                 None
             } else if recorded.is_some() && others().any(|(_, there)| has_recorded_history(there, recorded)) {
-                most_data(&all, data, nodes, remembered)
+                most_data(fences, data, nodes, remembered)
             } else {
                 return Found::Diverged;
             }

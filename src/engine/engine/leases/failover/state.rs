@@ -350,6 +350,8 @@ pub enum Admission {
 pub(crate) struct StrictFacts {
     /// The setting, if the members agree on one.
     pub(crate) wanted: Option<u32>,
+    /// This member has the setting, whatever the others have.
+    pub(crate) is_set: bool,
     pub(crate) daemons: usize,
     pub(crate) max_lag: Duration,
     /// Too few nodes would count, so no claim for an automatic failover begins.

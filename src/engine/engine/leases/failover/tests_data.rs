@@ -297,3 +297,28 @@ fn an_empty_replica_is_promoted_after_the_wait_if_no_node_has_data() {
         assert_eq!(world.lease().primary.as_ref().unwrap().instance.pod, primary);
     }
 }
+
+#[test]
+fn a_restarted_primary_with_more_writes_comes_before_a_replica_that_was_cut_off() {
+    for (offset, primary) in [(9, "b"), (90, "a")] {
+        let mut world = World::new();
+        world.nodes.insert(PodUid::from("a"), status("a2", Some(NOWHERE), offset));
+        let mut member = world.member("m");
+        world.feed(&mut member, world.gathered());
+        assert_eq!(world.lease().epoch(), 8);
+        assert_eq!(world.lease().primary.as_ref().unwrap().instance.pod, primary);
+    }
+}
+
+#[test]
+fn before_the_first_strict_record_the_priority_costs_no_write() {
+    for (is_set, primary) in [(false, "c"), (true, "b")] {
+        let mut world = World::new();
+        world.down.push("a");
+        world.nodes.get_mut(&PodUid::from("c")).unwrap().priority = 1;
+        let mut member = world.member("m");
+        member.strict.is_set = is_set;
+        world.feed(&mut member, world.gathered());
+        assert_eq!(world.lease().primary.as_ref().unwrap().instance.pod, primary);
+    }
+}

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use crate::protocol::copy::DataCopy;
 use crate::protocol::info::{Details, Info};
 use crate::protocol::role::Role;
 use crate::redis_cluster;
@@ -57,6 +58,8 @@ pub(in crate::operator) struct Report {
     pub(in crate::operator) is_loading: bool,
     /// Bytes of the replication stream that it has.
     pub(in crate::operator::plan) offset: u64,
+    /// `None` while it loads its data.
+    pub(in crate::operator::plan) copy: Option<DataCopy>,
     /// For each replica that it has, the address and the seconds since the last acknowledgement.
     pub(in crate::operator::plan) lags: BTreeMap<String, u64>,
     pub(in crate::operator::plan) writes: WriteState,
@@ -107,6 +110,7 @@ impl Report {
             replicated_bytes: details.replicated_bytes.unwrap_or_default(),
             is_loading: info.loading || info.async_loading,
             offset: info.offset(),
+            copy: DataCopy::of(&info),
             lags: online.filter_map(|replica| Some((replica.host.to_owned(), replica.lag?))).collect(),
             writes: WriteState::of(&info),
             data_bytes: info.memory.counted(),

@@ -10,6 +10,7 @@ use crate::operator::plan::{Step, contact, id, publication};
 use crate::operator::render::{password_hash, text};
 use crate::operator::types::RequestState::{Done, Ignored, Refused, Withdrawn};
 use crate::operator::types::{NEW_PASSWORD, REPLACE, RedisGroup, RequestState, SWITCHOVER};
+use crate::protocol::copy::DataCopy;
 
 pub(super) fn annotate(group: &mut RedisGroup, annotation: &str, value: &str) {
     group.metadata.annotations.get_or_insert_default().insert(annotation.to_owned(), value.to_owned());
@@ -95,13 +96,14 @@ fn the_only_copy_beside_an_empty_primary_is_not_replaced() {
     reconcile(&mut cluster, 0);
     let (group, mut seen) = cluster.read();
     let own = report(&mut seen, &replica);
-    (own.used_databases, own.is_linked) = (1, false);
-    report(&mut seen, &primary).used_databases = 0;
+    (own.copy, own.is_linked) = (Some(DataCopy::new("a", 9, false)), false);
+    report(&mut seen, &primary).copy = Some(DataCopy::new("b", 0, true));
     assert_eq!(
         (outcome(&group, &seen).steps, condition(&group, &seen, "Stalled").reason),
         (vec![], "OnlyCopy".into())
     );
-    report(&mut seen, &primary).used_databases = 1;
+    // Clients have deleted all keys since.
+    report(&mut seen, &primary).copy = Some(DataCopy::new("a", 20, true));
     assert!(matches!(outcome(&group, &seen).steps[..], [Step::Evict(..)]));
 }
 

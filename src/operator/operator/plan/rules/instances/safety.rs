@@ -18,6 +18,7 @@ use crate::operator::plan::observed::pods;
 use crate::operator::plan::rules::problem::Problem;
 use crate::operator::render::{self, APPENDONLY, MAX_LAG, MAXMEMORY, MIN_REPLICAS};
 use crate::operator::types::{ALLOW_EVICTION, Quantity, RedisGroup};
+use crate::protocol::copy::Relation;
 use crate::types::conditions::Reason;
 
 /// The annotation by which the user allows fewer databases.
@@ -171,16 +172,19 @@ pub(in crate::operator) fn conversion(group: &RedisGroup, seen: &Observed) -> Op
     })
 }
 
-/// Reports an instance without a volume that has keys, while its primary is empty and it has no link. The primary may have
-/// lost its data, so this Pod must not be evicted.
+/// Reports an instance without a volume and without a link that has more than its primary. The primary may have
+/// lost data, so this Pod must not be evicted.
 pub(in crate::operator) fn only_copy(group: &RedisGroup, seen: &Observed, ordinal: i32) -> Option<Problem> {
     let pod = format!("{}-{ordinal}", group.set_name());
     let (own, primary) = seen.servers.report(&pod).zip(primary(seen))?;
     let message = format!(
-        "The instance '{pod}' isn't replaced: it has keys, and the primary has none. Save these keys, or give them up by \
+        "The instance '{pod}' isn't replaced: it has data that the primary lacks. Save them, or give them up by \
          'kubectl delete pod {pod}'"
     );
-    (group.spec.storage.is_none() && own.used_databases > 0 && !own.is_linked && primary.used_databases == 0)
+    let (copy, other) = own.copy.zip(primary.copy)?;
+    // The primary was asked first, so a replica can be ahead in the same stream.
+    let has_more = copy.compare(&other) == Relation::Contains && !copy.has_stream_of(&other);
+    (group.spec.storage.is_none() && !own.is_linked && has_more)
         .then(|| Problem::stalled(Reason::OnlyCopy, message))
 }
 

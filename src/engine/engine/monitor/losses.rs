@@ -1,0 +1,122 @@
+//! Reports writes that were or may have been discarded: in the log, the explanation, the history and the metrics.
+
+use std::time::Duration;
+
+use super::reboot;
+use crate::engine::state::context::Context;
+use crate::engine::state::copies::{Evidence, Loss};
+use crate::engine::state::group::Group;
+use crate::protocol::copy::{DataCopy, Excess};
+use crate::types::action::{Level, Observation};
+use crate::types::explanation::Explanation;
+use crate::types::rescue::Discarded;
+
+/// After a switch, an old primary that is up has answered within this time.
+const ANSWER_TIME: Duration = Duration::from_secs(2);
+/// How long the explanation of a group shows a loss.
+const SHOWN_FOR: Duration = Duration::from_secs(3600);
+
+/// Keeps a loss for the explanation and for a Kubernetes Event.
+pub(crate) fn note(group: &mut Group, excess: Excess, text: String, cx: &mut Context<'_>) {
+    group.copies.loss = Some(Loss { at: cx.now, excess, text, is_new: true });
+    cx.shared.marked.insert(group.id);
+}
+
+/// Reports that `node` had writes which the primary lacks.
+pub(super) fn report(
+    group: &mut Group,
+    node: String,
+    (excess, snapshot): (Excess, Option<String>),
+    text: String,
+    cx: &mut Context<'_>,
+) {
+    cx.log(Level::Warning, Some(group), text.clone());
+    let discarded = Discarded { bytes: excess.bytes(), snapshot };
+    cx.observe(Observation::Discarded { group: group.name.clone(), node, discarded });
+    note(group, excess, text, cx);
+}
+
+/// Such as `up to 1,024 bytes`.
+pub(super) fn amount(excess: Excess) -> String {
+    Discarded { bytes: excess.bytes(), snapshot: None }.amount()
+}
+
+/// A process that was last seen with `last` is now a linked replica with `copy`.
+pub(super) fn on_synchronized(
+    group: &mut Group,
+    name: &str,
+    last: &Evidence,
+    copy: &DataCopy,
+    cx: &mut Context<'_>,
+) {
+    let has_changed = !copy.has_stream_of(&last.copy)
+        && group.copies.of_primary().is_some_and(|it| copy.has_stream_of(&it));
+    // These have their own reports.
+    let is_demoted =
+        || group.demotions.values().any(|it| it.position.copy.is_some_and(|it| it.has_stream_of(&last.copy)));
+    let is_rolled_back = || group.copies.restart().is_some_and(|it| it.before.copy.has_stream_of(&last.copy));
+    if !has_changed || is_demoted() || is_rolled_back() {
+        return;
+    }
+    let excess = last.copy.beyond(copy);
+    let was_the_groups = last.is_primary || excess.is_certain() && last.copy.is_related(copy);
+    let Some(replica) = group.replicas.get(name).filter(|_| was_the_groups && excess != Excess::Nothing)
+    else {
+        return;
+    };
+    let node = replica.address.shown_with_port(cx.shared.announce_hostnames);
+    let text = format!(
+        "'{node}' of '{}' has copied the primary, and discarded {} of writes",
+        group.name,
+        amount(excess)
+    );
+    report(group, node, (excess, None), text, cx);
+}
+
+/// Ends the comparison of a new primary process with the one before, once it is clear that the new one stays.
+pub(crate) fn settle(group: &mut Group, cx: &mut Context<'_>) {
+    let Some(succession) = &group.copies.succession else { return };
+    let wait = if succession.is_restart { reboot::CHECK_TIME } else { ANSWER_TIME };
+    let is_rebooting = group.primary.data().is_some_and(|data| data.rebooted_at.is_some());
+    let may_be_replaced = group.primary.is_down() || group.failover.is_some() || is_rebooting;
+    if !cx.due(succession.since + wait, "the data of the new primary") || may_be_replaced {
+        return;
+    }
+    let (Some(succession), Some(line)) = (group.copies.succession.take(), &group.copies.line) else { return };
+    let before = succession.before;
+    // An old primary that still runs is compared when it copies the new one.
+    if group.replicas.values().any(|node| node.run_id == before.run_id && !node.is_down()) {
+        return;
+    }
+    let excess = match before.copy.beyond(&line.copy) {
+        // The replicas may have received more since they were last seen.
+        Excess::Nothing if succession.has_overwritten => Excess::Unknown,
+        Excess::Nothing => return,
+        // The old primary may have written more since its last report.
+        Excess::Certain(_) => Excess::Certain(None),
+        Excess::Unknown => Excess::Unknown,
+    };
+    let (name, old, new) = (&group.name, &before.node, &line.node);
+    let text = match (succession.is_restart, excess.is_certain()) {
+        (true, true) => format!(
+            "The primary '{new}' of '{name}' has restarted without some of its writes, and its replicas copy it"
+        ),
+        (true, false) => format!(
+            "The primary '{new}' of '{name}' has restarted, and it is unknown whether it has all its writes. It keeps its \
+             role, as with redis-sentinel"
+        ),
+        (false, true) => format!("The new primary '{new}' of '{name}' lacks writes that '{old}' had"),
+        (false, false) => {
+            format!("It is unknown whether the new primary '{new}' of '{name}' has all writes of '{old}'")
+        }
+    };
+    report(group, before.node, (excess, None), text, cx);
+}
+
+/// Adds a recent loss to the explanation of a group.
+pub(crate) fn explain(mut explanation: Explanation, group: &Group, cx: &Context<'_>) -> Explanation {
+    if let Some(loss) = group.copies.loss.as_ref().filter(|loss| cx.now.since(loss.at) < SHOWN_FOR) {
+        explanation.add_loss(&loss.text, loss.excess.is_certain(), loss.at.as_millis());
+    }
+    explanation
+}

@@ -1,0 +1,111 @@
+//! A replica that was promoted while the primary was away, usually by hand.
+//!
+//! Clients may have written to it. So the primary counts as down even when it returns, and the failover chooses this
+//! node. A replica that is promoted beside a working primary is made a replica again, unless that was during a pause.
+
+use std::time::Duration;
+
+use super::{lineage, reboot};
+use crate::engine::state::context::Context;
+use crate::engine::state::copies::{Promotion, Sighting};
+use crate::engine::state::group::Group;
+use crate::engine::state::instance::Instance;
+use crate::protocol::info::Info;
+use crate::protocol::role::Role;
+
+/// If no failover follows within this time after the primary's return, clients have gone back to the primary.
+const PATIENCE: Duration = Duration::from_secs(20);
+/// A primary that answered PING within this time has returned.
+const REPLY_TIME: Duration = Duration::from_secs(2);
+
+/// Records whether a listed replica was promoted since its `last` report.
+pub(super) fn note(group: &mut Group, name: &str, last: &Sighting, info: &Info<'_>, cx: &Context<'_>) {
+    // A switchover works during a pause too, and its promotion may have to be undone.
+    let is_in_pause = group.pause.holds(cx.now) && group.failover.is_none();
+    let is_recent = last.generation == group.generation;
+    let Some(data) = group.replicas.get_mut(name).and_then(Instance::data_mut) else { return };
+    // A process that starts as a primary continues a stream only if it has read a snapshot, and then it has a backlog.
+    let was_replica = last.run_id == info.run_id || info.fork.is_some() && info.has_backlog == Some(false);
+    if info.role != Some(Role::Primary) || !was_replica {
+        data.promotion = None;
+    } else if !last.evidence.is_primary && is_recent {
+        data.promotion = Some(Promotion { after: last.at, is_in_pause, is_apart: false, stood_in_at: None });
+    }
+}
+
+fn promotion(node: &Instance) -> Option<Promotion> {
+    node.data().filter(|data| data.role == Role::Primary && !node.is_down())?.promotion
+}
+
+/// Decides which promoted replicas have taken over. In a strict group a claim decides that.
+pub(crate) fn decide(group: &mut Group, cx: &mut Context<'_>) {
+    let promoted = group.replicas.values().filter_map(|node| Some((node.name.clone(), promotion(node)?)));
+    for (name, mut known) in promoted.filter(|_| !group.is_strict()).collect::<Vec<_>>() {
+        let replies = group
+            .primary
+            .data()
+            .and_then(|data| data.alive_at)
+            .is_some_and(|at| cx.now.since(at) < REPLY_TIME);
+        known.is_apart |=
+            known.is_in_pause && known.stood_in_at.is_none() && replies && !group.pause.holds(cx.now);
+        let stands_in = match known.stood_in_at {
+            None if known.is_apart => false,
+            Some(_) => !replies,
+            None => group.replicas.get(&name).is_some_and(|node| has_taken_over(group, node, known, cx)),
+        };
+        if stands_in {
+            known.stood_in_at = Some(cx.now);
+        }
+        let is_over = known.stood_in_at.is_some_and(|at| cx.due(at + PATIENCE, "the promoted replica"));
+        if let Some(data) = group.replicas.get_mut(&name).and_then(Instance::data_mut) {
+            data.promotion = Some(known).filter(|_| !is_over);
+        }
+    }
+}
+
+fn has_taken_over(group: &Group, node: &Instance, promotion: Promotion, cx: &Context<'_>) -> bool {
+    let restart = group.copies.restart().filter(|restart| promotion.after < restart.since);
+    let (Some(away_at), Some(own)) = (group.primary.down_since.or(restart.map(|it| it.since)), node.copy())
+    else {
+        return false;
+    };
+    let line = restart.map(|it| it.before.copy).or(group.copies.of_primary()).unwrap_or_default();
+    let replicas =
+        group.replicas.values().filter(|other| other.data().is_some_and(|data| data.role == Role::Replica));
+    let lacks_writes =
+        replicas.filter_map(Instance::copy).chain([line]).any(|it| it.beyond_on(&line, &own).is_certain());
+    // Otherwise it may have left a primary that went on writing.
+    let came_later = promotion.is_in_pause
+        || group.primary.data().is_some_and(|data| data.alive_at < Some(promotion.after));
+    let is_comparable = own.is_related(&line) || line.is_empty();
+    let lacks_nothing = is_comparable && !lacks_writes && !reboot::info_is_awaited(group, away_at, cx);
+    (lacks_nothing || came_later && !own.is_empty()) && lineage::other_group(group, node, cx).is_none()
+}
+
+/// The replica that has taken over. Of several, the one that was promoted last.
+pub(crate) fn find(group: &Group) -> Option<&Instance> {
+    let all = group.replicas.values().filter_map(|node| Some((node, promotion(node)?)));
+    all.filter(|(_, it)| it.stood_in_at.is_some()).max_by_key(|(_, it)| it.after).map(|(node, _)| node)
+}
+
+/// Whether a promoted replica keeps its role for now.
+pub(crate) fn is_left_alone(group: &Group, node: &Instance, cx: &Context<'_>) -> bool {
+    promotion(node).is_some_and(|it| it.stood_in_at.is_some() || it.is_in_pause || group.pause.holds(cx.now))
+}
+
+/// Whether a pause prevents a failover. It doesn't prevent one that only follows an administrator's promotion, and
+/// leaves no running nodes without a primary.
+pub(crate) fn is_failover_paused(group: &Group, cx: &Context<'_>) -> bool {
+    group.pause.holds(cx.now) && group.stranded.is_none() && find(group).is_none()
+}
+
+/// Whether this daemon asks for votes without a quorum of opinions. The other daemons may have been stopped together
+/// with the primary, and then know nothing of the promotion. No election has made it, and the primary's earlier process
+/// wrote nothing that the promoted replica is known to lack.
+pub(crate) fn is_only_witness(group: &Group) -> bool {
+    let (Some(restart), Some(primary)) = (group.copies.restart(), group.primary.copy()) else { return false };
+    group.ballot.epoch <= group.config_epoch.max(group.failover.as_ref().map_or(0, |failover| failover.epoch))
+        && find(group)
+            .and_then(Instance::copy)
+            .is_some_and(|own| !primary.beyond_on(&restart.before.copy, &own).is_certain())
+}

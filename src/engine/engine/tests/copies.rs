@@ -1,0 +1,230 @@
+//! Which copy survives a restart or a promotion by hand, and which fleet may change a node.
+
+use super::roles::{announce_switch, failed_over, slaveof_count};
+use super::*;
+
+const KEYS: &str = "db0:keys=10";
+const APPENDS: &str = "db0:keys=10 aof_enabled:1 aof_current_size:500 rdb_last_load_keys_loaded:0";
+/// It has more keys than the replicas, and was saved 60 bytes earlier.
+const OLD_SNAPSHOT: &str = "db0:keys=99 second_repl_offset:41";
+
+impl World {
+    fn show(&mut self, port: u16, fields: &str) {
+        self.fake(port).extra = fields.replace(' ', "\r\n") + "\r\n";
+    }
+
+    /// The primary's process ends, and its replicas notice that.
+    fn lose_primary(&mut self) {
+        self.kill(PRIMARY);
+        for port in [REPLICA_A, REPLICA_B] {
+            self.fake(port).linked = false;
+            self.fake(port).extra.push_str("master_link_down_since_seconds:0\r\n");
+        }
+    }
+
+    /// A new process starts, which continues the stream `earlier`.
+    fn start_node(&mut self, port: u16, earlier: char, offset: u64, fields: &str) {
+        let (fake, name) = (self.fake(port), if port == PRIMARY { 'd' } else { '7' });
+        (fake.run_id, fake.history, fake.offset, fake.up) = (id(name), (name, earlier), offset, true);
+        self.show(port, fields);
+    }
+
+    fn promote_by_hand(&mut self, port: u16) {
+        let fake = self.fake(port);
+        (fake.follows, fake.history) = (None, ('9', fake.history.0));
+        fake.extra.push_str(&format!("second_repl_offset:{}\r\n", fake.offset + 1));
+        fake.offset += 30;
+    }
+
+    fn pause(&mut self, millis: &str) {
+        self.ask(&["SENTINEL", "PAUSE-STATE", "mymaster", "5", millis]);
+    }
+
+    /// The primary after some seconds in which the other daemons vote for this one, with this opinion.
+    fn primary_after(&mut self, seconds: u64, is_down: bool) -> u16 {
+        for _ in 0..seconds * 10 {
+            let epoch = self.engine.snapshot().current_epoch;
+            self.peers_answer(&opinion(is_down, &id('a'), epoch.try_into().unwrap()));
+            self.run(100);
+        }
+        self.engine.snapshot().groups[0].primary.port
+    }
+
+    fn loss(&mut self) -> String {
+        let explanation = self.engine.explain(&["mymaster".to_owned()], self.now).remove(0);
+        explanation.loss().unwrap_or_default().to_owned()
+    }
+
+    fn hear(&mut self, at: u16, hello: &str, seconds: u64) {
+        for _ in 0..seconds {
+            self.run(1_000);
+            lineage::receive_hello_on_latest(self, at, hello);
+        }
+    }
+}
+
+fn group(fields: &str) -> World {
+    let mut world = World::new(settings());
+    for port in [PRIMARY, REPLICA_A, REPLICA_B] {
+        world.show(port, fields);
+    }
+    world.run(3_000);
+    world
+}
+
+#[test]
+fn a_restarted_primary_is_replaced_only_on_evidence() {
+    let new_file = format!("{APPENDS} db1:keys=99 aof_current_size:90");
+    for (before, earlier, offset, after, primary, loss) in [
+        (KEYS, '1', 40, OLD_SNAPSHOT, REPLICA_A, ""),
+        (KEYS, '1', 100, "db0:keys=1 second_repl_offset:101", PRIMARY, ""),
+        (KEYS, '0', 900, "db0:keys=99 rdb_last_load_keys_loaded:0", REPLICA_A, ""),
+        (APPENDS, '0', 0, APPENDS, PRIMARY, ""),
+        (APPENDS, '0', 5, &new_file, REPLICA_A, ""),
+        (KEYS, '0', 0, "db0:keys=1 rdb_last_load_keys_loaded:1", PRIMARY, "as with redis-sentinel"),
+    ] {
+        let mut world = group(before);
+        world.lose_primary();
+        world.start_node(PRIMARY, earlier, offset, after);
+        assert_eq!(world.primary_after(11, true), primary, "{after}");
+        if primary == PRIMARY {
+            let said = world.loss();
+            assert!(said.contains(loss) && said.is_empty() == loss.is_empty(), "{after}: {said}");
+        }
+    }
+}
+
+#[test]
+fn the_loss_is_reported_if_the_replicas_were_faster() {
+    for (fields, text) in [
+        (OLD_SNAPSHOT, "without some of its writes"),
+        ("db0:keys=9 second_repl_offset:101 sync_full:2", "unknown"),
+    ] {
+        let mut world = group(KEYS);
+        world.kill(PRIMARY);
+        world.start_node(PRIMARY, '1', 120, fields);
+        for port in [REPLICA_A, REPLICA_B] {
+            (world.fake(port).history, world.fake(port).offset) = (('d', '0'), 120);
+        }
+        assert_eq!(world.primary_after(11, true), PRIMARY);
+        assert!(world.loss().contains(text), "{:#?}", world.logs);
+    }
+}
+
+#[test]
+fn a_primary_that_is_restored_during_a_pause_stays() {
+    let mut world = group(KEYS);
+    world.pause("2000");
+    world.lose_primary();
+    world.start_node(PRIMARY, '1', 40, OLD_SNAPSHOT);
+    assert_eq!(world.primary_after(15, true), PRIMARY);
+}
+
+#[test]
+fn a_restarted_replica_is_promoted_at_once_unless_it_is_known_to_lack_writes() {
+    for (last_offset, primary) in [(100, REPLICA_A), (200, PRIMARY)] {
+        let mut world = group(APPENDS);
+        world.kill(REPLICA_A);
+        world.kill(REPLICA_B);
+        world.fake(PRIMARY).offset = last_offset;
+        world.run(2_000);
+        world.lose_primary();
+        world.start_node(REPLICA_A, '0', 0, APPENDS);
+        assert_eq!(world.primary_after(10, true), primary);
+    }
+}
+
+#[test]
+fn a_replica_of_a_replaced_primary_does_not_win_by_its_offset() {
+    let mut world = group(&format!("{KEYS} second_repl_offset:51"));
+    world.fake(PRIMARY).history = ('1', '8');
+    (world.fake(REPLICA_A).history, world.fake(REPLICA_A).offset) = (('8', '0'), 9_000);
+    world.run(2_000);
+    world.lose_primary();
+    assert_eq!(world.primary_after(5, true), REPLICA_B);
+}
+
+#[test]
+fn before_the_first_strict_record_the_most_advanced_replica_is_promoted() {
+    for (strict, primary) in [(0, REPLICA_A), (1, REPLICA_B)] {
+        let mut world = group(KEYS);
+        world.lose_primary();
+        world.engine.state.groups.values_mut().for_each(|group| group.options.strict = strict);
+        (world.fake(REPLICA_A).priority, world.fake(REPLICA_B).offset) = (1, 110);
+        assert_eq!(world.primary_after(5, true), primary);
+    }
+}
+
+#[test]
+fn a_replica_that_is_promoted_while_the_primary_is_down_keeps_its_role() {
+    // The other daemons know of it too, or were stopped together with the primary.
+    for (is_paused, others_know) in [(false, true), (true, true), (false, false)] {
+        let mut world = group(APPENDS);
+        if is_paused {
+            world.pause("600000");
+        }
+        world.lose_primary();
+        world.run(3_000);
+        world.promote_by_hand(REPLICA_B);
+        world.run(40_000);
+        world.start_node(PRIMARY, '0', 0, APPENDS);
+        world.run(1_500);
+        assert_eq!(world.primary_after(5, others_know), REPLICA_B, "{is_paused}: {:#?}", world.events);
+    }
+}
+
+#[test]
+fn a_replica_that_is_promoted_beside_a_working_primary_during_a_pause_is_left_alone() {
+    let mut world = group(KEYS);
+    world.pause("60000");
+    world.promote_by_hand(REPLICA_B);
+    world.run(59_000);
+    assert_eq!(slaveof_count(&world, REPLICA_B), 0);
+    assert!(world.logs.iter().any(|line| line.contains("vedette promote mymaster 127.0.0.1:6381")));
+    assert_eq!((world.primary_after(15, true), slaveof_count(&world, REPLICA_B)), (PRIMARY, 0));
+    world.lose_primary();
+    assert_eq!((world.primary_after(40, true), slaveof_count(&world, REPLICA_B)), (REPLICA_A, 0));
+}
+
+#[test]
+fn a_replica_that_left_a_working_primary_does_not_replace_it_later() {
+    let mut world = group(KEYS);
+    world.promote_by_hand(REPLICA_A);
+    world.run(2_000);
+    world.fake(REPLICA_B).offset = 110;
+    world.lose_primary();
+    assert_eq!(world.primary_after(5, true), REPLICA_B);
+}
+
+#[test]
+fn a_replica_that_another_fleet_manages_is_neither_left_nor_replaced() {
+    let mut world = World::new(settings());
+    world.fake(PRIMARY).follows = Some(7000);
+    world.restart_with(settings());
+    world.hear(PRIMARY, &format!("127.0.0.1,27000,{},0,production,127.0.0.1,7000,0", id('f')), 10);
+    world.fake(PRIMARY).linked = false;
+    assert_eq!(world.primary_after(60, true), PRIMARY);
+    assert!(!world.sent.iter().any(|line| line.contains("SLAVEOF")), "{:#?}", world.events);
+}
+
+#[test]
+fn a_replica_that_another_fleet_has_taken_over_stays_its_primary() {
+    let mut world = group(KEYS);
+    let hello = format!("127.0.0.1,27000,{},0,standby,127.0.0.1,{REPLICA_B},0", id('f'));
+    world.hear(REPLICA_B, &hello, 4);
+    world.promote_by_hand(REPLICA_B);
+    world.hear(REPLICA_B, &hello, 60);
+    assert_eq!(slaveof_count(&world, REPLICA_B), 0);
+}
+
+#[test]
+fn a_machine_that_is_set_up_again_is_no_other_fleet() {
+    for (daemon, demotions) in [(PEER_B, 1), (27000, 0)] {
+        let mut world = failed_over();
+        announce_switch(&mut world);
+        world.sent.clear();
+        world.start_node(PRIMARY, '0', 0, KEYS);
+        world.hear(PRIMARY, &format!("127.0.0.1,{daemon},{},0,mymaster,127.0.0.1,{PRIMARY},0", id('f')), 30);
+        assert_eq!(slaveof_count(&world, PRIMARY), demotions, "{:#?}", world.logs);
+    }
+}
