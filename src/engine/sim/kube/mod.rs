@@ -8,6 +8,8 @@ mod node;
 mod rules;
 mod run;
 #[cfg(test)]
+mod sequences;
+#[cfg(test)]
 mod strict;
 #[cfg(test)]
 mod tests;

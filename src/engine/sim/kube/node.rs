@@ -102,7 +102,11 @@ impl World {
             // `vedette boot` configures the node as a replica of an unreachable address.
             durable.replica_of = Some(("127.0.0.1".to_owned(), 1));
         }
-        let redis = FakeRedis::boot(config, durable, Rng::new(seed, 5), self.now, loading);
+        let history = durable.history.clone();
+        let mut redis = FakeRedis::boot(config, durable, Rng::new(seed, 5), self.now, loading);
+        if let Some(persistence) = self.persistence {
+            redis.load_from(persistence, &history);
+        }
         pod.redis.insert(redis).min_replicas = self.min_replicas;
         self.note(|| format!("redis-{at} starts{}", if empty { " empty" } else { "" }));
         self.report(at);

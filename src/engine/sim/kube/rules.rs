@@ -157,8 +157,12 @@ impl World {
 
     /// A full copy is about to replace the data of a node.
     pub(super) fn observe_copy(&mut self, pod: usize, message: &ReplMsg) {
-        // A strict group is checked by its confirmed writes.
-        let (ReplMsg::FullData { data, history, .. }, 0) = (message, self.min_replicas) else { return };
+        // A strict group is checked by its confirmed writes, and a sequence by those that it requires.
+        let (ReplMsg::FullData { data, history, .. }, 0, None) =
+            (message, self.min_replicas, self.persistence)
+        else {
+            return;
+        };
         let held = self.pods[pod].redis.as_ref().map_or(0, |redis| redis.data().len());
         if data.is_empty() && held > 0 {
             let what = format!("redis-{pod} loses {held} writes");

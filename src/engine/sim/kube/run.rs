@@ -26,6 +26,12 @@ pub(super) fn world(seed: u64, annotations: &[(&str, &str)]) -> World {
 /// The same, with the daemons not started.
 pub(super) fn without_daemons(seed: u64, annotations: &[(&str, &str)]) -> World {
     let mut world = World::empty(seed);
+    populate(&mut world, annotations);
+    world
+}
+
+/// Adds these nodes and daemons to an empty world.
+pub(super) fn populate(world: &mut World, annotations: &[(&str, &str)]) {
     let first = world.add_pod(None);
     for _ in 0..2 {
         let ip = world.pods[first].ip.clone();
@@ -53,7 +59,6 @@ pub(super) fn without_daemons(seed: u64, annotations: &[(&str, &str)]) -> World 
     for at in 0..3 {
         world.write(first, at);
     }
-    world
 }
 
 /// The result of a run.

@@ -12,6 +12,7 @@ use super::node::DataPod;
 use super::rules::Rules;
 use crate::protocol::resp::Reply;
 use crate::sim::queue::Queue;
+use crate::sim::redis::files::Persistence;
 use crate::sim::redis::{ClientKey, ReplMsg};
 use crate::sim::rng::Rng;
 use crate::types::ids::{CallNo, ConnId};
@@ -129,6 +130,8 @@ pub(crate) struct World {
     pub(super) has_boot_guard: bool,
     /// Data nodes take a while to load their data, and may lose their replication id.
     pub(super) loads: bool,
+    /// Data nodes that start have these files, and wait before a full copy as real servers do.
+    pub(super) persistence: Option<Persistence>,
     /// `min-replicas-to-write` of data nodes that start.
     pub(super) min_replicas: usize,
     /// What each message takes in addition.
@@ -162,6 +165,7 @@ impl World {
             next_ip: 1,
             has_boot_guard: false,
             loads: false,
+            persistence: None,
             min_replicas: 0,
             latency: Duration::ZERO,
             save_lag: Duration::ZERO,

@@ -112,6 +112,9 @@ impl FakeRedis {
                 Reply::Array(
                     all.into_iter()
                         .flat_map(|(name, value)| [Reply::bulk(name), Reply::number(value)])
+                        .chain(
+                            self.persistence.iter().flat_map(|_| ["appendfsync", "always"].map(Reply::bulk)),
+                        )
                         .collect(),
                 )
             }

@@ -12,11 +12,9 @@ impl FakeRedis {
             "# Server\r\nredis_version:7.0.15\r\nredis_mode:standalone\r\nrun_id:{}\r\ntcp_port:{}\r\n",
             self.run_id, self.config.port
         );
-        let _ = write!(
-            text,
-            "\r\n# Persistence\r\nloading:{}\r\n\r\n# Replication\r\n",
-            u8::from(self.loading_until.is_some())
-        );
+        let _ = write!(text, "\r\n# Persistence\r\nloading:{}\r\n", u8::from(self.loading_until.is_some()));
+        self.info_files(&mut text);
+        text.push_str("\r\n# Replication\r\n");
         match &self.role {
             Role::Primary => text.push_str("role:master\r\n"),
             Role::Replica(f) => self.info_replica(f, now, &mut text),
@@ -41,13 +39,14 @@ impl FakeRedis {
             self.history, self.offset
         );
         if self.config.info_has_keyspace && !self.data.is_empty() && self.loading_until.is_none() {
-            let _ = write!(text, "\r\n# Keyspace\r\ndb0:keys={},expires=0,avg_ttl=0\r\n", self.data.len());
+            let _ = write!(text, "\r\n# Keyspace\r\ndb0:keys={},expires=0,avg_ttl=0\r\n", self.keys());
         }
         text
     }
 
     fn info_replica(&self, f: &Following, now: Time, text: &mut String) {
         let up = f.link == Link::Up;
+        let received = if self.has_position { self.offset } else { 1 };
         let _ = write!(
             text,
             "role:slave\r\nmaster_host:{}\r\nmaster_port:{}\r\nmaster_link_status:{}\r\nmaster_last_io_seconds_ago:{}\r\nmaster_sync_in_progress:{}\r\nslave_read_repl_offset:{}\r\nslave_repl_offset:{}\r\n",
@@ -56,8 +55,8 @@ impl FakeRedis {
             if up { "up" } else { "down" },
             if up { i128::from(now.since(f.last_io).as_secs()) } else { -1 },
             u8::from(f.link == Link::Transfer),
-            self.offset,
-            self.offset,
+            received,
+            received,
         );
         if !up {
             let seconds = f.down_since.map_or(-1, |since| i128::from(now.since(since).as_secs()));

@@ -5,6 +5,7 @@
 //! write numbers, so that two nodes can be compared.
 
 mod commands;
+pub(crate) mod files;
 mod info;
 mod replication;
 #[cfg(test)]
@@ -15,6 +16,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use self::files::{Base, Persistence};
 use super::rng::Rng;
 use crate::protocol::resp::Reply;
 use crate::types::time::Time;
@@ -106,6 +108,7 @@ pub(crate) struct Durable {
     pub(crate) history: String,
     pub(crate) offset: u64,
     pub(crate) data: Vec<u32>,
+    pub(crate) base: Base,
     /// For checks only, not on the disk: when the process became a primary and when it ended, if it was a
     /// primary.
     pub(crate) primary_period: Option<(Time, Time)>,
@@ -129,6 +132,15 @@ pub(crate) struct FakeRedis {
     offset: u64,
     data: Vec<u32>,
     backlog: VecDeque<(u64, Item)>,
+    /// Without a backlog, writes don't raise the offset.
+    has_backlog: bool,
+    /// `None`: INFO says nothing about its files, and each write adds a key.
+    persistence: Option<Persistence>,
+    /// As a replica it can ask for a partial resynchronization.
+    has_position: bool,
+    base: Base,
+    /// The full copies that replicas have requested.
+    full_syncs: u64,
     loading_until: Option<Time>,
     busy: Option<Busy>,
     /// End of CLIENT PAUSE WRITE: until then writes and PUBLISH wait.
@@ -243,6 +255,11 @@ impl FakeRedis {
             offset: durable.offset,
             data: durable.data,
             backlog: VecDeque::new(),
+            has_backlog: true,
+            persistence: None,
+            has_position: true,
+            base: durable.base,
+            full_syncs: 0,
             loading_until: (!loading.is_zero()).then(|| now + loading),
             busy: None,
             paused_until: None,
@@ -267,6 +284,7 @@ impl FakeRedis {
             history: self.history.clone(),
             offset: self.offset,
             data: self.data.clone(),
+            base: self.base,
             primary_period: None,
             demoted: false,
         }
@@ -295,7 +313,9 @@ impl FakeRedis {
             return false;
         }
         self.data.push(id);
-        self.feed(Item::Write(id), effects);
+        if self.has_backlog {
+            self.feed(Item::Write(id), effects);
+        }
         true
     }
 
@@ -394,6 +414,8 @@ impl FakeRedis {
 
 /// For how long a silent replica counts at most, with `min-replicas-max-lag 2`.
 const LONGEST_LAG: Duration = Duration::from_secs(4);
+/// `repl-diskless-sync-delay`.
+const SYNC_DELAY: Duration = Duration::from_secs(5);
 /// `repl-ping-replica-period`.
 const PING_EVERY: Duration = Duration::from_secs(5);
 /// How long a replica waits before it connects to its primary again.

@@ -86,6 +86,8 @@ impl FakeRedis {
                 self.old_history = None;
                 self.offset = offset;
                 self.data = data;
+                self.base = Base { writes: self.data.len(), offset };
+                (self.has_backlog, self.has_position) = (true, true);
                 self.backlog.clear();
                 self.drop_replicas(effects);
                 let loading = self.rng.below(200);
@@ -94,6 +96,7 @@ impl FakeRedis {
             ReplMsg::Continue { history } => {
                 f.link = Link::Up;
                 f.down_since = None;
+                self.has_backlog = true;
                 if history != self.history {
                     let old = std::mem::replace(&mut self.history, history);
                     self.old_history = Some((old, self.offset + 1));
@@ -167,6 +170,10 @@ impl FakeRedis {
             for (after, item) in self.backlog.iter().filter(|(after, _)| *after > offset) {
                 effects.push(Effect::ToReplica(client, ReplMsg::Item { item: *item, offset: *after }));
             }
+        } else if self.persistence.is_some() {
+            self.create_backlog();
+            self.full_syncs += 1;
+            replica.copy_at = Some(now + SYNC_DELAY);
         } else {
             effects.push(Effect::ToReplica(client, ReplMsg::FullStart));
             replica.copy_at = Some(now + self.config.transfer);
@@ -203,6 +210,11 @@ impl FakeRedis {
                 f.down_since.or(Some(now))
             }
         };
+        self.has_position |= self.is_primary();
+        // A real server has no such time until a link was up.
+        let was_linked =
+            matches!(&self.role, Role::Replica(f) if f.link == Link::Up || f.down_since.is_some());
+        let down_since = down_since.filter(|_| was_linked || self.persistence.is_none());
         let link = Link::Down { retry_at: now };
         self.role = Role::Replica(Following { host, port, link, down_since, last_io: now });
         self.drop_replicas(effects);
@@ -229,7 +241,7 @@ impl FakeRedis {
         let known = history == self.history
             || self.old_history.as_ref().is_some_and(|(old, end)| history == old && offset < *end);
         let oldest = self.backlog.front().map_or(self.offset, |(after, item)| after - item.bytes());
-        known && (oldest..=self.offset).contains(&offset)
+        self.has_backlog && known && (oldest..=self.offset).contains(&offset)
     }
 
     fn send_copy(&mut self, key: ClientKey, now: Time, effects: &mut Vec<Effect>) {

@@ -210,7 +210,7 @@ impl Fleet {
 }
 
 /// The configuration file of a daemon that votes.
-fn file(world: &World, at: usize) -> Settings {
+pub(super) fn file(world: &World, at: usize) -> Settings {
     let id = |at: usize| RunId::from(format!("{at:040}"));
     let place = |ip: &str, port| HostPort { host: ip.to_owned(), port };
     let peer = |other: usize| KnownSentinel {
