@@ -81,9 +81,10 @@ pub(super) async fn set(args: &SetArgs, terminal: &mut Terminal) -> Result<Exit,
         trial.run(&args.connect, args.yes, terminal).await?;
     }
     let exit = apply(&args.connect, &source.at, &daemons, &change, terminal).await?;
-    let works =
-        !name.starts_with("auth") || check_result(&mut source, &args.group, args.yes, terminal).await?;
-    Ok(if works { exit } else { Exit::Found })
+    if name.starts_with("auth") {
+        report_result(&mut source, &args.group, terminal).await?;
+    }
+    Ok(exit)
 }
 
 pub(super) async fn add(args: &AddArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
@@ -149,7 +150,8 @@ pub(super) async fn add(args: &AddArgs, terminal: &mut Terminal) -> Result<Exit,
         terminal
             .paragraph("", "This daemon knows no other one. If there are more, name each with --daemon.")?;
     }
-    Ok(if check_result(&mut source, &args.group, args.yes, terminal).await? { exit } else { Exit::Found })
+    report_result(&mut source, &args.group, terminal).await?;
+    Ok(exit)
 }
 
 pub(super) async fn remove(args: &RemoveArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
@@ -210,15 +212,11 @@ async fn has_group(connect: &ConnectArgs, at: &str, facts: &Facts) -> Option<boo
     Some(with_port(host.text()?, port.text()?) == facts.primary.address)
 }
 
-/// After a new address or login: says so if the daemon can't use the primary. With `yes` that is no failure.
-async fn check_result(
-    source: &mut Source,
-    group: &str,
-    yes: bool,
-    terminal: &mut Terminal,
-) -> Result<bool, Failure> {
+/// After a new address or login: says so if the daemon can't use the primary. That is no failure, because the
+/// data nodes may be set up later.
+async fn report_result(source: &mut Source, group: &str, terminal: &mut Terminal) -> Result<(), Failure> {
     if is_primary_usable(source, group).await? {
-        return Ok(true);
+        return Ok(());
     }
     let text = format!(
         "The change is made, but {} gets no valid reply from the primary. Check its address, the user and the \
@@ -227,7 +225,7 @@ async fn check_result(
         shell_word(group)
     );
     terminal.paragraph("", &text)?;
-    Ok(yes)
+    Ok(())
 }
 
 /// The first line of a file.

@@ -43,7 +43,7 @@ pub struct SetArgs {
     /// The new value. For auth-pass, '-' reads it from standard input.
     #[arg(allow_hyphen_values = true)]
     pub(crate) value: String,
-    /// Accept a quorum above the number of daemons, and a data node that refuses the login or doesn't answer.
+    /// Don't ask for confirmation of a quorum above the number of daemons, or of a login that a data node refuses.
     #[arg(short, long)]
     pub(crate) yes: bool,
     /// Which daemon to ask first. It names the others.
@@ -81,7 +81,7 @@ pub struct AddArgs {
     /// A further daemon. Daemons know each other only by a group that they share. Can be repeated.
     #[arg(long, value_name = "HOST:PORT", value_parser = address)]
     pub(crate) daemon: Vec<(String, u16)>,
-    /// Accept a quorum above the number of daemons, and a data node that refuses the login or doesn't answer.
+    /// Don't ask for confirmation of a quorum above the number of daemons, or of a login that a data node refuses.
     #[arg(short, long)]
     pub(crate) yes: bool,
     /// Which daemon to ask first. It names the others.

@@ -1,5 +1,6 @@
 //! Tries an address or a login for `vedette set` and `add`. Otherwise a mistake would show only at the next failover.
 
+use std::io::IsTerminal;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -9,6 +10,7 @@ use tokio::time::{Instant, sleep};
 
 use super::Failure;
 use super::args::ConnectArgs;
+use super::confirm::confirmed;
 use super::source::Source;
 use super::table::Terminal;
 use crate::agent::options::address;
@@ -30,7 +32,8 @@ pub(super) struct Trial<'a> {
 }
 
 impl Trial<'_> {
-    /// Logs in from this machine, and prints what could not be tried. Without `yes` it fails if a node refuses.
+    /// Logs in from this machine, and prints what could not be tried. If a node refuses, a person is asked. Scripts
+    /// go on, because they may change the daemons before the data nodes.
     pub(super) async fn run(
         &self,
         connect: &ConnectArgs,
@@ -45,17 +48,16 @@ impl Trial<'_> {
         };
         let is_near = is_loopback(&connect.address()?.0);
         let results = join_all(self.nodes.iter().map(|at| self.try_node(&login, at, is_near))).await;
-        for (at, result) in self.nodes.iter().zip(results) {
+        for (at, result) in self.nodes.iter().zip(&results) {
             match result {
                 Ok(None) => {}
                 Ok(Some(note)) => terminal.paragraph("", &format!("{at} {note}"))?,
-                Err(why) if yes => terminal.paragraph("", &format!("{at} {why}."))?,
-                Err(why) => {
-                    let text =
-                        format!("{at} {why}. Nothing was changed. --yes makes the change nevertheless");
-                    return Err(Failure::Refused(text));
-                }
+                Err(why) => terminal.paragraph("", &format!("Warning: {at} {why}."))?,
             }
+        }
+        let asks = results.iter().any(Result::is_err) && !yes && std::io::stdin().is_terminal();
+        if asks && !confirmed("Make the change nevertheless?")? {
+            return Err(Failure::Refused("Nothing was changed".to_owned()));
         }
         Ok(())
     }
