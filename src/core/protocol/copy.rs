@@ -134,15 +134,17 @@ impl DataCopy {
         let mut copy =
             Self::new(info.replication_id, offset, info.keys == 0).continuing(info.previous_id, info.fork);
         let is_uncounted = info.has_backlog == Some(false);
+        // A primary that was just made a replica still holds the stream that it wrote.
+        let is_author = is_primary || info.was_never_linked() && info.fork.is_some();
         match &mut copy.parts {
             // Without a backlog, writes don't raise the offset.
             [Some(own), ..] if is_primary && is_uncounted => own.most = u64::MAX,
             // A replica reports where it learned the new id, which can be before the fork.
-            [_, Some(earlier), ..] if !is_primary => earlier.most = u64::MAX,
+            [_, Some(earlier), ..] if !is_author => earlier.most = u64::MAX,
             _ => {}
         }
         let has_snapshot = !info.appends && info.files.loaded_keys != Some(0);
-        copy.is_unchanged = is_primary && has_snapshot && info.files.is_unchanged();
+        copy.is_unchanged = is_author && has_snapshot && info.files.is_unchanged();
         copy.is_snapshot = has_snapshot && has_position && is_uncounted && info.was_never_linked();
         Some(copy)
     }
@@ -253,7 +255,7 @@ impl DataCopy {
         let Some([(newer, own), (_, theirs)]) =
             self.common(other).filter(|_| self.has_keys || other.has_keys)
         else {
-            return match (self.has_keys, self.has_known_start() || other.has_known_start()) {
+            return match (self.has_keys, other.has_known_start()) {
                 (false, _) => Excess::Nothing,
                 (true, true) => Excess::Certain(None),
                 (true, false) => Excess::Unknown,
@@ -300,7 +302,7 @@ impl DataCopy {
         match (self.within(line), other.within(line)) {
             (Some(_), Some(_)) if self.has_stream_of(other) && self.descends_from(line) => self.beyond(other),
             (Some(own), Some(theirs)) => own.beyond(&theirs),
-            (None, Some(_)) if self.is_snapshot => Excess::Nothing,
+            (None, Some(_)) if self.is_snapshot || self.has_known_start() => Excess::Nothing,
             (None, _) | (_, None) => self.beyond(other),
         }
     }

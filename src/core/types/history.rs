@@ -108,8 +108,16 @@ impl FailoverRecord {
     #[must_use]
     pub fn is_same(&self, other: &Self) -> bool {
         const HOUR: u64 = 3_600_000;
+        let apart = self.started_at.abs_diff(other.started_at);
+        let is_same_loss = || (&self.from, &self.result) == (&other.from, &other.result) && apart < 15_000;
         (&self.group, self.epoch) == (&other.group, other.epoch)
-            && self.started_at.abs_diff(other.started_at) < HOUR
+            && if self.is_failover() && other.is_failover() { apart < HOUR } else { is_same_loss() }
+    }
+
+    /// False for a record that only tells of discarded writes.
+    #[must_use]
+    pub fn is_failover(&self) -> bool {
+        self.result.as_deref() != Some(WRITES_DISCARDED)
     }
 
     /// Whether the failover promoted a replica.

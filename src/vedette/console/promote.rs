@@ -32,7 +32,7 @@ pub(super) async fn run(args: &PromoteArgs, terminal: &mut Terminal) -> Result<E
             "the primary has changed since the preview: nothing was done".to_owned(),
         ));
     }
-    let before = source.history(Some(group)).await?.unwrap_or_default();
+    let before = source.failovers(Some(group)).await?.unwrap_or_default();
     let person = ["USER", "LOGNAME"].iter().find_map(|name| std::env::var(name).ok());
     // The list of failovers shows a request only if it has a name.
     let person = person.unwrap_or_else(|| "a person".to_owned());
@@ -117,7 +117,7 @@ async fn preview(
 /// Waits until the group has a primary of a later epoch. `before` is the history before the request.
 async fn follow(source: &mut Source, facts: &Facts, before: &[FailoverRecord]) -> Result<Facts, Failure> {
     loop {
-        let records = source.history(Some(&facts.group)).await?.unwrap_or_default();
+        let records = source.failovers(Some(&facts.group)).await?.unwrap_or_default();
         let now = source.explain_one(&facts.group).await?.facts;
         if now.epoch > facts.epoch && !now.activity.is_acting() {
             return Ok(now);

@@ -100,6 +100,17 @@ impl Source {
         }
     }
 
+    /// As [`Self::history`], without the records that only tell of discarded writes.
+    pub(super) async fn failovers(
+        &mut self,
+        group: Option<&str>,
+    ) -> Result<Option<Vec<FailoverRecord>>, Failure> {
+        Ok(self
+            .history(group)
+            .await?
+            .map(|all| all.into_iter().filter(FailoverRecord::is_failover).collect()))
+    }
+
     fn explanations(&self, reply: &Reply) -> Result<Vec<GroupDetails>, Failure> {
         let all = reply.elements().unwrap_or(std::slice::from_ref(reply));
         let texts = all.iter().filter_map(Reply::text);

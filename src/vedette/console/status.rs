@@ -31,7 +31,7 @@ pub(super) async fn run(args: &StatusArgs, terminal: &mut Terminal) -> Result<Ex
     }
     let explanations: Vec<Explanation> = details.into_iter().map(|details| details.explanation).collect();
     if args.output == Output::Text {
-        let records = source.history(None).await?;
+        let records = source.failovers(None).await?;
         all(&explanations, records.as_deref(), args.all, terminal)?;
     }
     let worst =

@@ -55,7 +55,7 @@ pub(super) async fn run(args: &SwitchoverArgs, terminal: &mut Terminal) -> Resul
             ));
         }
     }
-    let before = source.history(Some(&args.group)).await?.and_then(|all| all.into_iter().next());
+    let before = source.failovers(Some(&args.group)).await?.and_then(|all| all.into_iter().next());
     let person = ["USER", "LOGNAME"].iter().find_map(|name| std::env::var(name).ok()).unwrap_or_default();
     let mut words = vec!["SENTINEL", "FAILOVER", &args.group];
     if let Some(to) = to {
@@ -171,7 +171,7 @@ async fn follow(
     let mut began = false;
     loop {
         // Read the history first, so that the explanation is at least as recent.
-        let records = source.history(Some(group)).await?;
+        let records = source.failovers(Some(group)).await?;
         let explanation = source.explain_one(group).await?;
         let moved = explanation.facts.primary.address != from;
         let runs = explanation.facts.activity.is_acting();
@@ -208,7 +208,7 @@ async fn report(
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
     let last: Option<FailoverRecord> =
-        source.history(Some(group)).await?.and_then(|all| all.into_iter().next());
+        source.failovers(Some(group)).await?.and_then(|all| all.into_iter().next());
     let primary = &now.facts.primary.address;
     let text = match last.as_ref().and_then(|record| Some((record.took_us?, record.without_primary_us?))) {
         Some((took, without)) => {

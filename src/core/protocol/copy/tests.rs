@@ -27,7 +27,7 @@ fn the_loss_counts_from_the_last_common_offset() {
         (at("c", 0), None, Relation::Unknown, "it restarted from an append-only file"),
         (forked("y", ("z", 5), 50), None, Relation::Unknown, "it missed two failovers"),
         (DataCopy::new("c", 0, true), Some(0), Relation::IsContained, "it restarted without data"),
-        (at("c", 9999).begun_empty(), None, Relation::Diverged, "clients have filled it again"),
+        (at("c", 9999).begun_empty(), None, Relation::Unknown, "clients have filled it again"),
         (DataCopy::new("b", 950, true), Some(50), Relation::Contains, "it has received FLUSHALL"),
     ] {
         assert_eq!((old.beyond(&primary).bytes(), old.compare(&primary)), (bytes, relation), "{case}");
@@ -67,6 +67,10 @@ fn a_primary_without_a_backlog_may_have_writes_that_its_offset_lacks() {
     for (more, relation) in [
         ("repl_backlog_active:1", Relation::IsContained),
         ("repl_backlog_active:0", Relation::Diverged),
+        (
+            "role:slave master_link_status:down master_link_down_since_seconds:-1 slave_repl_offset:60 rdb_saves:0 rdb_changes_since_last_save:0",
+            Relation::IsContained,
+        ),
         ("master_repl_offset:60", Relation::Diverged),
         ("master_repl_offset:60 rdb_saves:0 rdb_changes_since_last_save:0", Relation::IsContained),
     ] {

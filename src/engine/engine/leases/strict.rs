@@ -18,6 +18,10 @@ pub(crate) fn update(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
         leased.record_version = leased.machine.seen().cloned();
         record::set(group, observed.and_then(|observed| observed.lease.strict_record()), cx.base);
     }
+    let places = || leased.pods.values().map(|place| (&place.pod, &place.address));
+    if !places().eq(group.copies.pods.iter().map(|(pod, address)| (pod, address))) {
+        group.copies.pods = places().map(|(pod, address)| (pod.clone(), address.clone())).collect();
+    }
     if !group.is_strict_or_wanted() {
         leased.strict_work = None;
         (leased.machine.strict.wanted, leased.machine.strict.is_refused) = (None, false);

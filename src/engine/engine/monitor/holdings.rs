@@ -63,6 +63,8 @@ impl Known {
             self.former.iter().any(|former| own.has_stream_of(former)) && (!is_replica || data.link_up);
         if is_emptied {
             Holding::Nothing
+        } else if data.promotion.is_some_and(|promotion| promotion.is_apart) {
+            Holding::Part
         } else if is_linked || !is_former && !data.never_linked {
             Holding::All
         } else if !is_former && own.descends_from(&line) && !line.beyond(&own).is_certain() {

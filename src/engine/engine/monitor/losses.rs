@@ -6,6 +6,7 @@ use super::reboot;
 use crate::engine::state::context::Context;
 use crate::engine::state::copies::{Evidence, Loss};
 use crate::engine::state::group::Group;
+use crate::engine::state::instance::Instance;
 use crate::protocol::copy::{DataCopy, Excess};
 use crate::types::action::{Level, Observation};
 use crate::types::explanation::Explanation;
@@ -88,9 +89,21 @@ pub(crate) fn settle(group: &mut Group, cx: &mut Context<'_>) {
     if group.replicas.values().any(|node| node.run_id == before.run_id && !node.is_down()) {
         return;
     }
+    let stream = group.primary.data().and_then(|data| data.history).map(|history| history.id);
+    // A replica that kept running would have continued from a complete snapshot, and would name the earlier stream.
+    let was_overwritten = |node: &Instance| {
+        let conn = cx.shared.links.get(node.link).and_then(|link| link.command.as_ref());
+        conn.is_some_and(|conn| conn.opened_at <= before.at)
+            && node
+                .data()
+                .and_then(|data| data.history)
+                .is_some_and(|history| history.previous.is_none() || Some(history.id) != stream)
+    };
     let excess = match before.copy.beyond(&line.copy) {
         // The replicas may have received more since they were last seen.
-        Excess::Nothing if succession.has_overwritten => Excess::Unknown,
+        Excess::Nothing if succession.has_sent_all && group.replicas.values().any(was_overwritten) => {
+            Excess::Unknown
+        }
         Excess::Nothing => return,
         // The old primary may have written more since its last report.
         Excess::Certain(_) => Excess::Certain(None),

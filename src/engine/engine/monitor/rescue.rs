@@ -237,6 +237,8 @@ pub(crate) fn report(group: &mut Group, cx: &mut Context<'_>) {
         );
         let shown = group.replicas.values().map(|replica| &replica.address).find(|at| key(at) == node);
         let node = shown.map_or(node, |at| at.shown_with_port(cx.shared.announce_hostnames));
+        // A new stream without offsets may have no writes.
+        let excess = if excess.bytes().is_some() { excess } else { Excess::Unknown };
         losses::report(group, node, (excess, saved.map(|saved| saved.arguments)), text, cx);
     }
 }

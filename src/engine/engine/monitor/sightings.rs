@@ -16,9 +16,8 @@ use crate::protocol::info::Info;
 /// No machine restarts within this time after its last reply.
 const SHORTEST_BOOT: Duration = Duration::from_secs(2);
 
-/// A Pod keeps its name and its volume, but not its address.
 fn key(group: &Group, at: &Address) -> String {
-    let pod = group.strict.pods.iter().flatten().find(|(_, address)| address.same(at));
+    let pod = group.copies.pods.iter().find(|(_, address)| address.same(at));
     pod.map_or_else(|| at.shown_with_port(false), |(name, _)| name.clone())
 }
 
@@ -54,7 +53,7 @@ pub(super) fn on_info_reply(group: &mut Group, which: &InstanceRef, info: &Info<
 /// Remembers what the primary holds, and begins the comparison if it is another process than before.
 fn note_line(group: &mut Group, copy: DataCopy, info: &Info<'_>, cx: &Context<'_>) {
     let node = group.primary.address.shown_with_port(cx.shared.announce_hostnames);
-    let line = Line { copy, node: node.clone(), run_id: info.run_id.to_owned() };
+    let line = Line { copy, node: node.clone(), run_id: info.run_id.to_owned(), at: cx.now };
     if let Some(last) = group.copies.line.replace(line).filter(|last| last.run_id != info.run_id) {
         let is_restart = last.node == node;
         // What an earlier change may have lost is still at stake.
@@ -66,14 +65,14 @@ fn note_line(group: &mut Group, copy: DataCopy, info: &Info<'_>, cx: &Context<'_
             since: cx.now,
             is_restart,
             is_intended,
-            has_overwritten: false,
+            has_sent_all: false,
         }));
         for copy in group.replicas.values().filter_map(Instance::copy).collect::<Vec<_>>() {
             note_received(group, &copy);
         }
     }
     if let Some(succession) = group.copies.succession.as_mut().filter(|it| it.is_restart) {
-        succession.has_overwritten = !info.appends && info.fork.is_some() && info.full_syncs > Some(0);
+        succession.has_sent_all = !info.appends && info.fork.is_some() && info.full_syncs > Some(0);
     }
 }
 

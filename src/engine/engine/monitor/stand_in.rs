@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use super::{lineage, reboot};
+use super::{lineage, reboot, role};
 use crate::engine::state::context::Context;
 use crate::engine::state::copies::{Promotion, Sighting};
 use crate::engine::state::group::Group;
@@ -13,7 +13,7 @@ use crate::engine::state::instance::Instance;
 use crate::protocol::info::Info;
 use crate::protocol::role::Role;
 
-/// If no failover follows within this time after the primary's return, clients have gone back to the primary.
+/// If the primary works beside a promoted replica for this time, clients are using it.
 const PATIENCE: Duration = Duration::from_secs(20);
 /// A primary that answered PING within this time has returned.
 const REPLY_TIME: Duration = Duration::from_secs(2);
@@ -46,8 +46,9 @@ pub(crate) fn decide(group: &mut Group, cx: &mut Context<'_>) {
             .data()
             .and_then(|data| data.alive_at)
             .is_some_and(|at| cx.now.since(at) < REPLY_TIME);
-        known.is_apart |=
-            known.is_in_pause && known.stood_in_at.is_none() && replies && !group.pause.holds(cx.now);
+        let has_gone_on = replies && (!group.pause.holds(cx.now) || cx.now > known.after + PATIENCE);
+        known.is_apart |= known.is_in_pause && known.stood_in_at.is_none() && has_gone_on;
+        known.is_apart &= role::followed(group, cx).is_none_or(|node| node.name != name);
         let stands_in = match known.stood_in_at {
             None if known.is_apart => false,
             Some(_) => !replies,

@@ -1,7 +1,9 @@
 //! Where each data node was last seen. This outlasts a restart of the node, a switch, and SENTINEL RESET.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
+use super::addresses::Address;
 use crate::protocol::copy::{DataCopy, Excess};
 use crate::protocol::info::{Files, Info};
 use crate::protocol::role::Role;
@@ -9,6 +11,8 @@ use crate::types::time::Time;
 
 /// How many nodes are remembered besides the listed ones.
 const SPARE: usize = 8;
+/// The bytes of a snapshot without keys, by the server's version.
+const EMPTY_SNAPSHOT: RangeInclusive<u64> = 80..=100;
 
 /// What one reply to INFO says about a node's data, and where they can have come from.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -62,12 +66,23 @@ impl Sighting {
     fn reloaded(&self, files: &Files) -> DataCopy {
         let Evidence { copy, is_primary, files: before, .. } = self.evidence;
         let limit = self.left_at.unwrap_or(u64::MAX).max(copy.offset());
-        let may_be_rewritten = files.loaded_keys != Some(0) && files.append_base != before.append_base;
-        match (files.append_size < before.append_size, may_be_rewritten) {
-            (true, true) => copy.reaching(0, limit),
-            (true, false) => copy.reaching(0, copy.offset().saturating_sub(1)),
-            (false, _) if is_primary && self.has_closed => copy.whole(),
-            (false, _) => copy.reaching(copy.offset(), limit),
+        let has_shrunk = files.append_size < before.append_size;
+        let has_empty_base = files.loaded_keys == Some(0)
+            && files.append_base.is_some_and(|size| size == 0 || EMPTY_SNAPSHOT.contains(&size));
+        // A server's first base counts as 0 bytes until it restarts. Before Redis 7, all that it loads counts as the base.
+        let has_same_base = files.append_base == before.append_base
+            || has_empty_base && before.append_base == Some(0)
+            || files.loaded_keys.is_none() && !has_shrunk;
+        let is_earlier = if has_same_base { has_shrunk } else { has_empty_base && !copy.is_empty() };
+        if is_earlier {
+            copy.reaching(0, copy.offset().saturating_sub(1))
+        } else if !has_same_base {
+            // It was rewritten since, or is an old file.
+            copy.reaching(0, limit)
+        } else if is_primary && self.has_closed {
+            copy.whole()
+        } else {
+            copy.reaching(copy.offset(), limit)
         }
     }
 }
@@ -79,6 +94,7 @@ pub(crate) struct Line {
     /// `host:port`, as people see it.
     pub(crate) node: String,
     pub(crate) run_id: String,
+    pub(crate) at: Time,
 }
 
 /// The group has a new primary process, whose data are being compared with those of the one before.
@@ -91,8 +107,8 @@ pub(crate) struct Succession {
     pub(crate) is_restart: bool,
     /// It began during a pause, so an administrator has chosen its data.
     pub(crate) is_intended: bool,
-    /// It has started from a snapshot, and a replica could not continue from there.
-    pub(crate) has_overwritten: bool,
+    /// It has started from a snapshot, and has sent a replica all its data.
+    pub(crate) has_sent_all: bool,
 }
 
 /// The last time that writes were or may have been discarded.
@@ -110,6 +126,8 @@ pub(crate) struct Loss {
 pub(crate) struct Copies {
     /// Boxed, because a map reserves room for several values.
     seen: BTreeMap<String, Box<Sighting>>,
+    /// With Leases: the names of the Pods. A Pod keeps its name and its volume, but not its address.
+    pub(crate) pods: Vec<(String, Address)>,
     /// What the primary held when it last reported.
     pub(crate) line: Option<Line>,
     pub(crate) succession: Option<Box<Succession>>,
@@ -178,7 +196,7 @@ pub(crate) struct Promotion {
     /// When it was last seen as a replica.
     pub(crate) after: Time,
     pub(crate) is_in_pause: bool,
-    /// The primary has outlasted that pause, so both have writes of their own.
+    /// The primary has gone on working since, so both have writes of their own.
     pub(crate) is_apart: bool,
     /// Set if it has taken over from a primary that was away: when that was last the case.
     pub(crate) stood_in_at: Option<Time>,

@@ -37,14 +37,18 @@ fn appends(node: &Node) -> bool {
 /// A node's copy. The record shows whose stream an append-only file holds, also if this daemon has not seen the node.
 fn copy(record: &Record, node: &Node, line: &DataCopy) -> Option<DataCopy> {
     let copy = node.details.copy(node.status.as_ref()?);
-    if !appends(node) || node.is_recorded(record) || copy.is_empty() {
+    let was_seen = copy.descends_from(line);
+    let has_begun_anew = copy.has_known_start() && !copy.is_related(line);
+    if !appends(node) || node.is_recorded(record) || copy.is_empty() || has_begun_anew {
         return Some(copy);
     }
-    let seen = if copy.descends_from(line) { copy } else { line.reaching(0, u64::MAX) };
-    // The file may be another one, and smaller than the one that was seen.
-    let may_be_whole = line.reaching(u64::MAX, u64::MAX).beyond_on(line, &seen) == Excess::Unknown;
-    let is_whole = node.name == record.primary && node.details.syncs_always && may_be_whole;
-    Some(if is_whole { seen.within(line)?.whole() } else { seen })
+    let seen = if was_seen { copy.within(line)? } else { line.reaching(0, u64::MAX) };
+    // An offset of 0 means that the file is not the one that was seen.
+    if node.name != record.primary || was_seen && seen.offset() == 0 {
+        return Some(seen);
+    }
+    // With other settings the server replies before it writes, while its disk is busy.
+    Some(if node.details.syncs_always { seen.whole() } else { seen.reaching(seen.offset(), u64::MAX) })
 }
 
 #[cfg(test)]
@@ -80,5 +84,16 @@ mod tests {
             let choice = choice.as_ref().map(|choice| (choice.name.as_str(), choice.is_void));
             assert_eq!(choice, expected.map(|name| (name, true)), "{a}; {b}; {p}");
         }
+    }
+
+    #[test]
+    fn a_primary_that_began_a_new_file_is_not_taken_for_complete() {
+        let file = format!("{RESTARTED} master_replid:fp aof_enabled:1 db0:keys=1");
+        let mut nodes = [("a", RUNNING), ("b", RESTARTED), ("p", &file)]
+            .map(|(name, fields)| node(name, &[PARKED, fields]));
+        nodes[2].details.syncs_always = true;
+        let evidence = nodes[2].details.evidence.as_mut().unwrap();
+        evidence.copy = evidence.copy.begun_empty();
+        assert_eq!(choose(&record(&["a", "b", "p"]), &nodes, None).unwrap().name, "a");
     }
 }

@@ -75,11 +75,14 @@ fn group(fields: &str) -> World {
 #[test]
 fn a_restarted_primary_is_replaced_only_on_evidence() {
     let new_file = format!("{APPENDS} db1:keys=99 aof_current_size:90");
+    let [rewritten, first, other] = [300, 88, 400].map(|base| format!("{APPENDS} aof_base_size:{base}"));
     for (before, earlier, offset, after, primary, loss) in [
         (KEYS, '1', 40, OLD_SNAPSHOT, REPLICA_A, ""),
         (KEYS, '1', 100, "db0:keys=1 second_repl_offset:101", PRIMARY, ""),
         (KEYS, '0', 900, "db0:keys=99 rdb_last_load_keys_loaded:0", REPLICA_A, ""),
         (APPENDS, '0', 0, APPENDS, PRIMARY, ""),
+        (&rewritten, '0', 0, &first, REPLICA_A, ""),
+        (&rewritten, '0', 0, &other, PRIMARY, "as with redis-sentinel"),
         (APPENDS, '0', 5, &new_file, REPLICA_A, ""),
         (KEYS, '0', 0, "db0:keys=1 rdb_last_load_keys_loaded:1", PRIMARY, "as with redis-sentinel"),
     ] {
@@ -161,6 +164,7 @@ fn a_replica_that_is_promoted_while_the_primary_is_down_keeps_its_role() {
     for (is_paused, others_know) in [(false, true), (true, true), (false, false)] {
         let mut world = group(APPENDS);
         if is_paused {
+            world.fake(REPLICA_B).priority = 0;
             world.pause("600000");
         }
         world.lose_primary();
@@ -184,6 +188,16 @@ fn a_replica_that_is_promoted_beside_a_working_primary_during_a_pause_is_left_al
     assert_eq!((world.primary_after(15, true), slaveof_count(&world, REPLICA_B)), (PRIMARY, 0));
     world.lose_primary();
     assert_eq!((world.primary_after(40, true), slaveof_count(&world, REPLICA_B)), (REPLICA_A, 0));
+}
+
+#[test]
+fn a_replica_that_was_promoted_long_ago_in_a_pause_does_not_overwrite_the_primary() {
+    let mut world = group(APPENDS);
+    world.pause("600000");
+    world.promote_by_hand(REPLICA_B);
+    world.run(30_000);
+    world.lose_primary();
+    assert_eq!((world.primary_after(10, true), slaveof_count(&world, REPLICA_B)), (PRIMARY, 0));
 }
 
 #[test]

@@ -239,7 +239,8 @@ fn candidates(
     resort: Option<u64>,
     cx: &Context<'_>,
 ) -> Vec<(Candidate, Option<Obstacle>)> {
-    let followed = role::followed(group, cx).or_else(|| stand_in::find(group));
+    let stand_in = stand_in::find(group);
+    let followed = role::followed(group, cx).or(stand_in);
     let line = rule.known.line.unwrap_or_default();
     let is_rival = |replica: &&Instance| {
         !replica.is_down()
@@ -255,6 +256,7 @@ fn candidates(
         let obstacle = obstacle(group, replica, rule, resort, cx);
         let lags = rivals.iter().any(|rival| lags_behind(group, replica, rival, &line));
         let holding = rule.known.holding(replica);
+        let stands_in = stand_in.is_some_and(|node| node.name == replica.name);
         let candidate = Candidate {
             name: replica.name.clone(),
             run_id: replica.run_id.clone(),
@@ -264,7 +266,7 @@ fn candidates(
             lags,
             refuses: changes::role_refusal(group, replica, cx)
                 .is_some_and(|refusal| cx.now.since(refusal.at) < REFUSAL_COUNTS_FOR),
-            priority: replica.data().map_or(0, |data| data.priority),
+            priority: replica.data().map_or(0, |data| data.priority).max(u32::from(stands_in)),
             offset: replica.data().map_or(0, |data| data.offset),
             is_excluded: obstacle.is_some(),
         };

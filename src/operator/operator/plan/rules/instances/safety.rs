@@ -18,7 +18,7 @@ use crate::operator::plan::observed::pods;
 use crate::operator::plan::rules::problem::Problem;
 use crate::operator::render::{self, APPENDONLY, MAX_LAG, MAXMEMORY, MIN_REPLICAS};
 use crate::operator::types::{ALLOW_EVICTION, Quantity, RedisGroup};
-use crate::protocol::copy::Relation;
+use crate::protocol::copy::Excess;
 use crate::types::conditions::Reason;
 
 /// The annotation by which the user allows fewer databases.
@@ -183,7 +183,13 @@ pub(in crate::operator) fn only_copy(group: &RedisGroup, seen: &Observed, ordina
     );
     let (copy, other) = own.copy.zip(primary.copy)?;
     // The primary was asked first, so a replica can be ahead in the same stream.
-    let has_more = copy.compare(&other) == Relation::Contains && !copy.has_stream_of(&other);
+    let has_more = !copy.has_stream_of(&other)
+        && match copy.beyond(&other) {
+            Excess::Nothing => false,
+            Excess::Certain(_) => true,
+            // A primary without a volume that continues no stream has started empty.
+            Excess::Unknown => !other.has_origin(),
+        };
     (group.spec.storage.is_none() && !own.is_linked && has_more)
         .then(|| Problem::stalled(Reason::OnlyCopy, message))
 }
