@@ -94,7 +94,7 @@ pub(crate) fn overwriting_node(group: &Group, to: &str, cx: &Context<'_>) -> Res
         })
     };
     let nodes = group.replicas.values().chain([&group.primary]);
-    if nodes.filter(answers).filter_map(Instance::data).any(would_lose_all) {
+    if nodes.filter_map(Instance::data).any(would_lose_all) {
         return Err("is empty, and would erase the other nodes. To delete all data, use FLUSHALL".to_owned());
     }
     Ok(which)

@@ -14,7 +14,7 @@ use super::hints;
 use super::options::{ConnOptions, OptionsError};
 use crate::link::client::{Client, Error, within};
 use crate::protocol::info::Info;
-use crate::protocol::instance_flags::is_unreachable;
+use crate::protocol::instance_flags::{NO_DATA, is_unreachable};
 use crate::protocol::resp::Reply;
 use crate::protocol::role::Role;
 
@@ -128,9 +128,22 @@ async fn check(mut node: Client, mut fleet: Client, group: &str) -> Readiness {
         && !["", info.run_id].contains(&field("runid"));
     if works {
         Readiness::Synchronizing(format!("{what}; the primary is {}:{}", field("ip"), field("port")))
+    } else if is_spare(&mut fleet, group, &info).await {
+        Readiness::Synchronizing(format!("{what}; the node is empty, and another replica has the data"))
     } else {
         Readiness::NoPrimary("the vedettes know no working primary".to_owned())
     }
+}
+
+/// Whether the node lacks the group's data while another replica can serve reads. Without such a replica the Pod must be
+/// ready, because the Pods with the data may start only after it.
+async fn is_spare(fleet: &mut Client, group: &str, info: &Info<'_>) -> bool {
+    let Ok(reply) = within(TIMEOUT, fleet.ask(&["SENTINEL", "REPLICAS", group])).await else { return false };
+    let rows = || reply.elements().unwrap_or_default().iter();
+    let lacks_data = |row: &Reply| row.field("flags").is_some_and(|flags| flags.contains(NO_DATA));
+    rows().any(|row| row.field("runid") == Some(info.run_id) && lacks_data(row))
+        && rows()
+            .any(|row| !lacks_data(row) && row.field("flags").is_some_and(|flags| !is_unreachable(flags)))
 }
 
 async fn ask_node(node: &mut Client) -> Result<Reply, Error> {

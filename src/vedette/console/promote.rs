@@ -108,6 +108,10 @@ async fn preview(
     let strict = if facts.strict_in_force().is_some() { ", even if WAIT has confirmed them" } else { "" };
     let text = format!("These are the last reports. Writes that {chosen} lacks are lost{strict}.");
     terminal.paragraph("", &text)?;
+    if facts.daemons_up() < facts.majority {
+        let text = "This daemon reaches no majority. The others may have a primary that takes writes, and those are lost too.";
+        terminal.paragraph("", text)?;
+    }
     if facts.writes.has_primary() && facts.fit().any(|it| it.linked && it.node.address == chosen) {
         terminal.line("To move the role without a loss, use vedette switchover.")?;
     }
@@ -125,7 +129,10 @@ async fn follow(source: &mut Source, facts: &Facts, before: &[FailoverRecord]) -
         let new =
             records.iter().filter(|it| it.requested.is_some() && !it.is_switched() && !before.contains(it));
         // A claim that the other daemons didn't grant is repeated.
-        if let Some(why) = new.filter_map(|it| it.result.as_deref()).find(|why| *why != "not_elected") {
+        if let Some(why) = new
+            .filter_map(|it| it.result.as_deref())
+            .find(|why| *why != "not_elected" || now.strict_in_force().is_none())
+        {
             return Err(Failure::Refused(format!(
                 "the node was not promoted: {}. See the daemon's log",
                 why.replace('_', " ")

@@ -71,6 +71,23 @@ pub(super) fn remedies(facts: &Facts) -> Vec<Remedy> {
             )];
         }
         Some(Outage::NoQuorum) => [restore_quorum(facts)].into_iter().chain(forced()).collect(),
+        Some(Outage::NoReplica | Outage::Paused)
+            if facts.paused.is_some() && facts.writes == Writes::NotPrimary =>
+        {
+            let because = format!("{at} runs without its role during a pause, as after a restore.");
+            let short =
+                format!("Run 'vedette promote' to keep the data of {at}, or 'vedette resume' for the newest");
+            let promote = Remedy::new(short, because.clone(), format!("Let the data of {at} count."));
+            let resume = Remedy::new(
+                format!("Resume {}", facts.group),
+                because,
+                "End the pause. The newest data then count.",
+            );
+            return vec![
+                promote.by(facts.vedette("promote", &[at])).losing("Writes that only other nodes have"),
+                resume.by(facts.vedette("resume", &[])).losing("The restored data"),
+            ];
+        }
         Some(Outage::NoReplica) => for_unfit_replicas(facts),
         Some(Outage::Strict) => return for_strict_refusal(facts),
         Some(Outage::Paused) => {

@@ -11,12 +11,13 @@ use crate::engine::monitor::{changes, rounds, strict};
 use crate::engine::state::addresses::Address;
 use crate::engine::state::context::{Context, words as request};
 use crate::engine::state::group::Group;
-use crate::engine::state::instance::InstanceRef;
+use crate::engine::state::instance::{Instance, InstanceRef};
 use crate::engine::state::links::LinkId;
 use crate::engine::state::maintenance::{Purpose, Round};
 use crate::engine::state::{State, unlisted};
 use crate::protocol::info::MAX_REPLICAS;
 use crate::protocol::resp::Reply;
+use crate::protocol::role::Role;
 use crate::types::action::{Actions, Level};
 use crate::types::ids::ClientId;
 use crate::types::maintenance::DETACH_WITHIN;
@@ -65,7 +66,7 @@ fn refusal(group: &Group, at: &Address, cx: &Context<'_>) -> Option<String> {
     if group.failover.is_some() || group.adoption.is_some() {
         return Some("INPROG Failover already in progress".to_owned());
     }
-    let record = group.strict.record.as_ref()?;
+    let Some(record) = &group.strict.record else { return need_of(group, at) };
     let stays = |name: &&String| {
         let address = strict::address_in(name, cx.shared).filter(|address| !address.same(at));
         address.is_some_and(|address| {
@@ -79,6 +80,21 @@ fn refusal(group: &Group, at: &Address, cx: &Context<'_>) -> Option<String> {
         ));
     }
     (!group.primary_works()).then(|| "ERR Strict mode needs this node to replace the primary".to_owned())
+}
+
+/// Why a group in the default mode can't do without this replica.
+fn need_of(group: &Group, at: &Address) -> Option<String> {
+    let is_replica =
+        |node: &&Instance| !node.is_down() && node.data().is_some_and(|data| data.role == Role::Replica);
+    let up = || group.replicas.values().filter(is_replica);
+    up().find(|node| node.address.same(at))?;
+    let left = up().count() - 1;
+    if left == 0 && !group.primary_works() {
+        return Some("ERR Only this node can replace the primary: see 'vedette promote'".to_owned());
+    }
+    let needs_one = group.primary.data()?.refused_writes?.good_replicas.is_some();
+    (left == 0 && needs_one)
+        .then(|| "ERR The primary would refuse writes: set its min-replicas-to-write to 0 first".to_owned())
 }
 
 fn forget(group: &mut Group, at: Address, client: ClientId, cx: &mut Context<'_>) -> Outcome {

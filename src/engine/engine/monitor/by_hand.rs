@@ -118,8 +118,20 @@ fn see(
     });
     let is_paused = group.pause.holds(cx.now);
     let was_paused = is_paused || last.is_some_and(|last| last.was_paused && (is_by_hand || last.at == at));
-    // If the primary has outlasted the pause, it has confirmed writes that this node lacks.
-    let was_open = stays_open || is_open(group, cx.now) && (is_paused || !was_paused || is_restored);
+    let primary = group.primary.data()?;
+    let has_gone_on = |last: &SeenRole| {
+        last.is_by_hand
+            && was_paused
+            && !is_restored
+            && primary.info_at >= Some(last.at)
+            && !is_open(group, cx.now)
+    };
+    let host = primary.primary_host.as_deref().filter(|_| primary.role == Role::Replica);
+    let is_followed =
+        host.is_some_and(|host| cx.shared.names.equals(&node.address, host, primary.primary_port));
+    let is_apart = is_primary && !is_followed && last.is_some_and(|last| last.is_apart || has_gone_on(last));
+    let was_open =
+        stays_open || !is_apart && is_open(group, cx.now) && (is_paused || !was_paused || is_restored);
     let run_id = node.run_id.clone();
     Some(SeenRole {
         run_id,
@@ -132,5 +144,6 @@ fn see(
         is_by_hand,
         was_open,
         was_paused,
+        is_apart,
     })
 }

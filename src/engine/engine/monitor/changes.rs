@@ -3,13 +3,16 @@
 //! Sentinel sends them in one transaction. A server that lacks one of them then carries out none, not even the
 //! change of its role. So each is sent on its own.
 
+use std::time::Duration;
+
 use crate::engine::state::addresses::Address;
 use crate::engine::state::context::{Context, words};
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef};
-use crate::engine::state::links::Tag;
+use crate::engine::state::links::{Link, Tag};
 use crate::engine::state::refusals::{Change, Refused};
 use crate::protocol::resp::Reply;
+use crate::protocol::role::Role;
 use crate::types::action::Level;
 
 /// Makes a data node a replica of `target`, or a primary if there is none. It then saves its role, and disconnects
@@ -30,6 +33,12 @@ pub(crate) fn reconfigure(
     // refuse, so the reply decides. A promotion doesn't wait for it: it would then close the first new connections.
     if target.is_some() || role_refusal(group, node, cx).is_some() {
         cx.send(node.link, request, Tag::RoleAlone);
+        if role_refusal(group, node, cx).is_none() {
+            rewrite(group, node, cx);
+        }
+        if let Some(link) = cx.shared.links.get_mut(node.link) {
+            link.demoted_at = target.map(|_| cx.now);
+        }
     } else {
         cx.send(node.link, request, Tag::Change(Change::Role));
         rewrite(group, node, cx);
@@ -53,12 +62,45 @@ pub(crate) fn disconnect_clients(group: &Group, node: &Instance, cx: &mut Contex
 /// The reply to a SLAVEOF that was sent alone. If the node has accepted it, it saves its role. Its clients are
 /// disconnected unless it had this primary already.
 pub(crate) fn on_role_alone(group: &mut Group, which: &InstanceRef, reply: &Reply, cx: &mut Context<'_>) {
+    let had_refused = group
+        .get(which)
+        .is_some_and(|node| group.refusals.of(&key(node)).any(|(change, _)| change == Change::Role));
+    if let Some(link) = link(group, which, cx) {
+        link.demoted_at = None;
+    }
     on_reply(group, which, Change::Role, reply, cx);
     if let Some(node) = group.get(which).filter(|_| !matches!(reply, Reply::Error(_))) {
-        rewrite(group, node, cx);
+        if had_refused {
+            rewrite(group, node, cx);
+        }
         if !reply.text().is_some_and(|text| text.starts_with("OK Already")) {
             disconnect_clients(group, node, cx);
         }
+    }
+}
+
+fn link<'c>(group: &Group, which: &InstanceRef, cx: &'c mut Context<'_>) -> Option<&'c mut Link> {
+    cx.shared.links.get_mut(group.get(which)?.link)
+}
+
+/// The command connection has ended. Right after SLAVEOF, another daemon has disconnected the node's clients.
+pub(super) fn on_disconnect(group: &Group, which: &InstanceRef, cx: &mut Context<'_>) {
+    let now = cx.now;
+    if let Some(link) = link(group, which, cx) {
+        link.demoted_at.take_if(|at| now.since(*at) < Duration::from_secs(1));
+    }
+}
+
+/// Disconnects the clients of a node that has become a replica, if the reply to SLAVEOF was lost.
+pub(super) fn on_info_reply(group: &Group, which: &InstanceRef, role: Option<Role>, cx: &mut Context<'_>) {
+    let Some(link) = link(group, which, cx) else { return };
+    let is_lost =
+        |_: &mut _| link.command.as_ref().is_some_and(|conn| !conn.pending.contains(&Tag::RoleAlone));
+    if link.demoted_at.take_if(is_lost).is_some()
+        && role == Some(Role::Replica)
+        && let Some(node) = group.get(which)
+    {
+        disconnect_clients(group, node, cx);
     }
 }
 

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use bytes::Bytes;
 
 use super::role::ReportedRole;
-use super::{fast_down, former, lineage, requests, rescue, returned, role, sightings};
+use super::{changes, fast_down, former, lineage, requests, rescue, returned, role, sightings};
 use crate::engine::state::addresses::{Address, Lookup, address};
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
@@ -75,6 +75,7 @@ pub(crate) fn on_info_reply(
     fast_down::reported(group, which, cx);
     note_run_id(group, which, info.run_id, cx);
     sightings::on_info_reply(group, which, &info, cx);
+    changes::on_info_reply(group, which, info.role, cx);
     rescue::on_info_reply(group, which, asked_at);
     if note_links(group, which, &info, cx) && had_no_link {
         returned::note_new_link(group, cx);

@@ -426,6 +426,7 @@ pub(crate) fn on_disconnect(
         data.info_pending = 0;
         data.role_pending = false;
         sightings::on_disconnect(group, which, cx);
+        changes::on_disconnect(group, which, cx);
     }
     let name = match channel {
         Channel::Command => "-cmd-link-reconnection",

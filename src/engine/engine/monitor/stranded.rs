@@ -28,7 +28,13 @@ fn end_of_wait(group: &Group, home: &Instance, cx: &Context<'_>) -> Option<Time>
         let data = node.data().filter(|data| data.role == Role::Replica && !data.loading);
         data.filter(|_| lineage::is_identified(node, &cx.shared.links)).is_some_and(|data| {
             let host = data.primary_host.as_deref().unwrap_or_default();
-            is_parked(data) || lineage::has_node(group, host, data.primary_port, &cx.shared.names)
+            let is_followed =
+                |other: &Instance| cx.shared.names.equals(&other.address, host, data.primary_port);
+            // A node that only this daemon can't reach may be a working primary.
+            let is_served =
+                data.link_up && group.replicas.values().any(|other| other.is_down() && is_followed(other));
+            is_parked(data)
+                || !is_served && lineage::has_node(group, host, data.primary_port, &cx.shared.names)
         })
     };
     let silent_since = cx.shared.links.get(home.link)?.silent_since();
@@ -52,8 +58,11 @@ fn choose(group: &Group, which: &InstanceRef, cx: &mut Context<'_>) -> Option<In
     let is_complete =
         line.is_some_and(|line| own.descends_from(&line) && line.beyond(&own) == Excess::Nothing);
     // A node that is down may have the only recent data.
-    if !has_kept_running && !is_complete && up().count() < group.replicas.len() {
-        holdings::end_of_wait(group).filter(|end| cx.due(*end, "nodes that are down"))?;
+    let is_silent = |node: &Instance| !lineage::is_identified(node, &cx.shared.links);
+    let is_any_away = up().count() < group.replicas.len() || group.former.values().any(is_silent);
+    if !has_kept_running && !is_complete && is_any_away {
+        let may_end = !(own.is_empty() && group.pause.holds(cx.now));
+        holdings::end_of_wait(group).filter(|end| may_end && cx.due(*end, "nodes that are down"))?;
     }
     let rank = |node: &Instance| {
         let (data, copy) = node.data().zip(node.copy())?;

@@ -161,6 +161,8 @@ pub(crate) struct Link {
     pub(crate) password: PasswordChoice,
     /// The node has sent an acceptable reply.
     pub(crate) was_ok: bool,
+    /// When a SLAVEOF was sent whose reply is missing, and with it the command that disconnects the node's clients.
+    pub(crate) demoted_at: Option<Time>,
     /// The slowest replies to PING lately.
     pub(crate) slowest: Longest,
     pub(crate) delays: Delays,
@@ -187,6 +189,7 @@ impl Link {
             refused_at: now,
             password: PasswordChoice::default(),
             was_ok: false,
+            demoted_at: None,
             slowest: Longest::default(),
             delays: Delays::default(),
             queued_time: Duration::ZERO,

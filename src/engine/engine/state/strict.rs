@@ -58,6 +58,8 @@ pub(crate) struct SeenRole {
     pub(crate) was_open: bool,
     /// It was promoted during a pause. For a replica: it has reported during one.
     pub(crate) was_paused: bool,
+    /// The primary has gone on working since that promotion, and has confirmed writes that this node lacks.
+    pub(crate) is_apart: bool,
 }
 
 /// The nodes that people have made primaries, by their names in the record.

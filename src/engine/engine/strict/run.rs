@@ -36,6 +36,8 @@ pub(crate) struct Request {
     pub(crate) target: Option<Target>,
     /// For a planned switchover.
     pub(crate) hand_over: Option<HandOver>,
+    /// If the switchover fails, the target is promoted nevertheless.
+    pub(crate) may_force: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -237,7 +239,7 @@ impl Run {
     }
 
     fn hand_over(&mut self, record: &Record, view: &View<'_>, now: Time) -> Option<Step> {
-        let (Stage::HandOver(candidate), Some(Request { target, hand_over: Some(planned) })) =
+        let (Stage::HandOver(candidate), Some(Request { target, hand_over: Some(planned), may_force })) =
             (&mut self.stage, &mut self.request)
         else {
             return self.enter(Stage::End, now);
@@ -252,7 +254,7 @@ impl Run {
                 return self.enter(Stage::Park, now);
             }
             Outcome::Refused(refusal) => self.notes.push(Note::Refused(refusal)),
-            Outcome::Undone if target.as_ref().is_some_and(|it| it.insistence == Insistence::AcceptsLoss) => {
+            Outcome::Undone if *may_force => {
                 return self.enter(Stage::Park, now);
             }
             Outcome::Undone => self.notes.push(Note::Undone),

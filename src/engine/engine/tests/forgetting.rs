@@ -72,7 +72,8 @@ fn a_replica_that_another_leader_promotes_meanwhile_is_not_reconfigured() {
     world.fake(REPLICA_B).follows = Some(PRIMARY);
     world.run(11_000);
     // It becomes a primary while the failover is running, and lacks writes.
-    world.fake(REPLICA_B).history = ('e', 'd');
+    world.fake(REPLICA_B).offset = 90;
+    world.fake(REPLICA_A).extra = "db0:keys=1\r\n".to_owned();
     world.kill(PRIMARY);
     world.fake(REPLICA_B).follows = None;
     world.run(5_000);

@@ -123,3 +123,24 @@ fn a_primary_that_has_lost_its_replicas_is_reported_with_the_override() {
     world.kill(REPLICA_B);
     assert_eq!(command(&mut world), "", "the next primary would have no replica either");
 }
+
+#[test]
+fn a_plain_failover_replaces_a_primary_that_has_lost_its_replicas() {
+    let mut world = World::new(settings());
+    world.fake(PRIMARY).extra = "min_slaves_good_slaves:0\r\n".to_owned();
+    world.run(11_000);
+    [REPLICA_A, REPLICA_B].into_iter().for_each(|port| world.fake(port).linked = false);
+    world.send_command(&OVERRIDE[..3]);
+    world.until("+switch-master");
+}
+
+#[test]
+fn an_override_does_not_force_an_empty_replica_on_a_working_primary() {
+    let mut world = World::new(settings());
+    world.fake(PRIMARY).extra = "db0:keys=5\r\n".to_owned();
+    world.fake(REPLICA_A).linked = false;
+    world.run(11_000);
+    world.send_command(&OVERRIDE);
+    world.run(7000);
+    assert!(world.saw("-failover-abort") && !world.saw("+switch-master"), "{:#?}", world.events);
+}

@@ -110,7 +110,7 @@ fn clients_are_disconnected_only_by_the_daemon_that_changed_the_role() {
         let group = groups.values().next().unwrap();
         let which = InstanceRef::Replica("127.0.0.1:6380".to_owned());
         changes::reconfigure(group, &which, Some(&group.primary.address), &mut cx);
-        assert_eq!(out.len(), 1, "only SLAVEOF is sent before its reply");
+        assert_eq!(out.len(), 2, "only SLAVEOF and CONFIG REWRITE are sent before the reply");
         world.handle(Input::Frame { conn: world.command(REPLICA_A), reply });
         assert_eq!(sent_to(&world, REPLICA_A, "CLIENT KILL"), kills);
     }

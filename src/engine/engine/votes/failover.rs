@@ -277,10 +277,12 @@ fn set_reconf(group: &mut Group, which: &InstanceRef, reconf: Reconf) {
 
 /// Another daemon has promoted this replica during the attempt of this one. It may be the next leader, whose
 /// configuration has not arrived yet. So the replica is not demoted here. If its role is wrong, it is
-/// corrected after Sentinel's wait.
+/// corrected after Sentinel's wait. One that a person has promoted during a pause stays.
 fn just_promoted(replica: &Instance, cx: &Context<'_>) -> bool {
     let wait = cx.shared.periods.publish_period() * 4;
-    replica.data().is_some_and(|data| data.role == Role::Primary && cx.now.since(data.role_at) <= wait)
+    replica.data().filter(|data| data.role == Role::Primary).is_some_and(|data| {
+        cx.now.since(data.role_at) <= wait || data.promotion.is_some_and(|promotion| promotion.is_apart)
+    })
 }
 
 /// The last step. The switch closes the connections to all nodes, so it waits until their commands are carried out.

@@ -66,7 +66,8 @@ fn request(machine: &FailoverMachine, hold: &HeldLease) -> Option<Request> {
         insistence: if target.accepts_loss { Insistence::AcceptsLoss } else { Insistence::Requires },
     });
     let is_committed = hold.failover().is_some_and(|failover| failover.step == Progress::Committed);
-    (hold.forced && !is_committed).then_some(Request { target, hand_over: hold.planned })
+    let may_force = super::switchover::may_force(machine, hold);
+    (hold.forced && !is_committed).then_some(Request { target, hand_over: hold.planned, may_force })
 }
 
 /// Takes the next step. Returns the outcome when the work is over.

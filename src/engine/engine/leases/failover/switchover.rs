@@ -87,12 +87,18 @@ pub(crate) fn hand_over(machine: &mut FailoverMachine, now: Time, out: &mut Vec<
     machine.send_command(&instance.uid, &instance.run_id, command, now, out);
 }
 
+/// Whether the target is promoted also if the switchover fails.
+pub(super) fn may_force(machine: &FailoverMachine, hold: &HeldLease) -> bool {
+    !machine.is_coordinated && hold.target.as_ref().is_some_and(|target| target.accepts_loss)
+}
+
 /// Stops the switchover. The further steps depend on the nodes' roles: a primary that may still work stays,
 /// and without one the candidate is promoted. With ACCEPT-LOSS it is promoted in both cases.
 fn stop_switchover(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Output>) {
+    let forced = machine.hold.as_ref().is_some_and(|hold| may_force(machine, hold));
     let Some(hold) = &mut machine.hold else { return };
     let held = hold.planned.take().is_some_and(|planned| planned.blocked_at.is_some());
-    hold.forced = !machine.is_coordinated && hold.target.as_ref().is_some_and(|target| target.accepts_loss);
+    hold.forced = forced;
     hold.stage = Stage::Choose;
     let from = hold.failover().and_then(|failover| failover.from.clone());
     if let (Some(from), true) = (from, held) {

@@ -106,7 +106,15 @@ impl Claims {
             return Err("NOQUORUM A failover of a strict group needs a majority of the Sentinels");
         }
         let hand_over = planned.then(|| HandOver::new(manual::write_pause(group, cx), cx.now + READY_LIMIT));
-        turn.order(Request { target: strict::target(group, &order, cx.shared), hand_over }, group, cx.now);
+        turn.order(
+            Request {
+                target: strict::target(group, &order, cx.shared),
+                hand_over,
+                may_force: order.may_force(),
+            },
+            group,
+            cx.now,
+        );
         manual::record_request(group, order, cx);
         cx.shared.marked.insert(group.id);
         Ok(())

@@ -31,6 +31,9 @@ use crate::protocol::role::Role;
 use crate::types::action::{Action, FailoverResult};
 use crate::types::explanation::Obstacle;
 
+/// OVERWRITE skips this many epochs, so that it also replaces failovers of daemons that this one doesn't reach.
+const HEAD_START: u64 = 100;
+
 /// How long the two nodes may take to be ready, before anything is changed.
 pub(super) const READY_LIMIT: Duration = Duration::from_secs(5);
 
@@ -45,6 +48,9 @@ pub(crate) fn manual_failover(
     let running = group.failover.as_ref().is_some_and(stays) || attempt::is_adopting(group, cx);
     let reachable = primary_is_reachable(group, cx);
     let planned = manual::check_request(group, &order, reachable, running, cx.shared, cx.now)?;
+    if cx.shared.disk.hangs(cx.now) {
+        return Err("ERR This Sentinel can't save an epoch, because its disk hangs: ask another one");
+    }
     // Whether a replica is linked to the primary is checked again later: the last INFO may be as old as its
     // period.
     if !order.overwrites
@@ -55,6 +61,9 @@ pub(crate) fn manual_failover(
     }
     if let Some(replaced) = group.failover.take() {
         attempt::observe_end(&replaced, FailoverResult::Superseded, cx);
+    }
+    if order.overwrites && group.peers.values().any(Instance::is_down) {
+        cx.shared.current_epoch = cx.shared.current_epoch.saturating_add(HEAD_START);
     }
     let wanted = order.wanted;
     manual::record_request(group, order, cx);

@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use super::sides;
+use crate::engine::manual;
 use crate::engine::manual::is_permission_error;
 use crate::engine::monitor::{changes, requests};
 use crate::engine::state::context::Context;
@@ -18,6 +19,7 @@ use crate::engine::switchover::{Next, OldPrimary, Reports, Wanted};
 use crate::engine::votes::attempt;
 use crate::protocol::role::Role;
 use crate::types::action::{FailoverResult, Level};
+use crate::types::explanation::WriteRefusal;
 use crate::types::time::Time;
 
 /// Time between two questions to nodes that are not ready.
@@ -115,11 +117,19 @@ fn hand_over(group: &mut Group, cx: &mut Context<'_>) -> bool {
 
 /// The primary can't hand its role over. Continues as a forced failover, and returns true, if the order allows that.
 pub(crate) fn force(group: &mut Group, cx: &mut Context<'_>) -> bool {
-    if !group.order.may_force() || is_overtaken(group) {
+    let order = &group.order;
+    let refusal = group.primary.data().and_then(|data| data.write_refusal.as_ref());
+    let is_allowed = match &order.to {
+        // The primary works, and an empty replica would erase it.
+        Some(to) => order.may_force() && manual::overwriting_node(group, to, cx).is_ok(),
+        // This is all that tools for redis-sentinel can send, and keeping the primary would keep the outage.
+        None => order.wanted == Wanted::Plain && matches!(refusal, Some(WriteRefusal::Replicas { .. })),
+    };
+    if !is_allowed || is_overtaken(group) {
         return false;
     }
     let text = format!(
-        "The primary of '{}' can't hand its role over. The failover is forced, as ACCEPT-LOSS allows: writes that \
+        "The primary of '{}' can't hand its role over. The failover is forced: writes that \
          the replica lacks are lost",
         group.name
     );

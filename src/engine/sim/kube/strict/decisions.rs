@@ -308,3 +308,48 @@ fn a_detached_node_stays_away_also_after_a_failover() {
         assert_eq!(fleet.failure(150), None);
     }
 }
+
+#[test]
+fn a_replica_that_left_in_a_pause_does_not_replace_the_primary_later() {
+    in_both(3, 1, |fleet| {
+        fleet.pause();
+        fleet.world.ask_node(2, &["SLAVEOF", "NO", "ONE"]);
+        fleet.wait(10);
+        let write = *fleet.confirmed.last().unwrap();
+        fleet.world.kill_container(1);
+        fleet.wait(15);
+        fleet.expect("the primary keeps its writes", fleet.holders(write) == 1);
+        fleet.world.start_container(1, false);
+        fleet.wait(5);
+        fleet.fail_over_to(0, "OVERWRITE");
+        fleet.expect_primary(Some(0));
+    });
+}
+
+#[test]
+fn a_coordinated_switchover_is_never_forced() {
+    in_both(3, 1, |fleet| {
+        fleet.cut_nodes(&[(0, 2)]);
+        fleet.wait(3);
+        let to = fleet.address(2);
+        fleet.world.command(1, &["SENTINEL", "FAILOVER", "g", "COORDINATED", "TO", &to, "ACCEPT-LOSS"]);
+        fleet.wait(15);
+        fleet.world.cut.clear();
+        fleet.expect_primary(Some(0));
+    });
+}
+
+#[test]
+fn an_empty_primary_waits_for_the_nodes_that_a_reset_has_removed() {
+    in_all(|fleet| {
+        let write = *fleet.confirmed.first().unwrap();
+        fleet.pause();
+        (0..3).for_each(|pod| fleet.world.kill_container(pod));
+        (0..SIZE).for_each(|at| _ = fleet.world.command(at, &["SENTINEL", "RESET", "g"]));
+        fleet.world.start_container(0, true);
+        fleet.wait(90);
+        (1..3).for_each(|pod| fleet.world.start_container(pod, false));
+        fleet.resume();
+        fleet.expect("the data last", fleet.holders(write) == 3);
+    });
+}
