@@ -242,3 +242,12 @@ fn a_machine_that_is_set_up_again_is_no_other_fleet() {
         assert_eq!(slaveof_count(&world, PRIMARY), demotions, "{:#?}", world.logs);
     }
 }
+
+#[test]
+fn a_primary_that_was_demoted_by_hand_saves_its_role() {
+    let mut world = group(KEYS);
+    world.promote_by_hand(REPLICA_B);
+    (world.fake(PRIMARY).follows, world.fake(PRIMARY).history) = (Some(REPLICA_B), ('9', '1'));
+    assert_eq!(world.primary_after(20, true), REPLICA_B);
+    assert_eq!(sent_to(&world, PRIMARY, "CONFIG REWRITE"), 1);
+}

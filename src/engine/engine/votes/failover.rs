@@ -106,6 +106,10 @@ fn best_replica(group: &Group, cx: &Context<'_>) -> Option<String> {
 pub(crate) fn send_no_one(group: &mut Group, cx: &mut Context<'_>) -> bool {
     let Some((which, state_at)) = group.chosen() else { return false };
     if changes::reconfigure(group, &which, None, cx) {
+        // A primary that a person has demoted needs no SLAVEOF, but would restart as a primary.
+        if role::followed(group, cx).is_some() {
+            changes::rewrite(group, &group.primary, cx);
+        }
         cx.event(Level::Notice, "+failover-state-wait-promotion", group, &which, "");
         attempt::enter(group, FailoverState::WaitPromotion, cx);
         requests::ask_role(group, &which, cx);
