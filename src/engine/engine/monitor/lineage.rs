@@ -133,8 +133,8 @@ pub(crate) fn leave_unchanged(group: &mut Group, name: &str, reason: &str, cx: &
 /// sender with this group's data: it is no known daemon, its primary is no node of this group, and no node with the
 /// group's history follows that primary.
 ///
-/// A hello on the channel of this group's primary is never taken for one. Its sender monitors that node, if only under
-/// another address.
+/// The sender of a hello on the channel of this group's primary may monitor that node under another address, so it is
+/// asked for its nodes.
 pub(crate) fn is_from_other_fleet(group: &Group, hello: &Hello<'_>, cx: &Context<'_>) -> bool {
     let (names, host, port) = (&cx.shared.names, hello.primary_host, hello.primary_port);
     let follows = |node: &Instance| {

@@ -32,6 +32,10 @@ pub(crate) struct Introduction {
     pub(crate) authenticated: bool,
     /// It replied with its id.
     pub(crate) answered: bool,
+    /// It is being asked for the nodes of this group. Holds the number of open replies.
+    pub(crate) asked_nodes: Option<(GroupId, u8)>,
+    /// It monitored none of them when it was last asked.
+    pub(crate) is_foreign: bool,
     /// Its hellos, by group. They are processed when it has confirmed its id.
     pub(crate) hellos: BTreeMap<GroupId, String>,
 }
@@ -47,6 +51,8 @@ impl Introduction {
             skip: 0,
             authenticated: false,
             answered: false,
+            asked_nodes: None,
+            is_foreign: false,
             hellos: BTreeMap::new(),
         }
     }
@@ -82,7 +88,10 @@ impl Introductions {
         now: Time,
     ) -> impl Iterator<Item = &Address> {
         let is_silent = move |known: &&Introduction| {
-            !known.answered && known.hellos.contains_key(&group) && now.since(known.since) > period
+            !known.answered
+                && !known.is_foreign
+                && known.hellos.contains_key(&group)
+                && now.since(known.since) > period
         };
         self.0.iter().filter(is_silent).map(|known| &known.address)
     }

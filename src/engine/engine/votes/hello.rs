@@ -70,8 +70,8 @@ pub(crate) fn hello(state: &mut State, from: Option<LinkId>, text: &str, now: Ti
     let source = from.and_then(|link| cx.shared.owners.get(&link));
     let is_at_primary = matches!(source, Some(Owner::Node(owner, InstanceRef::Primary)) if *owner == id);
     // A daemon that was asked for its id has passed this check before.
-    let is_introduced = cx.shared.introductions.find(hello.run_id, &sender).is_some();
-    if !is_at_primary && !is_introduced && lineage::is_from_other_fleet(group, &hello, &cx) {
+    let is_foreign = cx.shared.introductions.find(hello.run_id, &sender).map(|known| known.is_foreign);
+    if !is_at_primary && is_foreign.is_none() && lineage::is_from_other_fleet(group, &hello, &cx) {
         let text = format!(
             "Ignoring the hellos of the Sentinel at '{}': it has another primary for '{}', '{}', which no data node \
              of this group follows. Two fleets may use one group name",
@@ -89,7 +89,7 @@ pub(crate) fn hello(state: &mut State, from: Option<LinkId>, text: &str, now: Ti
         note_sender(state, id, &hello, sender, text, now, out);
     }
     let (mut cx, groups) = state.split(now, out);
-    let Some(group) = groups.get_mut(&id) else { return };
+    let Some(group) = groups.get_mut(&id).filter(|_| is_foreign != Some(true)) else { return };
     let own = &group.current().address;
     let differs = own.ip.is_some() && primary.ip.is_some() && !primary.same(own);
     if let Some(peer) = group.peers.get_mut(hello.run_id).and_then(Instance::peer_mut) {

@@ -4,13 +4,14 @@
 
 use std::time::Duration;
 
-use crate::engine::monitor::requests;
+use crate::engine::monitor::{lineage, requests};
 use crate::engine::state::addresses::Address;
 use crate::engine::state::context::{Context, words};
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::Kind;
 use crate::engine::state::introductions::Introduction;
 use crate::engine::state::{Groups, State};
+use crate::protocol::hello::Hello;
 use crate::protocol::resp::Reply;
 use crate::types::action::{Action, Actions, LinkRole};
 use crate::types::ids::ConnId;
@@ -44,7 +45,7 @@ pub(crate) fn ask(group: &Group, run_id: &str, at: &Address, text: &str, cx: &mu
             if now < known.tried_at + RETRY {
                 return;
             }
-            (known.tried_at, known.skip, known.authenticated) = (now, 0, false);
+            (known.tried_at, known.skip, known.authenticated, known.asked_nodes) = (now, 0, false, None);
             known.conn.replace(conn)
         }
         None => cx.shared.introductions.add(Introduction {
@@ -72,20 +73,73 @@ pub(crate) fn answered(
         known.skip -= 1;
         return Vec::new();
     }
-    if is_id(reply, known) {
-        known.answered = true;
-        known.conn = None;
-        let hellos = std::mem::take(&mut known.hellos).into_values().collect();
-        let (run_id, at) = (known.run_id.clone(), known.address.clone());
-        let others = cx.shared.introductions.remove_others_at(&run_id, &at);
-        cx.out.extend(others.into_iter().chain([conn]).map(|conn| Action::Close { conn }));
-        return hellos;
+    let verdict = match (known.asked_nodes, is_id(reply, known)) {
+        (Some((id, open)), _) => {
+            groups.get(&id).map_or(Some(false), |group| on_nodes(group, (conn, open), reply, &mut cx))
+        }
+        (None, true) => ask_for_nodes(conn, groups, &mut cx).is_none().then_some(true),
+        (None, false) => (!log_in(conn, reply, groups, &mut cx)).then_some(false),
+    };
+    let (Some(is_peer), Some(known)) = (verdict, cx.shared.introductions.by_conn(conn)) else {
+        return Vec::new();
+    };
+    known.conn = None;
+    if !is_peer {
+        cx.out.push(Action::Close { conn });
+        return Vec::new();
     }
-    if !log_in(conn, reply, groups, &mut cx) {
-        lost(state, conn);
-        out.push(Action::Close { conn });
+    (known.answered, known.is_foreign) = (true, false);
+    let hellos = std::mem::take(&mut known.hellos).into_values().collect();
+    let (run_id, at) = (known.run_id.clone(), known.address.clone());
+    let others = cx.shared.introductions.remove_others_at(&run_id, &at);
+    cx.out.extend(others.into_iter().chain([conn]).map(|conn| Action::Close { conn }));
+    hellos
+}
+
+/// Asks a daemon for its data nodes if its hellos name none of this fleet's. It may know them by other addresses, or a
+/// tool that copies data may have forwarded its hellos. `None` if there is no such doubt.
+fn ask_for_nodes(conn: ConnId, groups: &Groups, cx: &mut Context<'_>) -> Option<()> {
+    let hellos = cx.shared.introductions.by_conn(conn)?.hellos.clone();
+    let mut doubtful = None;
+    for (id, text) in &hellos {
+        let hello = Hello::parse(text)?;
+        doubtful = Some(groups.get(id).filter(|group| lineage::is_from_other_fleet(group, &hello, cx))?);
     }
-    Vec::new()
+    let group = doubtful?;
+    cx.shared.introductions.by_conn(conn)?.asked_nodes = Some((group.id, 2));
+    for list in ["master", "slaves"] {
+        cx.out
+            .push(Action::Send { conn, args: words([group.renamed("SENTINEL"), list, group.name.as_str()]) });
+    }
+    Some(())
+}
+
+/// Whether that daemon monitors a node of this group. `None` until its last reply. An error shows nothing, and then its
+/// hellos count, as with redis-sentinel.
+fn on_nodes(group: &Group, (conn, open): (ConnId, u8), reply: &Reply, cx: &mut Context<'_>) -> Option<bool> {
+    let is_own = |row: &Reply| {
+        let run_id = row.field("runid").filter(|id| !id.is_empty());
+        let at = row.field("ip").zip(row.field("port").and_then(|port| port.parse().ok()));
+        group.replicas.values().chain([&group.primary]).any(|node| Some(node.run_id.as_str()) == run_id)
+            || at.is_some_and(|(host, port)| lineage::has_node(group, host, port, &cx.shared.names))
+    };
+    if is_own(reply) || reply.elements().is_none_or(|rows| rows.iter().any(is_own)) {
+        return Some(true);
+    }
+    let known = cx.shared.introductions.by_conn(conn)?;
+    if open > 1 {
+        known.asked_nodes = Some((group.id, open - 1));
+        return None;
+    }
+    known.is_foreign = true;
+    let text = format!(
+        "Ignoring the hellos of the Sentinel at '{}': it monitors no data node of '{}'. A tool that copies data may \
+         forward them from another fleet",
+        known.address.shown_with_port(true),
+        group.name
+    );
+    cx.warn_once(Some(group), &format!("forwarded hellos for {}", group.name), text);
+    Some(false)
 }
 
 /// The connection has ended. The daemon's id stays known, because it may ask for votes although it can't be
