@@ -331,7 +331,8 @@ fn restart(facts: &Facts) -> Remedy {
             .by(facts.on_node(primary, &["role"]));
     }
     let start = |text| Remedy::new(format!("Start {at} again"), because, text);
-    if primary.server.appends == Some(true) || facts.replicas.is_empty() {
+    let lacks_data = |replica: &Replica| replica.obstacle == Some(Obstacle::LacksData);
+    if primary.server.appends == Some(true) || facts.replicas.iter().all(lacks_data) {
         let text = format!("Start the old primary {at} again. It keeps its role.");
         return Remedy { loss: "No loss if its data is on its disk".to_owned(), ..start(text) };
     }

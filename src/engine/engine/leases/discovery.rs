@@ -279,7 +279,7 @@ fn take_options(
     options.down_after = millis("down-after-milliseconds", 1, DEFAULT_DOWN_AFTER);
     options.failover_timeout = millis("failover-timeout", 1, DEFAULT_FAILOVER_TIMEOUT);
     options.reboot_down_after = millis("master-reboot-down-after-period", 0, Duration::ZERO);
-    options.empty_replica_wait = millis("empty-replica-wait-milliseconds", 0, EMPTY_REPLICA_WAIT);
+    options.empty_replica_wait = Some(millis("empty-replica-wait-milliseconds", 0, EMPTY_REPLICA_WAIT));
     options.parallel_syncs = small(number("parallel-syncs", 1)).unwrap_or(DEFAULT_PARALLEL_SYNCS);
     let fast = number("fast-down-after-milliseconds", 0);
     options.fast_down_after = fast.map_or(Duration::ZERO, Duration::from_millis);

@@ -4,9 +4,9 @@
 //! then copy it.
 
 use super::reboot;
-use crate::engine::select::Holding;
+use crate::engine::select::{EMPTY_REPLICA_WAIT, Holding};
 use crate::engine::state::group::Group;
-use crate::engine::state::instance::Instance;
+use crate::engine::state::instance::{DataNode, Instance};
 use crate::protocol::copy::{DataCopy, Excess, Relation};
 use crate::protocol::role::Role;
 use crate::types::time::Time;
@@ -77,7 +77,23 @@ impl Known {
 
 /// When the wait for a primary that is down ends.
 pub(crate) fn end_of_wait(group: &Group) -> Option<Time> {
-    Some(group.primary.down_since? + group.options.empty_replica_wait)
+    let since = group.primary.down_since?;
+    if let Some(wait) = group.options.empty_replica_wait {
+        return Some(since + wait);
+    }
+    let has_read_files = |data: &DataNode| {
+        (data.never_linked || data.role == Role::Primary) && data.copy.is_some_and(|copy| !copy.is_empty())
+    };
+    let has_files = group.copies.line.as_ref().is_some_and(|line| line.appends)
+        || group.replicas.values().filter_map(Instance::data).any(has_read_files);
+    sentinels_next_attempt(group)
+        .filter(|_| has_files && group.duties.discover)
+        .max(Some(since + EMPTY_REPLICA_WAIT))
+}
+
+/// When redis-sentinel would try again if it had found no replica. A primary that returns until then keeps its data.
+pub(crate) fn sentinels_next_attempt(group: &Group) -> Option<Time> {
+    Some(group.primary.down_since? + group.options.failover_timeout.saturating_mul(2))
 }
 
 /// Whether the wait for a primary that is down is over, or an administrator has ended it by ACCEPT-LOSS.

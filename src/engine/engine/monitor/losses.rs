@@ -129,7 +129,15 @@ pub(crate) fn settle(group: &mut Group, cx: &mut Context<'_>) {
 /// Adds a recent loss to the explanation of a group.
 pub(crate) fn explain(mut explanation: Explanation, group: &Group, cx: &Context<'_>) -> Explanation {
     if let Some(loss) = group.copies.loss.as_ref().filter(|loss| cx.now.since(loss.at) < SHOWN_FOR) {
-        explanation.add_loss(&loss.text, loss.excess.is_certain(), loss.at.as_millis());
+        let caveat = loss
+            .excess
+            .bytes()
+            .map_or("", |_| ". These bytes include pings and hellos, so there may be no write among them");
+        explanation.add_loss(
+            &format!("{}{caveat}", loss.text),
+            loss.excess == Excess::Certain(None),
+            loss.at.as_millis(),
+        );
     }
     explanation
 }

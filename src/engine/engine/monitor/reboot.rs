@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use super::{requests, role};
+use super::{requests, role, sightings};
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef};
@@ -117,6 +117,9 @@ pub(crate) fn note_loading(group: &mut Group, which: &InstanceRef, text: &str, c
         data.alive_at = Some(cx.now);
         if data.loading_since.take().is_some() {
             requests::ask_info(group, which, cx);
+        }
+        if *which == InstanceRef::Primary {
+            sightings::note_outlived(group, cx);
         }
     } else if text.starts_with("LOADING") {
         data.loading_since.get_or_insert(cx.now);

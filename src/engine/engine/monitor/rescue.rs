@@ -224,21 +224,22 @@ pub(crate) fn report(group: &mut Group, cx: &mut Context<'_>) {
             (Some(_), None) => ". Its snapshot may lack the last ones".to_owned(),
             (None, _) => String::new(),
         };
+        // A new stream without offsets may have no writes.
+        let (has, excess) =
+            if excess.bytes().is_some() { ("has", excess) } else { ("may have", Excess::Unknown) };
         let why = match (excess.bytes(), both) {
             (Some(_), _) => "",
             (None, Some(_)) => " (their replication histories can't be compared)",
             (None, None) => " (an INFO came too late to compare their offsets)",
         };
         let text = format!(
-            "The old primary '{node}' of '{}' has {} of writes that the new primary lacks{why}, and discards them as a \
+            "The old primary '{node}' of '{}' {has} {} of writes that the new primary lacks{why}, and discards them as a \
              replica{fate}",
             group.name,
             losses::amount(excess)
         );
         let shown = group.replicas.values().map(|replica| &replica.address).find(|at| key(at) == node);
         let node = shown.map_or(node, |at| at.shown_with_port(cx.shared.announce_hostnames));
-        // A new stream without offsets may have no writes.
-        let excess = if excess.bytes().is_some() { excess } else { Excess::Unknown };
         losses::report(group, node, (excess, saved.map(|saved| saved.arguments)), text, cx);
     }
 }

@@ -26,6 +26,7 @@ pub(super) fn on_info_reply(group: &mut Group, which: &InstanceRef, info: &Info<
     let evidence = Evidence::of(info).map(|evidence| group.copies.trace(&node, info.run_id, evidence));
     if let Some(data) = group.get_mut(which).and_then(Instance::data_mut) {
         data.copy = evidence.map(|evidence| evidence.copy);
+        data.was_outlived &= !info.link_up;
     }
     let Some(evidence) = evidence else { return };
     let (run_id, generation) = (info.run_id.to_owned(), group.generation);
@@ -35,6 +36,7 @@ pub(super) fn on_info_reply(group: &mut Group, which: &InstanceRef, info: &Info<
         (InstanceRef::Primary, _) if evidence.is_primary => {
             note_line(group, evidence.copy, info, cx);
             note_lost_replicas(group, info, cx);
+            note_outlived(group, cx);
         }
         (InstanceRef::Replica(name), Some(last)) => {
             stand_in::note(group, name, &last, info, cx);
@@ -53,7 +55,8 @@ pub(super) fn on_info_reply(group: &mut Group, which: &InstanceRef, info: &Info<
 /// Remembers what the primary holds, and begins the comparison if it is another process than before.
 fn note_line(group: &mut Group, copy: DataCopy, info: &Info<'_>, cx: &Context<'_>) {
     let node = group.primary.address.shown_with_port(cx.shared.announce_hostnames);
-    let line = Line { copy, node: node.clone(), run_id: info.run_id.to_owned(), at: cx.now };
+    let line =
+        Line { copy, node: node.clone(), run_id: info.run_id.to_owned(), at: cx.now, appends: info.appends };
     if let Some(last) = group.copies.line.replace(line).filter(|last| last.run_id != info.run_id) {
         let is_restart = last.node == node;
         // What an earlier change may have lost is still at stake.
@@ -109,6 +112,16 @@ fn note_lost_replicas(group: &mut Group, info: &Info<'_>, cx: &Context<'_>) {
     }
 }
 
+/// The primary has answered, so it may take writes that absent replicas miss.
+pub(super) fn note_outlived(group: &mut Group, cx: &Context<'_>) {
+    for node in group.replicas.values_mut() {
+        let is_connected = cx.shared.links.get(node.link).is_some_and(Link::is_established);
+        let Some(data) = node.data_mut() else { continue };
+        let is_silent = data.alive_at.is_none_or(|at| cx.now.since(at) > SHORTEST_BOOT);
+        data.was_outlived |= !is_connected || is_silent || !data.link_up;
+    }
+}
+
 /// The command connection to a node has ended.
 pub(super) fn on_disconnect(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>) {
     let has_just_replied = |node: &&Instance| {
@@ -119,7 +132,7 @@ pub(super) fn on_disconnect(group: &mut Group, which: &InstanceRef, cx: &mut Con
     };
     let Some(last) = group.copies.sighting(&node).filter(|last| !last.has_closed) else { return };
     last.has_closed = true;
-    if last.evidence.appends && *which != InstanceRef::Primary && group.primary_works() {
+    if *which != InstanceRef::Primary && group.primary_works() {
         requests::ask_info(group, &InstanceRef::Primary, cx);
     }
 }

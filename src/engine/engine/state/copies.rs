@@ -95,6 +95,7 @@ pub(crate) struct Line {
     pub(crate) node: String,
     pub(crate) run_id: String,
     pub(crate) at: Time,
+    pub(crate) appends: bool,
 }
 
 /// The group has a new primary process, whose data are being compared with those of the one before.

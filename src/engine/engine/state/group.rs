@@ -59,7 +59,8 @@ pub(crate) struct Options {
     /// Zero: off.
     pub(crate) fast_down_after: Duration,
     /// How long the primary's return is awaited if no replica has all data.
-    pub(crate) empty_replica_wait: Duration,
+    /// `None` unless it is configured.
+    pub(crate) empty_replica_wait: Option<Duration>,
     /// `vedette strict`: what this daemon wants. The record decides what is in force.
     pub(crate) strict: u32,
     /// Commands in lower case, with the word to send instead.

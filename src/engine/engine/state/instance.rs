@@ -142,6 +142,8 @@ pub(crate) struct DataNode {
     /// `None` while it loads its data.
     pub(crate) copy: Option<DataCopy>,
     pub(crate) promotion: Option<Promotion>,
+    /// The primary has worked without it, and it has not been linked since.
+    pub(crate) was_outlived: bool,
     /// The history that it held when it last reported itself as a replica.
     pub(crate) replica_history: Option<ReplId>,
     /// Primaries: why it refuses writes, by its last INFO.
@@ -209,6 +211,7 @@ impl DataNode {
             history: None,
             copy: None,
             promotion: None,
+            was_outlived: false,
             replica_history: None,
             loading: false,
             loading_since: None,

@@ -20,7 +20,6 @@ use super::refusals::Refusals;
 use super::strict::Strict;
 use super::switchover::MissingRights;
 use super::{State, unlisted};
-use crate::engine::select::EMPTY_REPLICA_WAIT;
 use crate::engine::switchover::Order;
 use crate::protocol::resp::Reply;
 use crate::protocol::role::Role;
@@ -75,7 +74,7 @@ pub(crate) fn add_group(state: &mut State, settings: GroupSettings, now: Time) -
             auth_user: settings.auth_user,
             reboot_down_after: settings.reboot_down_after,
             fast_down_after: fast_down_after.unwrap_or_default(),
-            empty_replica_wait: empty_replica_wait.unwrap_or(EMPTY_REPLICA_WAIT),
+            empty_replica_wait,
             strict,
             renamed: settings.renamed_commands,
         },

@@ -1,5 +1,6 @@
 //! Which copy survives a restart or a promotion by hand, and which fleet may change a node.
 
+use super::refusals::sent_to;
 use super::roles::{announce_switch, failed_over, slaveof_count};
 use super::*;
 
@@ -124,17 +125,38 @@ fn a_primary_that_is_restored_during_a_pause_stays() {
 }
 
 #[test]
-fn a_restarted_replica_is_promoted_at_once_unless_it_is_known_to_lack_writes() {
-    for (last_offset, primary) in [(100, REPLICA_A), (200, PRIMARY)] {
+fn a_restarted_replica_waits_if_the_primary_went_on_without_it() {
+    // Twice failover-timeout is 20 s.
+    for (alone, last_offset, primaries) in
+        [(0, 100, [REPLICA_A, REPLICA_A]), (300, 100, [PRIMARY, REPLICA_A]), (11_000, 200, [PRIMARY, PRIMARY])]
+    {
         let mut world = group(APPENDS);
+        world.run(11_000);
+        if alone == 0 {
+            world.kill(PRIMARY);
+        }
         world.kill(REPLICA_A);
         world.kill(REPLICA_B);
+        world.run(alone);
         world.fake(PRIMARY).offset = last_offset;
-        world.run(2_000);
+        world.run(alone);
         world.lose_primary();
         world.start_node(REPLICA_A, '0', 0, APPENDS);
-        assert_eq!(world.primary_after(10, true), primary);
+        assert_eq!([10, 40].map(|seconds| world.primary_after(seconds, true)), primaries, "{alone}");
     }
+}
+
+#[test]
+fn a_primary_with_files_is_awaited_as_long_as_by_sentinel_unless_a_person_asks() {
+    let mut world = group(APPENDS);
+    world.ask(&["SENTINEL", "SET", "mymaster", "failover-timeout", "60000"]);
+    world.lose_primary();
+    world.kill(REPLICA_A);
+    world.kill(REPLICA_B);
+    world.start_node(REPLICA_A, '0', 0, KEYS);
+    assert_eq!(world.primary_after(100, true), PRIMARY);
+    world.send_command(&["SENTINEL", "FAILOVER", "mymaster"]);
+    assert_eq!(world.primary_after(3, true), REPLICA_A);
 }
 
 #[test]
@@ -250,4 +272,22 @@ fn a_primary_that_was_demoted_by_hand_saves_its_role() {
     (world.fake(PRIMARY).follows, world.fake(PRIMARY).history) = (Some(REPLICA_B), ('9', '1'));
     assert_eq!(world.primary_after(20, true), REPLICA_B);
     assert_eq!(sent_to(&world, PRIMARY, "CONFIG REWRITE"), 1);
+}
+
+#[test]
+fn forwarded_hellos_count_only_if_their_sender_monitors_a_node_of_the_group() {
+    for is_own in [false, true] {
+        let mut world = group(KEYS);
+        let run_id = if is_own { world.fake(PRIMARY).run_id.clone() } else { id('e') };
+        let replicas = Reply::Array(vec![Reply::Array(vec![Reply::bulk("runid"), Reply::bulk(run_id)])]);
+        let sender = Fake {
+            reported_primary: (7000, 0),
+            opinion: replicas,
+            my_id: None,
+            ..world.fakes[&PEER_A].clone()
+        };
+        world.fakes.insert(27000, sender);
+        world.hear(PRIMARY, &format!("127.0.0.1,27000,{},0,mymaster,127.0.0.1,7000,0", id('f')), 3);
+        assert_eq!(world.saw("+sentinel "), is_own, "{:#?}", world.events);
+    }
 }

@@ -9,7 +9,7 @@ fn refusals(world: &mut World) -> Vec<String> {
     facts.refusals.iter().map(|it| format!("{} {} {}", it.node, it.command, it.reply)).collect()
 }
 
-fn sent_to(world: &World, port: u16, command: &str) -> usize {
+pub(super) fn sent_to(world: &World, port: u16, command: &str) -> usize {
     world.sent.iter().filter(|line| line.starts_with(&format!("{port}: {command}"))).count()
 }
 

@@ -38,6 +38,8 @@ const REFUSAL_COUNTS_FOR: Duration = Duration::from_secs(60);
 struct DataRule {
     known: Known,
     least: Holding,
+    /// Also a replica that has read its files is excluded, if it stopped before the primary.
+    awaits_primary: bool,
 }
 
 impl DataRule {
@@ -63,12 +65,25 @@ impl DataRule {
             (true, false) => Holding::Reloaded,
             (true, true) => up.map(held).min().unwrap_or(Holding::Reloaded),
         };
-        Self { known, least }
+        let awaits_primary = least == Holding::Reloaded
+            && !has_waited
+            && holdings::sentinels_next_attempt(group).is_none_or(|at| cx.now < at);
+        Self { known, least, awaits_primary }
+    }
+
+    /// The rule for SENTINEL FAILOVER. It ends the wait, but only ACCEPT-LOSS lets an empty replica erase the primary.
+    fn requested(group: &Group, order: &Order, cx: &Context<'_>) -> Self {
+        let rule = Self::new(group, order.accepts_loss || group.primary.is_down(), cx);
+        if rule.least == Holding::Nothing { Self::new(group, order.accepts_loss, cx) } else { rule }
     }
 
     fn excludes(&self, group: &Group, replica: &Instance) -> bool {
-        let lacks_data =
-            self.known.holding(replica) > self.least || reboot::lacks_data_at_stake(group, replica);
+        let holding = self.known.holding(replica);
+        let may_lack_writes =
+            holding == Holding::Reloaded && replica.data().is_some_and(|data| data.was_outlived);
+        let lacks_data = holding > self.least
+            || self.awaits_primary && may_lack_writes
+            || reboot::lacks_data_at_stake(group, replica);
         lacks_data && stand_in::find(group).is_none_or(|node| node.name != replica.name)
     }
 }
@@ -294,7 +309,7 @@ fn ranking_by(group: &Group, rule: &DataRule, cx: &Context<'_>) -> Vec<(Candidat
 
 /// The replica to promote. For a planned switchover it must be linked to the primary.
 pub(crate) fn choose(group: &Group, planned: bool, cx: &Context<'_>) -> Option<String> {
-    choose_requested(group, &Order::default(), planned, cx)
+    choose_by(group, &Order::default(), planned, &DataRule::new(group, false, cx), cx)
 }
 
 /// The replica that SENTINEL FAILOVER names, if it can be promoted, or the best one if it names none.
@@ -304,14 +319,18 @@ pub(crate) fn choose_requested(
     planned: bool,
     cx: &Context<'_>,
 ) -> Option<String> {
-    choose_by(group, order, planned, &DataRule::new(group, order.accepts_loss, cx), cx)
+    choose_by(group, order, planned, &DataRule::requested(group, order, cx), cx)
 }
 
 /// Whether SENTINEL FAILOVER can expect to find a replica. While the primary is up, a replica may have finished its
 /// synchronization since its last INFO. The choice itself asks again.
 pub(crate) fn may_be_found(group: &Group, order: &Order, cx: &Context<'_>) -> bool {
-    let rule = DataRule::new(group, order.accepts_loss, cx);
-    let rule = if group.primary.is_down() { rule } else { DataRule { least: Holding::Nothing, ..rule } };
+    let rule = DataRule::requested(group, order, cx);
+    let rule = if group.primary.is_down() {
+        rule
+    } else {
+        DataRule { least: Holding::Nothing, awaits_primary: false, ..rule }
+    };
     choose_by(group, order, false, &rule, cx).is_some()
 }
 
