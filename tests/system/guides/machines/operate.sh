@@ -1,6 +1,8 @@
 # follows: docs/machines/operate.md, Operate vedette on machines
 # follows: docs/machines/operate.md, Move the primary
 # follows: docs/machines/operate.md, Add and remove nodes
+# follows: docs/machines/operate.md, Decide which data count
+# follows: docs/machines/operate.md, Take a running node out
 # follows: docs/reference/daemon.md, Epochs that are too high
 
 make install
@@ -29,6 +31,15 @@ run forget
 redis-cli -p 26379 sentinel replicas mymaster | not grep 10.0.0.7
 run quorum
 redis-cli -p 26379 sentinel master mymaster | grep -A 1 quorum | grep 3
+
+redis-cli -p 26379 sentinel set mymaster down-after-milliseconds 30000
+(vedette() { command vedette "$@" --yes; } && run 'vedette promote')
+for port in 26379 26380 26381; do
+    until redis-cli -p $port sentinel detach mymaster 10.0.0.3:6379 check | grep -x OK; do sleep 0.1; done
+done
+until redis-cli -h 10.0.0.3 role | grep -x 10.0.0.2; do sleep 0.1; done
+(vedette() { command vedette "$@" --yes; } && run 'vedette detach')
+redis-cli -h 10.0.0.3 role | grep -x master
 
 for port in 26379 26380 26381; do redis-cli -p $port shutdown; done
 sed -i 's/^sentinel current-epoch .*/sentinel current-epoch 1234567890123/' /etc/redis/sentinel.conf
