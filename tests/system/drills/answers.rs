@@ -59,7 +59,7 @@ fn refused_writes_and_a_broken_replication_are_reported() {
     });
 
     group.node(primary).set("min-replicas-to-write", "1");
-    says(&group, [&format!("no: 127.0.0.1:{primary} has 0 replicas in sync"), "", "bring a replica back"]);
+    says(&group, [&format!("no: 127.0.0.1:{primary} has 0 replicas in sync"), "", "repair the links"]);
     paste(&group, &remedy(&group, "Allow writes without replicas"));
     assert_eq!(group.node(primary).call(&["SET", "key", "value"]).text(), "OK");
 }

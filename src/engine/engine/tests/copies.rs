@@ -127,9 +127,11 @@ fn a_primary_that_is_restored_during_a_pause_stays() {
 #[test]
 fn a_restarted_replica_waits_if_the_primary_went_on_without_it() {
     // Twice failover-timeout is 20 s.
-    for (alone, last_offset, primaries) in
-        [(0, 100, [REPLICA_A, REPLICA_A]), (300, 100, [PRIMARY, REPLICA_A]), (11_000, 200, [PRIMARY, PRIMARY])]
-    {
+    for (alone, last_offset, primaries) in [
+        (0, 100, [REPLICA_A, REPLICA_A]),
+        (300, 100, [PRIMARY, REPLICA_A]),
+        (11_000, 200, [PRIMARY, PRIMARY]),
+    ] {
         let mut world = group(APPENDS);
         world.run(11_000);
         if alone == 0 {

@@ -102,6 +102,20 @@ impl Fleet {
         }
     }
 
+    /// Some nodes restart with data of unknown origin. If the daemons then can't tell the best copy, a person sends the
+    /// command that they offer. That failover counts as void.
+    fn answer_refusal(&mut self) {
+        if self.run_to(Duration::from_secs(60), Self::is_protected) {
+            return;
+        }
+        let refusal = self.world.log.iter().rfind(|line| line.contains("log Strict mode refuses")).cloned();
+        if let Some((_, command)) =
+            refusal.as_ref().and_then(|line| line.split_once("Compare their data, and choose one: "))
+        {
+            self.world.command(0, &command.split(' ').collect::<Vec<_>>());
+        }
+    }
+
     fn end_fault(&mut self, undo: Undo) {
         let world = &mut self.world;
         match undo {
@@ -156,6 +170,7 @@ fn run(seed: u64) -> Fleet {
         fleet.end_fault(what);
     }
     fleet.run_for(Duration::from_secs(9));
+    fleet.answer_refusal();
     fleet.settle("the group is protected after the faults");
     fleet
 }
