@@ -93,9 +93,12 @@ pub(crate) fn overwriting_node(group: &Group, to: &str, cx: &Context<'_>) -> Res
                 && !(own.has_stream_of(&theirs) && (data.link_up || other.link_up))
         })
     };
-    let nodes = group.replicas.values().chain([&group.primary]);
-    if nodes.filter_map(Instance::data).any(would_lose_all) {
+    let nodes = || group.replicas.values().chain([&group.primary]);
+    if nodes().filter(answers).filter_map(Instance::data).any(would_lose_all) {
         return Err("is empty, and would erase the other nodes. To delete all data, use FLUSHALL".to_owned());
+    }
+    if nodes().filter_map(Instance::data).any(would_lose_all) {
+        return Err("is empty, and a node with data doesn't answer. Start that one, or use 'vedette switchover --accept-loss'".to_owned());
     }
     Ok(which)
 }

@@ -61,6 +61,8 @@ pub(crate) struct Details {
     pub(crate) syncs_always: bool,
     /// It was promoted while the primary was away.
     pub(crate) stands_in: bool,
+    /// It was promoted during a pause, and keeps its role until a person decides.
+    pub(crate) is_left_alone: bool,
     /// It has given up its data for a full synchronization, although it still reports their replication id.
     pub(crate) is_emptied: bool,
 }

@@ -7,6 +7,7 @@ use super::failover::{Input, is_recorded, start_after};
 use super::state::{LeaseContext, LeaseGroup, WrongRoles};
 use super::{actions, opinions};
 use crate::engine::fence::node_status;
+use crate::engine::monitor::stand_in;
 use crate::engine::state::instance::{Instance, InstanceRef};
 use crate::engine::state::links::Link;
 use crate::protocol::history::repl_id;
@@ -98,7 +99,10 @@ fn roles_are_wrong(leased: &LeaseGroup, cx: &LeaseContext<'_, '_>) -> Option<Str
             return None;
         }
         let which @ InstanceRef::Replica(_) = leased.which(uid, group)? else { return None };
-        let data = group.get(&which).filter(|replica| fresh(replica))?.data()?;
+        let data = group
+            .get(&which)
+            .filter(|replica| fresh(replica) && !stand_in::was_promoted_in_pause(replica))?
+            .data()?;
         match data.role {
             Role::Primary => Some(format!("Pod '{}' is a second primary", place.pod)),
             Role::Replica => {

@@ -18,7 +18,7 @@ pub(crate) struct Known {
     pub(crate) line: Option<DataCopy>,
     /// The copies with keys: the primary's, and those of the replicas that are up.
     with_keys: Vec<DataCopy>,
-    /// The copies of nodes that report themselves as primaries, and were not promoted from the primary's replicas.
+    /// The copies of nodes that report themselves as primaries, and were not promoted from the primary's replicas, or long ago.
     /// These are former primaries with old data, and the replicas that are linked to them have no better.
     former: Vec<DataCopy>,
     /// The primary has restarted without data, and still has none.
@@ -34,7 +34,8 @@ impl Known {
         let was_promoted = |own: &DataCopy| line.map_or(own.has_origin(), |line| own.descends_from(&line));
         let strays =
             group.replicas.values().filter_map(Instance::data).filter(|data| data.role == Role::Primary);
-        let former = strays.filter_map(|data| data.copy).filter(|own| !was_promoted(own));
+        let is_apart = |data: &DataNode| data.promotion.is_some_and(|promotion| promotion.is_apart);
+        let former = strays.filter_map(|data| data.copy.filter(|own| !was_promoted(own) || is_apart(data)));
         let is_primary_emptied = group.primary.data().is_some_and(|data| data.restarted)
             && line.is_some_and(|line| line.is_empty() && !line.has_origin());
         Self { line, with_keys: with_keys.collect(), former: former.collect(), is_primary_emptied }
@@ -63,8 +64,6 @@ impl Known {
             self.former.iter().any(|former| own.has_stream_of(former)) && (!is_replica || data.link_up);
         if is_emptied {
             Holding::Nothing
-        } else if data.promotion.is_some_and(|promotion| promotion.is_apart) {
-            Holding::Part
         } else if is_linked || !is_former && !data.never_linked {
             Holding::All
         } else if !is_former && own.descends_from(&line) && !line.beyond(&own).is_certain() {

@@ -18,7 +18,10 @@ const ANSWER_TIME: Duration = Duration::from_secs(2);
 const SHOWN_FOR: Duration = Duration::from_secs(3600);
 
 /// Keeps a loss for the explanation and for a Kubernetes Event.
-pub(crate) fn note(group: &mut Group, excess: Excess, text: String, cx: &mut Context<'_>) {
+pub(crate) fn note(group: &mut Group, excess: Excess, mut text: String, cx: &mut Context<'_>) {
+    if excess.bytes().is_some() {
+        text.push_str(". These bytes include pings and hellos, so there may be no write among them");
+    }
     group.copies.loss = Some(Loss { at: cx.now, excess, text, is_new: true });
     cx.shared.marked.insert(group.id);
 }
@@ -106,8 +109,9 @@ pub(crate) fn settle(group: &mut Group, cx: &mut Context<'_>) {
         }
         Excess::Nothing => return,
         // The old primary may have written more since its last report.
-        Excess::Certain(_) => Excess::Certain(None),
-        Excess::Unknown => Excess::Unknown,
+        Excess::Certain(bytes) if bytes.is_none() || succession.is_restart => Excess::Certain(None),
+        // The end of a stream may have only pings and hellos.
+        Excess::Certain(_) | Excess::Unknown => Excess::Unknown,
     };
     let (name, old, new) = (&group.name, &before.node, &line.node);
     let text = match (succession.is_restart, excess.is_certain()) {
@@ -129,15 +133,7 @@ pub(crate) fn settle(group: &mut Group, cx: &mut Context<'_>) {
 /// Adds a recent loss to the explanation of a group.
 pub(crate) fn explain(mut explanation: Explanation, group: &Group, cx: &Context<'_>) -> Explanation {
     if let Some(loss) = group.copies.loss.as_ref().filter(|loss| cx.now.since(loss.at) < SHOWN_FOR) {
-        let caveat = loss
-            .excess
-            .bytes()
-            .map_or("", |_| ". These bytes include pings and hellos, so there may be no write among them");
-        explanation.add_loss(
-            &format!("{}{caveat}", loss.text),
-            loss.excess == Excess::Certain(None),
-            loss.at.as_millis(),
-        );
+        explanation.add_loss(&loss.text, loss.excess == Excess::Certain(None), loss.at.as_millis());
     }
     explanation
 }

@@ -143,5 +143,6 @@ pub(crate) fn complete(details: &mut Details, status: &NodeStatus, at: &Address,
     details.evidence = details.evidence.map(|evidence| group.copies.trace(&key(group, at), run_id, evidence));
     let node = group.replicas.values().chain([&group.primary]).find(|node| node.run_id == run_id);
     details.syncs_always = node.and_then(Instance::data).is_some_and(|data| data.rules_poll.syncs_always);
+    details.is_left_alone = node.is_some_and(stand_in::was_promoted_in_pause);
     details.stands_in = stand_in::find(group).is_some_and(|node| node.run_id == run_id);
 }

@@ -46,9 +46,20 @@ pub(crate) fn decide(group: &mut Group, cx: &mut Context<'_>) {
             .data()
             .and_then(|data| data.alive_at)
             .is_some_and(|at| cx.now.since(at) < REPLY_TIME);
-        let has_gone_on = replies && (!group.pause.holds(cx.now) || cx.now > known.after + PATIENCE);
+        let has_gone_on = replies
+            && !group.primary.is_down()
+            && (!group.pause.holds(cx.now) || cx.now > known.after + PATIENCE);
         known.is_apart |= known.is_in_pause && known.stood_in_at.is_none() && has_gone_on;
-        known.is_apart &= role::followed(group, cx).is_none_or(|node| node.name != name);
+        known.is_apart &=
+            role::followed(group, cx).is_none_or(|node| node.name != name) && !has_the_replicas(group, &name);
+        if known.is_apart {
+            let text = format!(
+                "'{name}' of '{0}' was promoted beside a working primary. It is left unchanged. Decide with 'vedette promote \
+                 {0} HOST:PORT' whose data count, or take it out with 'vedette detach {0} {name}'",
+                group.name
+            );
+            cx.warn_once(Some(group), &format!("{name} was promoted"), text);
+        }
         let stands_in = match known.stood_in_at {
             None if known.is_apart => false,
             Some(_) => !replies,
@@ -62,6 +73,14 @@ pub(crate) fn decide(group: &mut Group, cx: &mut Context<'_>) {
             data.promotion = Some(known).filter(|_| !is_over);
         }
     }
+}
+
+/// Whether the primary is down, and a person has moved its running replicas to this node.
+fn has_the_replicas(group: &Group, name: &str) -> bool {
+    let own = group.replicas.get(name).and_then(Instance::copy).filter(|_| group.primary.is_down());
+    let mut others = group.replicas.values().filter(|node| node.name != name && !node.is_down()).peekable();
+    others.peek().is_some()
+        && others.all(|node| node.copy().zip(own).is_some_and(|(copy, own)| copy.has_stream_of(&own)))
 }
 
 fn has_taken_over(group: &Group, node: &Instance, promotion: Promotion, cx: &Context<'_>) -> bool {
@@ -87,6 +106,10 @@ fn has_taken_over(group: &Group, node: &Instance, promotion: Promotion, cx: &Con
 pub(crate) fn find(group: &Group) -> Option<&Instance> {
     let all = group.replicas.values().filter_map(|node| Some((node, promotion(node)?)));
     all.filter(|(_, it)| it.stood_in_at.is_some()).max_by_key(|(_, it)| it.after).map(|(node, _)| node)
+}
+
+pub(crate) fn was_promoted_in_pause(node: &Instance) -> bool {
+    promotion(node).is_some_and(|it| it.is_in_pause)
 }
 
 /// Whether a promoted replica keeps its role for now.

@@ -5,7 +5,7 @@ use super::{holdings, lineage};
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{DataNode, Instance, InstanceRef};
-use crate::protocol::copy::Excess;
+use crate::protocol::copy::{Excess, Relation};
 use crate::protocol::role::Role;
 use crate::types::strict::PARKED;
 use crate::types::text::with_port;
@@ -66,7 +66,9 @@ fn choose(group: &Group, which: &InstanceRef, cx: &mut Context<'_>) -> Option<In
     }
     let rank = |node: &Instance| {
         let (data, copy) = node.data().zip(node.copy())?;
-        let has_more = copy.beyond_on(&line.unwrap_or_default(), &own).is_certain();
+        let line = line.unwrap_or_default();
+        let has_more =
+            copy.beyond_on(&line, &own).is_certain() || copy.compare_on(&line, &own) == Relation::Contains;
         has_more.then_some((data.priority != 0, !data.never_linked, copy.offset()))
     };
     let best = up().filter_map(|node| Some((rank(node)?, &node.name))).max();

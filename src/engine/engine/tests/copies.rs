@@ -208,7 +208,7 @@ fn a_replica_that_is_promoted_beside_a_working_primary_during_a_pause_is_left_al
     world.promote_by_hand(REPLICA_B);
     world.run(59_000);
     assert_eq!(slaveof_count(&world, REPLICA_B), 0);
-    assert!(world.logs.iter().any(|line| line.contains("vedette promote mymaster 127.0.0.1:6381")));
+    assert!(world.logs.iter().any(|line| line.contains("vedette detach mymaster 127.0.0.1:6381")));
     assert_eq!((world.primary_after(15, true), slaveof_count(&world, REPLICA_B)), (PRIMARY, 0));
     world.lose_primary();
     assert_eq!((world.primary_after(40, true), slaveof_count(&world, REPLICA_B)), (REPLICA_A, 0));
@@ -222,6 +222,10 @@ fn a_replica_that_was_promoted_long_ago_in_a_pause_does_not_overwrite_the_primar
     world.run(30_000);
     world.lose_primary();
     assert_eq!((world.primary_after(10, true), slaveof_count(&world, REPLICA_B)), (PRIMARY, 0));
+    // A person completes the move.
+    let other = world.fake(REPLICA_A);
+    (other.follows, other.history, other.linked) = (Some(REPLICA_B), ('9', '1'), true);
+    assert_eq!(world.primary_after(15, true), REPLICA_B);
 }
 
 #[test]

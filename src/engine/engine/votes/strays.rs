@@ -53,14 +53,6 @@ pub(crate) fn on_replica_reports_primary(group: &mut Group, name: &str, cx: &mut
         return;
     }
     if stand_in::is_left_alone(group, replica, cx) {
-        if group.primary_works() && long_enough {
-            let text = format!(
-                "'{name}' of '{0}' was promoted beside a working primary. It is left unchanged. Decide with \
-                 'vedette promote {0} {name}' or 'vedette detach {0} {name}', or make it a replica again",
-                group.name
-            );
-            cx.warn_once(Some(group), &format!("{name} was promoted"), text);
-        }
         return;
     }
     if may_demote_now(group, name, cx) {

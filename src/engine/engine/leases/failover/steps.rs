@@ -297,6 +297,8 @@ fn reconfigure(machine: &mut FailoverMachine, primary: &Primary, now: Time, out:
     let uid = &primary.instance.uid;
     let Some(leader) = hold.fences.status(uid) else { return };
     let address = machine.nodes.get(uid).map_or(&primary.instance.address, |node| &node.address).clone();
+    let was_tried =
+        |uid, run_id| hold.failover().is_some_and(|it| it.tried.iter().any(|node| node.is(uid, run_id)));
     let (mut to_follow, mut reports) = (Vec::new(), Vec::new());
     // A node with a pending command may begin or continue a full synchronization.
     let mut syncing =
@@ -304,6 +306,10 @@ fn reconfigure(machine: &mut FailoverMachine, primary: &Primary, now: Time, out:
     for (other, status) in hold.fences.statuses().filter(|(other, _)| *other != uid) {
         match &status.role {
             Role::Replica { of } if *of == address => syncing += usize::from(status.busy),
+            Role::Primary
+                if hold.fences.details(other).is_left_alone
+                    && !hold.overwrites
+                    && !was_tried(other, &status.run_id) => {}
             Role::Replica { .. } | Role::Primary => {
                 let pod = machine.nodes.get(other).map(|node| node.pod.as_str()).unwrap_or_default();
                 match lineage::action_for(&hold.lease, (other, pod), status, leader) {

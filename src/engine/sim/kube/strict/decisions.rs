@@ -168,7 +168,7 @@ fn a_replica_that_is_promoted_by_hand_during_an_outage_or_a_pause_stays() {
 
 #[test]
 fn a_replica_that_is_promoted_beside_a_working_primary_during_a_pause_waits_for_a_decision() {
-    in_both(3, 1, |fleet| {
+    in_all(|fleet| {
         fleet.pause();
         fleet.world.ask_node(2, &["SLAVEOF", "NO", "ONE"]);
         fleet.resume();
