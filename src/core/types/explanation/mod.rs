@@ -158,6 +158,25 @@ impl Explanation {
         self
     }
 
+    /// Adds a loss that happened at `at`. `what` has no full stop.
+    #[doc(hidden)]
+    pub fn add_loss(&mut self, what: &str, is_certain: bool, at: Moment) {
+        let finding = discarded::finding(&self.facts, what, is_certain, at);
+        let findings = &mut self.checkup.findings;
+        findings.insert(findings.partition_point(|other| other.severity == Severity::Fails), finding);
+        self.update_answers();
+    }
+
+    /// What was or may have been discarded lately.
+    #[doc(hidden)]
+    pub fn loss(&self) -> Option<&str> {
+        self.checkup
+            .findings
+            .iter()
+            .find(|finding| finding.check == discarded::CHECK)
+            .map(|finding| finding.why.as_str())
+    }
+
     /// Derives again what depends on the findings.
     fn update_answers(&mut self) {
         self.status = status(&self.facts, &self.checkup);

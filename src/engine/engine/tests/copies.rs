@@ -297,3 +297,13 @@ fn forwarded_hellos_count_only_if_their_sender_monitors_a_node_of_the_group() {
         assert_eq!(world.saw("+sentinel "), is_own, "{:#?}", world.events);
     }
 }
+
+#[test]
+fn a_primary_that_is_linked_to_an_unreachable_node_is_not_promoted_in_a_pause() {
+    let mut world = group(KEYS);
+    world.pause("600000");
+    world.kill(REPLICA_B);
+    (world.fake(PRIMARY).follows, world.fake(PRIMARY).linked) = (Some(REPLICA_B), true);
+    world.primary_after(40, true);
+    assert!(!world.saw("+selected-slave"), "{:#?}", world.events);
+}

@@ -144,3 +144,25 @@ fn an_override_does_not_force_an_empty_replica_on_a_working_primary() {
     world.run(7000);
     assert!(world.saw("-failover-abort") && !world.saw("+switch-master"), "{:#?}", world.events);
 }
+
+#[test]
+fn overwrite_outranks_the_failovers_of_unreachable_daemons() {
+    let mut world = World::new(settings());
+    [PEER_A, PEER_B].into_iter().for_each(|port| world.kill(port));
+    world.run(11_000);
+    world.send_command(&[&OVERRIDE[..5], &["OVERWRITE"]].concat());
+    world.until("+switch-master");
+    assert!(world.engine.snapshot().groups[0].config_epoch >= 100);
+}
+
+#[test]
+fn the_last_replica_is_not_detached_while_the_primary_needs_it() {
+    for (fields, is_refused) in [("", false), ("min_slaves_good_slaves:1\r\n", true)] {
+        let mut world = World::new(settings());
+        world.fake(PRIMARY).extra = fields.to_owned();
+        world.kill(REPLICA_B);
+        world.run(11_000);
+        let reply = world.ask(&["SENTINEL", "DETACH", "mymaster", "127.0.0.1:6380", "CHECK"]);
+        assert_eq!(reply != Reply::OK, is_refused, "{reply:?}");
+    }
+}

@@ -115,3 +115,22 @@ fn clients_are_disconnected_only_by_the_daemon_that_changed_the_role() {
         assert_eq!(sent_to(&world, REPLICA_A, "CLIENT KILL"), kills);
     }
 }
+
+#[test]
+fn clients_are_disconnected_later_if_the_reply_to_slaveof_is_lost() {
+    for (silence, kills) in [(0, 0), (1500, 2)] {
+        let mut world = World::new(settings());
+        world.run(3000);
+        let mut lost = Vec::new();
+        let (mut cx, groups) = world.engine.state.split(world.now, &mut lost);
+        let group = groups.values().next().unwrap();
+        let which = InstanceRef::Replica("127.0.0.1:6380".to_owned());
+        changes::reconfigure(group, &which, Some(&group.primary.address), &mut cx);
+        world.fake(REPLICA_A).up = false;
+        world.run(silence);
+        world.fake(REPLICA_A).up = true;
+        world.reset(REPLICA_A);
+        world.run(3000);
+        assert_eq!(sent_to(&world, REPLICA_A, "CLIENT KILL"), kills);
+    }
+}

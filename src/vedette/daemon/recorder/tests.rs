@@ -160,4 +160,6 @@ fn a_loss_belongs_to_the_failover_that_replaced_the_node_or_has_its_own_record()
         .map(|node| recorder.add_discarded("m", node, &discarded, 0).unwrap().result.unwrap());
     assert_eq!(results, ["switched", WRITES_DISCARDED]);
     assert_eq!(recorder.records("m").len(), 2);
+    let other = recorder.add_discarded("m", "10.0.0.3:6379", &discarded, 0).unwrap();
+    assert_eq!(recorder.records("m").iter().filter(|record| record.is_same(&other)).count(), 1);
 }

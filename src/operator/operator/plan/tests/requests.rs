@@ -97,11 +97,13 @@ fn the_only_copy_beside_an_empty_primary_is_not_replaced() {
     let (group, mut seen) = cluster.read();
     let own = report(&mut seen, &replica);
     (own.copy, own.is_linked) = (Some(DataCopy::new("a", 9, false)), false);
-    report(&mut seen, &primary).copy = Some(DataCopy::new("b", 0, true));
-    assert_eq!(
-        (outcome(&group, &seen).steps, condition(&group, &seen, "Stalled").reason),
-        (vec![], "OnlyCopy".into())
-    );
+    for is_empty in [true, false] {
+        report(&mut seen, &primary).copy = Some(DataCopy::new("b", 0, is_empty));
+        assert_eq!(
+            (outcome(&group, &seen).steps, condition(&group, &seen, "Stalled").reason),
+            (vec![], "OnlyCopy".into())
+        );
+    }
     // Clients have deleted all keys since.
     report(&mut seen, &primary).copy = Some(DataCopy::new("a", 20, true));
     assert!(matches!(outcome(&group, &seen).steps[..], [Step::Evict(..)]));
