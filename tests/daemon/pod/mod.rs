@@ -123,6 +123,25 @@ fn a_new_node_is_ready_if_there_is_no_primary() {
 }
 
 #[test]
+fn an_empty_node_is_not_ready_while_another_replica_has_the_data() {
+    let mut group = fleet(Spec::default());
+    group.set_period("info-period", 300);
+    let (vedettes, primary) = (group.sentinels[0].port(), group.primary_port());
+    group.node(primary).write_replicated("key", "value", 2);
+    delay_synchronization(primary, "3600");
+    let new = Node::start(&NodeSpec {
+        lines: vec![format!("replicaof 127.0.0.1 {primary}")],
+        ..NodeSpec::default()
+    });
+    eventually("the node is listed", || group.sentinels[0].replica(NAME, new.port()).is_some());
+    group.node(primary).kill();
+    eventually("the other replicas serve the reads", || {
+        let (is_ready, why) = ready(vedettes, new.port());
+        !is_ready && why.contains("another replica has the data")
+    });
+}
+
+#[test]
 fn leave_waits_for_a_replica_that_synchronizes() {
     let group = fleet(Spec { replicas: 0, ..Spec::default() });
     let (vedettes, primary) = (group.sentinels[0].port(), group.primary_port());
