@@ -1,6 +1,8 @@
 //! A group in the default mode whose running nodes are all replicas: they are parked, or follow each other. Its primary
 //! runs too, so waiting changes nothing.
 
+use std::time::Duration;
+
 use super::{holdings, lineage};
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
@@ -10,6 +12,9 @@ use crate::protocol::role::Role;
 use crate::types::strict::PARKED;
 use crate::types::text::with_port;
 use crate::types::time::Time;
+
+/// A switchover passes through this state, and ends within this time.
+const WAIT: Duration = Duration::from_secs(8);
 
 pub(crate) fn is_parked(data: &DataNode) -> bool {
     data.role == Role::Replica
@@ -21,7 +26,7 @@ pub(super) fn deadline(group: &Group, cx: &Context<'_>) -> Option<Time> {
     end_of_wait(group, &group.primary, cx)
 }
 
-/// `None` unless the group is stranded. A switchover passes through this state, and ends within the wait.
+/// `None` unless the group is stranded.
 fn end_of_wait(group: &Group, home: &Instance, cx: &Context<'_>) -> Option<Time> {
     let own = home.data().filter(|data| data.role == Role::Replica && !group.is_strict())?;
     let waits = |node: &Instance| {
@@ -40,7 +45,7 @@ fn end_of_wait(group: &Group, home: &Instance, cx: &Context<'_>) -> Option<Time>
     let silent_since = cx.shared.links.get(home.link)?.silent_since();
     let answers = silent_since.is_none_or(|since| cx.now < since + group.options.down_after);
     (answers && waits(home) && group.replicas.values().all(|node| node.is_down() || waits(node)))
-        .then(|| own.role_at + cx.shared.periods.publish_period() * 4)
+        .then(|| own.role_at + WAIT)
 }
 
 /// Sets [`Group::stranded`]. `home` is the primary, or the Pod that has taken its name.
