@@ -300,6 +300,10 @@ fn info_due(group: &Group, instance: &Instance, cx: &Context<'_>) -> Option<Time
     if group.is_strict() && (by_hand::is_watched(group, cx.now) || starved::lacks_replicas(group)) {
         period = period.min(FAST_INFO);
     }
+    // People may promote a replica during a pause, up to its last moment.
+    if instance.kind == Kind::Replica && (group.pause.holds(cx.now) || data.reported_in_pause) {
+        period = period.min(FAST_INFO);
+    }
     // People wait for the end of this outage.
     if data.write_refusal.is_some() {
         period = period.min(FAST_INFO);

@@ -20,10 +20,11 @@ const REPLY_TIME: Duration = Duration::from_secs(2);
 
 /// Records whether a listed replica was promoted since its `last` report.
 pub(super) fn note(group: &mut Group, name: &str, last: &Sighting, info: &Info<'_>, cx: &Context<'_>) {
-    // A switchover works during a pause too, and its promotion may have to be undone.
-    let is_in_pause = group.pause.holds(cx.now) && group.failover.is_none();
     let is_recent = last.generation == group.generation;
     let Some(data) = group.replicas.get_mut(name).and_then(Instance::data_mut) else { return };
+    let was_paused = std::mem::replace(&mut data.reported_in_pause, group.pause.holds(cx.now));
+    // A switchover works during a pause too, and its promotion may have to be undone.
+    let is_in_pause = (was_paused || data.reported_in_pause) && group.failover.is_none();
     // A process that starts as a primary continues a stream only if it has read a snapshot, and then it has a backlog.
     let was_replica = last.run_id == info.run_id || info.fork.is_some() && info.has_backlog == Some(false);
     if info.role != Some(Role::Primary) || !was_replica {

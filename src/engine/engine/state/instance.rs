@@ -144,6 +144,8 @@ pub(crate) struct DataNode {
     pub(crate) promotion: Option<Promotion>,
     /// The primary has worked without it, and it has not been linked since.
     pub(crate) was_outlived: bool,
+    /// Its last INFO came during a pause.
+    pub(crate) reported_in_pause: bool,
     /// The history that it held when it last reported itself as a replica.
     pub(crate) replica_history: Option<ReplId>,
     /// Primaries: why it refuses writes, by its last INFO.
@@ -212,6 +214,7 @@ impl DataNode {
             copy: None,
             promotion: None,
             was_outlived: false,
+            reported_in_pause: false,
             replica_history: None,
             loading: false,
             loading_since: None,
