@@ -111,6 +111,14 @@ impl Ledger {
                     _ => {}
                 }
             }
+            // A forged request can make a daemon vote for itself in a later epoch. Its attempt stays where it was.
+            Fact::Asked { group, epoch, candidate: Some(_), .. } => {
+                if self.at(group, *epoch).iter().any(|attempt| attempt.daemon == daemon)
+                    && self.current(daemon, group).is_some_and(|mine| !mine.elected)
+                {
+                    self.current.insert((daemon, group.clone()), *epoch);
+                }
+            }
             Fact::VotedForSelf { group, epoch } => {
                 let Some(mine) = self.current(daemon, group).filter(|mine| mine.epoch < *epoch) else {
                     return;

@@ -3,8 +3,10 @@
 //!
 //! Source: Redis's Sentinel documentation, "SDOWN and ODOWN failure state": ODOWN needs that many
 //! confirmations within a time range.
+//!
+//! vedette has one exception: a daemon that has seen a replica's promotion and the primary's restart may ask for votes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::Invariant;
@@ -20,6 +22,8 @@ pub(super) struct Quorum {
     /// The latest opinion of each peer: when, about which address, whether down.
     opinions: BTreeMap<(DaemonId, String, DaemonId), (Time, String, bool)>,
     down: BTreeMap<(DaemonId, String), bool>,
+    /// Which of the exception's two events each daemon has had since its last switch.
+    witnessed: BTreeMap<(DaemonId, String), BTreeSet<&'static str>>,
 }
 
 impl Invariant for Quorum {
@@ -33,6 +37,7 @@ impl Invariant for Quorum {
             Fact::Started { .. } => {
                 self.opinions.retain(|(daemon, _, _), _| *daemon != d);
                 self.down.retain(|(daemon, _), _| *daemon != d);
+                self.witnessed.retain(|(daemon, _), _| *daemon != d);
                 Ok(())
             }
             Fact::Forgot { group, .. } => {
@@ -46,6 +51,13 @@ impl Invariant for Quorum {
             }
             Fact::Event { event, known: Some(known) } => {
                 let name = known.name.as_str().to_owned();
+                let witnessed = self.witnessed.entry((d, name.clone())).or_default();
+                match (event.name, event.payload.starts_with("master")) {
+                    ("+reboot", true) | ("-role-change", false) => _ = witnessed.insert(event.name),
+                    ("+switch-master", _) => witnessed.clear(),
+                    _ => {}
+                }
+                let is_witness = witnessed.len() == 2;
                 match event.name {
                     "+odown" => {
                         let about = about(&event.payload);
@@ -58,7 +70,7 @@ impl Invariant for Quorum {
                             .count();
                         let need = usize::try_from(known.quorum).unwrap_or(usize::MAX);
                         self.down.insert((d, name), true);
-                        if others + 1 >= need {
+                        if others + 1 >= need || is_witness {
                             return Ok(());
                         }
                         Err(format!("d{d} has {} of {need} opinions about {about}", others + 1))

@@ -153,8 +153,11 @@ impl World {
                         self.break_rule("data nodes are sent only documented commands", what);
                         return;
                     }
-                    let is_error = matches!(effects.last(), Some(Effect::Reply(_, Reply::Error(_))));
-                    if follow && is_error && !process.is_primary() {
+                    // A node that loads its data refuses in either role.
+                    if follow
+                        && let Some(Effect::Reply(_, Reply::Error(text))) = effects.last()
+                        && (!process.is_primary() || text.starts_with("LOADING"))
+                    {
                         self.note_refusal(net, node);
                     }
                     if late {

@@ -197,7 +197,7 @@ impl World {
         }
         let known = match event.name {
             "+odown" | "+try-failover" | "+elected-leader" | "+promoted-slave" | "+switch-master"
-            | "+slave-reconf-sent" => {
+            | "+slave-reconf-sent" | "+reboot" | "-role-change" => {
                 let settings = self.daemons[daemon].engine.as_ref().map(Engine::snapshot);
                 let name = event.group.as_ref().map_or("", GroupName::as_str);
                 settings.as_ref().and_then(|settings| group(settings, name)).cloned().map(Box::new)
