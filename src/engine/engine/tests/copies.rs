@@ -307,3 +307,15 @@ fn a_primary_that_is_linked_to_an_unreachable_node_is_not_promoted_in_a_pause() 
     world.primary_after(40, true);
     assert!(!world.saw("+selected-slave"), "{:#?}", world.events);
 }
+
+#[test]
+fn a_daemon_that_has_lost_a_replica_lets_the_others_lead() {
+    let starts = [&[PRIMARY][..], &[PRIMARY, REPLICA_B]].map(|lost| {
+        let mut world = group(KEYS);
+        world.peers_answer(&opinion(true, &id('a'), 1));
+        lost.iter().for_each(|port| world.kill(*port));
+        world.until("+try-failover");
+        world.now
+    });
+    assert!(starts[1].since(starts[0]) > Duration::from_millis(150), "{starts:?}");
+}

@@ -13,6 +13,7 @@ use crate::engine::state::failover::Failover;
 use crate::engine::state::group::{DELAY_AFTER_VOTE, Group};
 use crate::engine::state::instance::{Instance, Peer};
 use crate::engine::state::jitter::{self, DESYNC_MS};
+use crate::engine::state::links::Link;
 use crate::types::time::Time;
 
 /// How far apart daemons of neighbouring rank start their first election.
@@ -49,7 +50,14 @@ fn rank(group: &Group, cx: &Context<'_>) -> u32 {
     let own = weight(&cx.shared.my_id);
     let before = group.peers.values().filter(|peer| !peer.is_down() && weight(&peer.run_id) < own).count();
     let last = if candidates::choose(group, false, cx).is_some() { 0 } else { group.peers.len() };
-    u32::try_from(before + last).unwrap_or(u32::MAX)
+    // Another daemon may reach that replica, which may have more than those that this one would choose from.
+    let is_missed = |node: &Instance| {
+        let silent_since = cx.shared.links.get(node.link).and_then(Link::silent_since);
+        node.data().is_some_and(|data| data.was_linked)
+            && silent_since.is_some_and(|since| cx.now.since(since) > group.options.down_after / 2)
+    };
+    let later = if group.replicas.values().any(is_missed) { group.peers.len() + 1 } else { 0 };
+    u32::try_from(before + later + last).unwrap_or(u32::MAX)
 }
 
 /// How long this daemon waits before its first election. The first daemon starts at once. The others follow in
