@@ -110,7 +110,11 @@ pub(crate) fn other_group(group: &Group, replica: &Instance, cx: &Context<'_>) -
     let heard = data.sign.as_ref().filter(|sign| sign.is_confirmed(cx.now)).map(|sign| sign.text.clone());
     let follows =
         || other_primary(group, replica, names).map(|(host, port)| format!("it follows {host}:{port}"));
-    let followed = || data.other_replica.as_ref().map(|at| format!("{at} is its replica"));
+    // A replica that was added just before the old primary stopped is unknown, and finds it again.
+    let is_old_primary = data.displaced.is_some()
+        && data.history.is_some_and(|history| is_related(&history, true, &group.histories));
+    let followed =
+        || data.other_replica.as_ref().filter(|_| !is_old_primary).map(|at| format!("{at} is its replica"));
     heard.or_else(follows).or_else(followed)
 }
 

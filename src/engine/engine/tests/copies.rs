@@ -319,3 +319,21 @@ fn a_daemon_that_has_lost_a_replica_lets_the_others_lead() {
     });
     assert!(starts[1].since(starts[0]) > Duration::from_millis(150), "{starts:?}");
 }
+
+#[test]
+fn an_old_primary_with_its_snapshot_is_demoted_despite_an_unknown_replica() {
+    for (earlier, follows) in [('1', Some(REPLICA_A)), ('5', None)] {
+        let mut world = group(KEYS);
+        world.lose_primary();
+        assert_eq!(world.primary_after(5, true), REPLICA_A);
+        [PEER_A, PEER_B].into_iter().for_each(|port| world.fake(port).reported_primary = (REPLICA_A, 1));
+        world.start_node(
+            PRIMARY,
+            earlier,
+            40,
+            &format!("{OLD_SNAPSHOT} slave0:ip=127.0.0.1,port=7000,state=online,offset=40,lag=0"),
+        );
+        world.primary_after(30, false);
+        assert_eq!(world.fake(PRIMARY).follows, follows);
+    }
+}
