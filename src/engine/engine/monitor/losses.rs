@@ -69,8 +69,14 @@ pub(super) fn on_synchronized(
         return;
     };
     let node = replica.address.shown_with_port(cx.shared.announce_hostnames);
+    // A new stream without offsets may have no writes.
+    let (did, excess) = if excess.bytes().is_some() {
+        ("discarded", excess)
+    } else {
+        ("may have discarded", Excess::Unknown)
+    };
     let text = format!(
-        "'{node}' of '{}' has copied the primary, and discarded {} of writes",
+        "'{node}' of '{}' has copied the primary, and {did} {} of writes",
         group.name,
         amount(excess)
     );
