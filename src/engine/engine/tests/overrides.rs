@@ -127,8 +127,9 @@ fn a_primary_that_has_lost_its_replicas_is_reported_with_the_override() {
 #[test]
 fn a_plain_failover_replaces_a_primary_that_has_lost_its_replicas() {
     let mut world = World::new(settings());
+    world.fake(PRIMARY).extra = "min_slaves_good_slaves:2\r\n".to_owned();
+    world.run(41_000);
     world.fake(PRIMARY).extra = "min_slaves_good_slaves:0\r\n".to_owned();
-    world.run(11_000);
     [REPLICA_A, REPLICA_B].into_iter().for_each(|port| world.fake(port).linked = false);
     world.send_command(&OVERRIDE[..3]);
     world.until("+switch-master");

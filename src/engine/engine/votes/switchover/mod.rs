@@ -18,6 +18,7 @@ use std::time::Duration;
 use super::{attempt, candidates, election};
 use crate::engine::manual::{self, NO_SUITABLE_REPLICA};
 use crate::engine::monitor::changes;
+use crate::engine::monitor::requests;
 use crate::engine::state::context::Context;
 use crate::engine::state::failover::Failover;
 use crate::engine::state::group::Group;
@@ -72,6 +73,10 @@ pub(crate) fn manual_failover(
     election::start(group, true, planned.then(|| Switchover::new(wanted, hand_over, cx.now)), cx);
     if planned {
         unblock_connection(group, cx);
+        // The reply shows whether it has lost the replicas that it needs for writes.
+        if group.primary.data().and_then(|data| data.refused_writes?.good_replicas).is_some() {
+            requests::ask_info(group, &InstanceRef::Primary, cx);
+        }
     }
     Ok(())
 }
