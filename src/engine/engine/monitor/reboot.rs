@@ -6,10 +6,11 @@
 
 use std::time::Duration;
 
-use super::{requests, role, sightings};
+use super::{requests, role};
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef};
+use crate::engine::state::links::Link;
 use crate::protocol::copy::{DataCopy, Excess};
 use crate::protocol::role::Role;
 use crate::types::time::Time;
@@ -119,10 +120,20 @@ pub(crate) fn note_loading(group: &mut Group, which: &InstanceRef, text: &str, c
             requests::ask_info(group, which, cx);
         }
         if *which == InstanceRef::Primary {
-            sightings::note_outlived(group, cx);
+            note_outlived(group, cx);
         }
     } else if text.starts_with("LOADING") {
         data.loading_since.get_or_insert(cx.now);
+    }
+}
+
+/// The primary has answered, so it may take writes that absent replicas miss.
+pub(super) fn note_outlived(group: &mut Group, cx: &Context<'_>) {
+    for node in group.replicas.values_mut() {
+        let is_connected = cx.shared.links.get(node.link).is_some_and(Link::is_established);
+        let Some(data) = node.data_mut() else { continue };
+        let is_silent = data.alive_at.is_none_or(|at| cx.now.since(at) > cx.shared.periods.ping_period() * 2);
+        data.was_outlived |= !is_connected || is_silent || !data.link_up;
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{losses, requests, stand_in};
+use super::{losses, reboot, requests, stand_in};
 use crate::engine::fence::messages::{Details, NodeStatus};
 use crate::engine::state::addresses::Address;
 use crate::engine::state::context::Context;
@@ -36,7 +36,7 @@ pub(super) fn on_info_reply(group: &mut Group, which: &InstanceRef, info: &Info<
         (InstanceRef::Primary, _) if evidence.is_primary => {
             note_line(group, evidence.copy, info, cx);
             note_lost_replicas(group, info, cx);
-            note_outlived(group, cx);
+            reboot::note_outlived(group, cx);
         }
         (InstanceRef::Replica(name), Some(last)) => {
             stand_in::note(group, name, &last, info, cx);
@@ -109,16 +109,6 @@ fn note_lost_replicas(group: &mut Group, info: &Info<'_>, cx: &Context<'_>) {
         {
             last.left_at = last.left_at.or(Some(info.sent)).filter(|_| !is_listed);
         }
-    }
-}
-
-/// The primary has answered, so it may take writes that absent replicas miss.
-pub(super) fn note_outlived(group: &mut Group, cx: &Context<'_>) {
-    for node in group.replicas.values_mut() {
-        let is_connected = cx.shared.links.get(node.link).is_some_and(Link::is_established);
-        let Some(data) = node.data_mut() else { continue };
-        let is_silent = data.alive_at.is_none_or(|at| cx.now.since(at) > SHORTEST_BOOT);
-        data.was_outlived |= !is_connected || is_silent || !data.link_up;
     }
 }
 
