@@ -33,6 +33,10 @@ run() {
 # not COMMAND...: succeeds if the command fails. The shell ignores the result of `! COMMAND`.
 not() { if "$@"; then return 1; fi; }
 
+# served RESOURCE...: waits until the API server serves these new resources. `kubectl wait` fails while their
+# definition has no condition yet.
+served() { for resource; do until command kubectl get "$resource"; do sleep 0.1; done; done; }
+
 # ---- Commands that can't run here, and what runs instead.
 
 # There is no systemd. The real program checks the arguments and changes the files of units. Then this function

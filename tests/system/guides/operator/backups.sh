@@ -3,7 +3,7 @@
 # follows: docs/operator/move-in.md, Replicate from a running server
 
 kubectl apply --server-side -k deploy/helm/vedette-operator/definition
-kubectl wait --for=condition=established crd/redisgroups.vedette.dev crd/redisbackups.vedette.dev
+served redisgroups.vedette.dev redisbackups.vedette.dev
 kubectl config set-context --current --namespace=shop
 operator_with_pods
 kubectl apply -f deploy/kubernetes/cache.yaml

@@ -5,7 +5,7 @@
 # follows: docs/operator/change.md, See the result
 
 kubectl apply --server-side -k deploy/helm/vedette-operator/definition
-kubectl wait --for=condition=established crd/redisgroups.vedette.dev
+served redisgroups.vedette.dev
 operator
 kubectl apply -f deploy/kubernetes/cache.yaml
 until kubectl get rdg/cache -o jsonpath='{.status.instances[*].name}' | grep 'cache-0 cache-1'; do sleep 0.1; done

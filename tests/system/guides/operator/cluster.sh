@@ -2,7 +2,7 @@
 # follows: docs/operator/cluster.md
 
 kubectl apply --server-side -k deploy/helm/vedette-operator/definition
-kubectl wait --for=condition=established crd/redisgroups.vedette.dev
+served redisgroups.vedette.dev
 operator
 run 'kind: RedisGroup'
 run '"shards": 5'

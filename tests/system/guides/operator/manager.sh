@@ -19,7 +19,7 @@ run 'manager.enabled=true'
 kubectl -n vedette-operator get ingress vedette-manager | grep redis.example.org
 run 'kubectl create token'
 TOKEN=$(cat "$printed")
-kubectl wait --for=condition=established crd/redisgroups.vedette.dev
+served redisgroups.vedette.dev
 kubectl apply -f deploy/kubernetes/cache.yaml
 KUBECONFIG=$HOME/.kube/config vedette manager >"$MACHINE/manager.log" 2>&1 </dev/null &
 MANAGER=http://127.0.0.1:9356

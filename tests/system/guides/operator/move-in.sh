@@ -2,7 +2,7 @@
 # follows: docs/operator/move-in.md, Take over an existing StatefulSet
 
 kubectl apply --server-side -k deploy/helm/vedette-operator/definition
-kubectl wait --for=condition=established crd/redisgroups.vedette.dev
+served redisgroups.vedette.dev
 kubectl create -f - <<'END'
 apiVersion: vedette.dev/v1alpha1
 kind: RedisGroup

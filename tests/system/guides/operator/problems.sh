@@ -21,7 +21,7 @@ spec:
   scope: Namespaced
   versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]
 END
-kubectl wait --for=condition=established crd/{podmonitors,prometheusrules}.monitoring.coreos.com
+served {podmonitors,prometheusrules}.monitoring.coreos.com
 run operator-monitoring
 kubectl create namespace argocd
 kubectl -n argocd create configmap argocd-cm

@@ -36,7 +36,7 @@ spec:
       storage: true
       schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}
 END
-kubectl wait --for=condition=established crd/podmonitors.monitoring.coreos.com
+served podmonitors.monitoring.coreos.com
 kubectl delete clusterrole,clusterrolebinding vedette-nodes
 run 'helm install'
 run 'kubectl rollout status statefulset vedette'

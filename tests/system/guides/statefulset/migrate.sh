@@ -31,7 +31,7 @@ spec:
   scope: Namespaced
   versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]
 END
-kubectl wait --for=condition=established crd/redisfailovers.databases.spotahome.com
+served redisfailovers.databases.spotahome.com
 kubectl create -f - <<'END'
 apiVersion: databases.spotahome.com/v1
 kind: RedisFailover
