@@ -33,20 +33,18 @@ pub(super) async fn confirm(
         copied.replicas = (connected - late.len()) as u64;
         // A replica that has left may be the next primary. So may one that the daemon knows, and that has no link.
         let left = pairs().find(|(old, new)| replica_count(new) < replica_count(old));
-        let known = if targets.is_cluster {
-            0
-        } else {
-            request.nodes.replicas().await.map_or(0, |known| known.len())
-        };
-        let why = match (late.keys().next(), left) {
-            (Some(replica), _) => format!("the replica {replica} hasn't confirmed them"),
+        let known =
+            if targets.is_cluster { Ok(0) } else { request.nodes.replicas().await.map(|all| all.len()) };
+        let why = match (late.keys().next(), left, known) {
+            (Some(replica), ..) => format!("the replica {replica} hasn't confirmed them"),
+            (None, _, Err(error)) => format!("its replicas are unknown ({error})"),
             // The daemon counts the replica that has left as down, and would promote one that has the keys.
-            (None, _) if (1..=connected).contains(&known) => return Ok(()),
-            (None, Some((old, _))) => format!("a replica of {} has disconnected", old.before.address),
-            (None, None) if connected < known => {
+            (None, _, Ok(known)) if (1..=connected).contains(&known) => return Ok(()),
+            (None, Some((old, _)), _) => format!("a replica of {} has disconnected", old.before.address),
+            (None, None, Ok(known)) if connected < known => {
                 format!("only {connected} of {known} running replicas are connected")
             }
-            (None, None) => return Ok(()),
+            (None, None, Ok(_)) => return Ok(()),
         };
         if patience.has_ended(&late, &**screen) {
             return Err(Error::Failed(format!(
