@@ -67,6 +67,9 @@ pub enum Error {
     Damaged(String),
     #[error("{0}")]
     Timeout(String),
+    /// The data need this many bytes, which is more than `maxmemory`.
+    #[error("{0}")]
+    TooLarge(String, u64),
     #[error("{0}")]
     Failed(String),
 }
@@ -79,8 +82,14 @@ impl Error {
             Self::NoAnswer(text) => Self::NoAnswer(change(text)),
             Self::Damaged(text) => Self::Damaged(change(text)),
             Self::Timeout(text) => Self::Timeout(change(text)),
+            Self::TooLarge(text, needed) => Self::TooLarge(change(text), needed),
             Self::Failed(text) => Self::Failed(change(text)),
         }
+    }
+
+    /// The bytes that the data need, if they don't fit.
+    pub const fn needed_memory(&self) -> Option<u64> {
+        if let Self::TooLarge(_, needed) = self { Some(*needed) } else { None }
     }
 
     /// The error that has passed through readers and writers as an [`io::Error`], or else what `otherwise` makes.

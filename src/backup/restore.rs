@@ -226,9 +226,8 @@ impl Loader {
         }
         if let Some(limit) = empty.node.memory_limit().filter(|limit| *limit < origin.memory) {
             let (needed, limit) = (size(origin.memory), size(limit));
-            return Err(Error::Failed(format!(
-                "the snapshot needs about {needed} of memory, but maxmemory is {limit}"
-            )));
+            let text = format!("the snapshot needs about {needed} of memory, but maxmemory is {limit}");
+            return Err(Error::TooLarge(text, origin.memory));
         }
         let present = empty.node.server().modules;
         Ok(origin.modules.iter().any(|module| !present.contains(module)).then_some(program))

@@ -47,6 +47,9 @@ pub struct Report {
     /// The owner of the snapshot, if `take --reuse` has found it in the store and taken none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reused_from: Option<String>,
+    /// The bytes of memory that the data need, if a restore has failed because `maxmemory` is lower.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub needed_memory: Option<u64>,
 }
 
 /// The commands that report.

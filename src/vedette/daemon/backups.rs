@@ -245,6 +245,7 @@ mod tests {
             shard_count: None,
             not_pruned: None,
             no_backup: false,
+            needed_memory: None,
             reused_from: None,
             deleted: Vec::new(),
         }

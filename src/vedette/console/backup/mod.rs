@@ -31,7 +31,7 @@ impl From<Error> for Failure {
             Error::Usage(text) => Self::Usage(text),
             Error::NoAnswer(text) => Self::NoAnswer(text),
             Error::Timeout(text) => Self::Timeout(text),
-            Error::Damaged(text) | Error::Failed(text) => Self::Refused(text),
+            Error::Damaged(text) | Error::TooLarge(text, _) | Error::Failed(text) => Self::Refused(text),
         }
     }
 }

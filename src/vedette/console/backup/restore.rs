@@ -163,7 +163,8 @@ async fn into_folder(args: &RestoreArgs, path: &Path, session: &mut Session<'_>)
     }
     let restored = if let Some(source) = direct::source(args)? {
         session.report.store.clear();
-        let cloned = shards::clone_files(&loader, &source, choice, folder, &session.screen).await?;
+        let cloned = shards::clone_files(&loader, &source, choice, folder, &session.screen).await;
+        let cloned = cloned.inspect_err(|error| session.report.needed_memory = error.needed_memory())?;
         session.report.snapshot = cloned.clone().map(|manifest| Snapshot::from(manifest).summary());
         cloned
             .inspect(|one| direct::warn_if_scanned(one, &session.screen))
@@ -175,6 +176,8 @@ async fn into_folder(args: &RestoreArgs, path: &Path, session: &mut Session<'_>)
         match choice.part_of(whole, &mut folder)? {
             Some(part) => {
                 let written = loader.write_files(catalog, (index, part), folder, &session.screen).await;
+                let written =
+                    written.inspect_err(|error| session.report.needed_memory = error.needed_memory());
                 let written = written.map_err(|error| selected.explain(error))?;
                 note_keys(args, (written.server.keys(), whole.parts()[part].server.keys()), session);
                 let shard = args.shard.map(|shard| format!("shard {shard} of ")).unwrap_or_default();

@@ -196,6 +196,7 @@ pub(super) fn new_report(command: Operation, group: &str, stored_as: &str, store
         shard_count: None,
         not_pruned: None,
         no_backup: false,
+        needed_memory: None,
         reused_from: None,
         deleted: Vec::new(),
     }
