@@ -65,6 +65,11 @@ pub struct Details<'a> {
     /// Valkey: what it has received in atomic migrations of slots.
     pub imported_bytes: Option<u64>,
     pub evicted_keys: Option<u64>,
+    /// Lookups that have found their key, and the others.
+    pub hits: Option<u64>,
+    pub misses: Option<u64>,
+    /// Connections, without those of replicas.
+    pub clients: Option<u64>,
     /// `maxmemory` in bytes; 0 means no limit.
     pub memory_limit: Option<u64>,
     /// All memory that it has allocated.
@@ -72,6 +77,10 @@ pub struct Details<'a> {
     /// The memory that the present fork costs.
     pub copied_bytes: Option<u64>,
     not_counted_bytes: Option<u64>,
+    client_bytes: Option<u64>,
+    /// Seconds in the kernel and outside it.
+    cpu: [&'a str; 2],
+    main_thread_cpu: [&'a str; 2],
     eviction_policy: &'a str,
     expiring_keys: u64,
     /// The parts of the counted memory that hold no data. Older servers report fewer.
@@ -116,15 +125,20 @@ impl<'a> Details<'a> {
             "rdb_last_load_keys_expired" => self.expired_at_load = number,
             "total_net_cluster_slot_import_bytes" => self.imported_bytes = number,
             "evicted_keys" => self.evicted_keys = number,
+            "keyspace_hits" => self.hits = number,
+            "keyspace_misses" => self.misses = number,
+            "connected_clients" => self.clients = number,
+            "used_cpu_sys" => self.cpu[0] = value,
+            "used_cpu_user" => self.cpu[1] = value,
+            "used_cpu_sys_main_thread" => self.main_thread_cpu[0] = value,
+            "used_cpu_user_main_thread" => self.main_thread_cpu[1] = value,
             "maxmemory" => self.memory_limit = number,
             "maxmemory_policy" => self.eviction_policy = value,
             "used_memory" => self.used_bytes = number,
             "current_cow_size" => self.copied_bytes = number,
             "mem_not_counted_for_evict" => self.not_counted_bytes = number,
-            "used_memory_startup"
-            | "mem_replication_backlog"
-            | "mem_clients_normal"
-            | "mem_cluster_links" => {
+            "mem_clients_normal" => self.client_bytes = number,
+            "used_memory_startup" | "mem_replication_backlog" | "mem_cluster_links" => {
                 self.overheads.extend(number);
             }
             _ if key.starts_with("slave") && !value.contains(",state=online") => {
@@ -157,6 +171,21 @@ impl<'a> Details<'a> {
         Some(self.not_counted_bytes.into_iter().fold(self.used_bytes?, u64::saturating_sub))
     }
 
+    /// The counted memory without the buffers of clients, which come and go.
+    pub fn steady_bytes(&self) -> Option<u64> {
+        Some(self.client_bytes.into_iter().fold(self.counted_bytes()?, u64::saturating_sub))
+    }
+
+    /// The CPU time of the process since its start, without that of its forks.
+    pub fn cpu_seconds(&self) -> Option<f64> {
+        seconds(self.cpu)
+    }
+
+    /// The CPU time of the thread that executes commands.
+    pub fn main_thread_seconds(&self) -> Option<f64> {
+        seconds(self.main_thread_cpu)
+    }
+
     /// The part of its data that `maxmemory-policy` lets it evict, if all keys are equally large.
     pub fn evictable_bytes(&self) -> Option<u64> {
         let keys: u128 = self.databases.values().copied().map(u128::from).sum();
@@ -170,8 +199,12 @@ impl<'a> Details<'a> {
 
     /// The memory that its data would need in another server.
     pub fn data_bytes(&self) -> Option<u64> {
-        Some(self.overheads.iter().copied().fold(self.counted_bytes()?, u64::saturating_sub))
+        Some(self.overheads.iter().copied().fold(self.steady_bytes()?, u64::saturating_sub))
     }
+}
+
+fn seconds(parts: [&str; 2]) -> Option<f64> {
+    parts.into_iter().map(|part| part.parse::<f64>().ok().filter(|number| number.is_finite())).sum()
 }
 
 fn mode(text: &str) -> Option<Mode> {
@@ -192,6 +225,12 @@ mod tests {
         let details = Details::parse("maxmemory:0\nmaster_repl_offset:x\nused_memory_startup:5\n");
         assert_eq!((details.memory_limit, details.offset, details.data_bytes()), (Some(0), None, None));
         assert_eq!((details.mode, details.product()), (None, None));
+    }
+
+    #[test]
+    fn cpu_time_needs_both_parts() {
+        let details = Details::parse("used_cpu_sys:1.5\nused_cpu_user:2.25\nused_cpu_sys_main_thread:1\n");
+        assert_eq!((details.cpu_seconds(), details.main_thread_seconds()), (Some(3.75), None));
     }
 
     #[test]
