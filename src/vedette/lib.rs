@@ -57,4 +57,16 @@ use vedette_io::{dns, files, sql, web};
 #[cfg(feature = "daemon")]
 pub use vedette_io::{kubernetes, link, metrics, telemetry};
 #[cfg(feature = "daemon")]
-pub use vedette_operator::{manager, operator};
+pub use vedette_operator::manager;
+
+/// `vedette operator`: turns each RedisGroup into a complete, highly available Redis or Valkey.
+#[cfg(feature = "daemon")]
+pub mod operator {
+    pub use vedette_operator::operator::*;
+
+    /// The resource RedisGroup as plain values.
+    pub mod types {
+        pub use vedette_operator::operator::types::released::{GroupSpec, GroupStatus, RedisGroup};
+        pub use vedette_operator::operator::types::*;
+    }
+}

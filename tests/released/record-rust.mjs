@@ -54,16 +54,21 @@ const paths = [];
 /** @type {Map<string, Export>} Each item once, with its shortest path. */
 const exported = new Map();
 
-/** @type {(crate: Json, module: Json, prefix: string) => void} */
-function collect(crate, module, prefix) {
-  for (const entry of module.inner.module.items.map((id) => crate.index[id]).filter((one) => !isHidden(one))) {
+/** @type {(entry: Json) => string | undefined} */
+const nameOf = (entry) => (entry.inner.use?.is_glob ? undefined : (entry.inner.use?.name ?? entry.name));
+
+/** @type {(crate: Json, module: Json, prefix: string, shadowed?: unknown[]) => void} A named item shadows one of a glob. */
+function collect(crate, module, prefix, shadowed = []) {
+  const entries = module.inner.module.items.map((id) => crate.index[id]).filter((one) => !isHidden(one));
+  const names = [...shadowed, ...entries.map(nameOf).filter(Boolean)];
+  for (const entry of entries.filter((one) => !shadowed.includes(nameOf(one)))) {
     const use = entry.inner.use;
     const key = keyOf(crate, use?.id ?? entry.id);
     const found = use ? definitions.get(key) : { crate, item: entry };
     if (found && isHidden(found.item)) continue;
     const path = use?.is_glob ? prefix : `${prefix}::${use?.name ?? entry.name}`;
     if (!use?.is_glob) paths.push(path);
-    if (found?.item.inner.module) collect(found.crate, found.item, path);
+    if (found?.item.inner.module) collect(found.crate, found.item, path, use?.is_glob ? names : []);
     else if (found && !(exported.get(key)?.path.length <= path.length)) exported.set(key, { ...found, path });
   }
 }

@@ -30,7 +30,7 @@ macro_rules! words {
 words! {
     /// The type of a condition.
     Kind: Available, Ready, Reconciling, Stalled, Protected, Spread, DataKept, PasswordClean, Restored,
-    RequestAccepted, PodsPublished, BackedUp, Following, VolumesGrown, TlsApplied, Complete
+    RequestAccepted, PodsPublished, BackedUp, Following, VolumesGrown, TlsApplied, CanGrow, Complete
 }
 
 words! {
@@ -76,6 +76,7 @@ reasons! {
     Paused [Ready] "`spec.paused` is true",
     Applying [Ready] "the operator writes the group's objects",
     Scaling [Ready] "the number of instances changes",
+    Resizing [Ready] "the instances get other resources while they run",
     UpdatingReplicas [Ready] "the replicas are replaced, one at a time",
     UpdatingPrimary [Ready] "the primary hands over its role and is replaced",
     SwitchingOver [Ready] "a requested switchover is open",
@@ -167,6 +168,15 @@ reasons! {
     StoreUnread [DataKept] "the group has started empty, and its store can't be read",
 
     VolumeTooSmall [VolumesGrown] "a volume is smaller than `storage.size`, which can still be set back",
+
+    WithinBounds [CanGrow] "the group needs nothing that it can't get",
+    LoadUnknown [CanGrow] "the group is paused or stopped, or a primary doesn't answer the operator",
+    AtBound [CanGrow] "the group needs more than `autoscale` allows",
+    CacheAtBound [CanGrow] "the group has its largest size, and evicts keys",
+    Uneven [CanGrow] "one shard is full or busy, and more shards wouldn't help it",
+    NoRoom [CanGrow] "a quota or the nodes leave no room for larger or more Pods",
+    VolumeCannotGrow [CanGrow] "more memory needs larger volumes, and they don't grow",
+    GrowthWaits [CanGrow] "the group needs more, but an earlier change hasn't ended",
 
     TlsPending [TlsApplied] "an instance has no certificate yet, so `tls` can still be removed",
 

@@ -119,7 +119,9 @@ impl Operator {
         if *new == group.status {
             return Ok(());
         }
-        let status = serde_json::to_value(new).unwrap_or_default();
+        let mut status = serde_json::to_value(new).unwrap_or_default();
+        // Only null removes a field.
+        status["size"] = json!(new.size);
         let id = group_id(group);
         // The group may have been deleted and created again since it was read. The new one must not get this status.
         let version = group.metadata.resource_version.as_deref();

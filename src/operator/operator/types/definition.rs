@@ -17,8 +17,10 @@ const FILE: &str =
 /// directives that it refuses are declared.
 pub(super) fn config(_: &mut SchemaGenerator) -> Schema {
     let declared = json!({"x-kubernetes-int-or-string": true, "description": NOT_ALLOWED});
-    let properties: Map<String, Value> =
+    let mut properties: Map<String, Value> =
         OWN_DIRECTIVES.iter().map(|name| ((*name).to_owned(), declared.clone())).collect();
+    // A rule of `autoscale` asks for it.
+    properties.insert("maxmemory".to_owned(), json!({"x-kubernetes-int-or-string": true}));
     let absent = OWN_DIRECTIVES.map(|name| format!("!has(self.{})", name.replace('-', "__dash__")));
     let names = OWN_DIRECTIVES.join(", ");
     json_schema!({
@@ -208,8 +210,70 @@ fn one_way_rules() -> [Value; 2] {
     ]
 }
 
+/// The rules for the bounds. Each mistake breaks only one.
+fn autoscale_rules() -> Vec<Value> {
+    let has_limit = "has(self.resources) && has(self.resources.limits) && 'memory' in self.resources.limits";
+    let is_quantity = |bound: &str| format!("isQuantity(string(self.autoscale.{bound}))");
+    let covers = |bound: &str, own: &str| {
+        format!(
+            "!{} || !isQuantity(string({own})) \
+             || quantity(string(self.autoscale.{bound})).compareTo(quantity(string({own}))) >= 0",
+            is_quantity(bound)
+        )
+    };
+    let rules = [
+        ("maxMemory", is_quantity("maxMemory"), "must be a quantity, such as 8Gi"),
+        ("maxMemory", has_limit.to_owned(), "needs resources.limits.memory; set that to the smallest size"),
+        (
+            "maxMemory",
+            format!("!({has_limit}) || {}", covers("maxMemory", "self.resources.limits['memory']")),
+            "is below resources.limits.memory; raise the bound, or lower the limit",
+        ),
+        (
+            "maxMemory",
+            "!has(self.config) || !has(self.config.maxmemory)".to_owned(),
+            "cannot be used with config.maxmemory; remove that directive, so that it follows the memory limit",
+        ),
+        ("maxStorage", is_quantity("maxStorage"), "must be a quantity, such as 40Gi"),
+        (
+            "maxStorage",
+            "has(self.storage)".to_owned(),
+            "needs storage; remove it from a group without volumes",
+        ),
+        (
+            "maxStorage",
+            format!("!has(self.storage) || {}", covers("maxStorage", "self.storage.size")),
+            "is below storage.size; raise the bound",
+        ),
+        (
+            "maxShards",
+            "has(self.shards)".to_owned(),
+            "needs shards; remove it from a group that is no Redis Cluster",
+        ),
+        (
+            "maxShards",
+            "!has(self.shards) || self.autoscale.maxShards >= self.shards".to_owned(),
+            "is below shards; raise the bound, or lower shards",
+        ),
+        (
+            "maxShards",
+            "self.autoscale.maxShards * self.replicas <= 1024".to_owned(),
+            "times replicas can be at most 1024; use fewer and larger instances",
+        ),
+    ];
+    let complete = |(bound, rule, message): (&str, String, &str)| {
+        json!({
+            "rule": format!("!has(self.autoscale) || !has(self.autoscale.{bound}) || {rule}"),
+            "fieldPath": format!(".autoscale.{bound}"),
+            "message": format!("autoscale.{bound} {message}"),
+        })
+    };
+    rules.map(complete).into()
+}
+
 pub(super) fn definition() -> Value {
     let mut spec = schema::<GroupSpec>();
+    spec["x-kubernetes-validations"].as_array_mut().unwrap().extend(autoscale_rules());
     // Server-side apply makes it null when it removes the last directive.
     spec["properties"]["config"]["nullable"] = true.into();
     let mut status = schema::<GroupStatus>();

@@ -2,6 +2,7 @@
 //! is generated from these types: their documentation is what `kubectl explain` prints.
 
 mod adopted;
+mod autoscale;
 mod backup;
 pub(super) mod config;
 mod continuous;
@@ -12,6 +13,8 @@ mod publish;
 mod quantity;
 #[cfg(test)]
 mod reference;
+#[doc(hidden)]
+pub mod released;
 mod requests;
 mod service;
 mod source;
@@ -28,6 +31,7 @@ use serde::{Deserialize, Serialize};
 use crate::kubernetes::Trim;
 
 pub use self::adopted::Adopted;
+pub(crate) use self::autoscale::{Autoscale, SizeStatus};
 pub(crate) use self::backup::{BACKUP_KIND, BackupStatus, Phase, RedisBackup, Stored};
 pub use self::backup::{Backup, Destination, LastBackup, Verify};
 pub use self::continuous::{Continuous, GapStatus, RestorableStatus};

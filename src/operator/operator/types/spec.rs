@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{Backup, PublishPods, Quantity, Service, Source};
+use super::{Autoscale, Backup, PublishPods, Quantity, Service, Source};
 
 /// Desired state. An empty spec creates one primary and two replicas, without volumes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -74,6 +74,10 @@ pub struct GroupSpec {
     /// restarts gets its data from another instance, and data is lost when all instances stop. The field
     /// cannot be added or removed after creation.
     pub storage: Option<Storage>,
+    /// Bounds up to which the group grows by itself. resources, storage and shards are then its smallest size, and
+    /// status.size has the present one. The operator never changes the spec.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) autoscale: Option<Autoscale>,
     /// Password of the default user, which applications use. The Secret NAME-auth has what they need to connect.
     pub auth: Auth,
     /// Additional ACL users. The Secret NAME-user-USER has what such a user needs to connect. Users that are
@@ -125,6 +129,7 @@ impl Default for GroupSpec {
             config: BTreeMap::new(),
             resources: Resources::default(),
             storage: None,
+            autoscale: None,
             auth: Auth::default(),
             users: Vec::new(),
             tls: None,

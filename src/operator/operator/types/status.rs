@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{LastBackup, Request, RestorableStatus};
+use super::{LastBackup, Request, RestorableStatus, SizeStatus};
 use crate::types::conditions::{Kind, Reason, Status};
 
 /// Observed state.
@@ -32,6 +32,9 @@ pub struct GroupStatus {
     pub shards: Vec<ShardStatus>,
     /// Number of slots that must still move to another shard. Missing if there is none.
     pub slots_to_move: Option<i32>,
+    /// The size that the group has or is getting. Missing if spec.autoscale has no effect on the group.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) size: Option<SizeStatus>,
     /// The newest verified snapshot that this group has stored.
     pub last_backup: Option<LastBackup>,
     /// The time that the continuous backup can restore. Missing without spec.backup.continuous, and until its first
@@ -50,8 +53,8 @@ pub struct GroupStatus {
     /// RequestAccepted: present only while an annotation has a request that was refused. PodsPublished: the hashes are up to
     /// date; present only with spec.publishPods. Protected: strict mode is in force, and the instances have what it needs;
     /// present only with spec.failover.strictReplicas. Following: new writes become restorable; present only with
-    /// spec.backup.continuous.
-    #[cfg_attr(test, schemars(length(max = 16), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"])))]
+    /// spec.backup.continuous. CanGrow: false while the group needs more than it can get; present only with spec.autoscale.
+    #[cfg_attr(test, schemars(length(max = 32), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"])))]
     pub conditions: Vec<Condition>,
 }
 
