@@ -91,6 +91,51 @@ spec:
                     minLength: 1
                     type: string
                 type: object
+              autoscale:
+                description: >-
+                  Bounds up to which the group grows by itself. resources, storage and shards are
+                  then its smallest size, and status.size has the present one. The operator never
+                  changes the spec.
+                properties:
+                  maxMemory:
+                    anyOf:
+                    - type: integer
+                    - type: string
+                    description: >-
+                      Largest memory limit of an instance. The limit rises by half when the data use
+                      80 % of maxmemory. It requires resources.limits.memory.
+                    maxLength: 32
+                    x-kubernetes-int-or-string: true
+                  maxShards:
+                    description: >-
+                      Largest number of shards. Shards are added when the memory can't rise further,
+                      or when the primaries are busy. It requires shards.
+                    format: int32
+                    maximum: 256
+                    minimum: 3
+                    type: integer
+                  maxStorage:
+                    anyOf:
+                    - type: integer
+                    - type: string
+                    description: >-
+                      Largest size of a volume. Volumes grow before the memory does, to at least 5
+                      times maxmemory, and when they are full. It requires storage, and a StorageClass
+                      that allows expansion.
+                    maxLength: 32
+                    x-kubernetes-int-or-string: true
+                  shrink:
+                    description: "Whether shards and memory that aren't needed are given back, down to the size in the spec. Less memory replaces the Pods. Volumes never shrink. Default: false."
+                    type: boolean
+                  shrinkAfter:
+                    description: "Time for which the load must be low before each step down, from 1m to 744h. Default: 24h."
+                    maxLength: 6
+                    pattern: ^[0-9]+(m|h)$
+                    type: string
+                    x-kubernetes-validations:
+                    - message: autoscale.shrinkAfter must be from 1m to 744h; without it, the time is 24h
+                      rule: duration(self) >= duration('1m') && duration(self) <= duration('744h')
+                type: object
               backup:
                 description: >-
                   When and where the data are backed up. Adding, changing or removing it restarts
@@ -344,6 +389,8 @@ spec:
                     x-kubernetes-int-or-string: true
                   masteruser:
                     description: "Not allowed: the operator sets this directive."
+                    x-kubernetes-int-or-string: true
+                  maxmemory:
                     x-kubernetes-int-or-string: true
                   pidfile:
                     description: "Not allowed: the operator sets this directive."
@@ -1034,6 +1081,44 @@ spec:
               rule: "!has(self.shards) || !has(self.service) || !has(self.service.replicas)"
             - message: "a client of a Redis Cluster must reach each instance: set service.perInstance, or use the type ClusterIP"
               rule: "!has(self.shards) || !has(self.service) || !has(self.service.type) || self.service.type == 'ClusterIP' || has(self.service.perInstance)"
+            - fieldPath: .autoscale.maxMemory
+              message: autoscale.maxMemory must be a quantity, such as 8Gi
+              rule: "!has(self.autoscale) || !has(self.autoscale.maxMemory) || isQuantity(string(self.autoscale.maxMemory))"
+            - fieldPath: .autoscale.maxMemory
+              message: autoscale.maxMemory needs resources.limits.memory; set that to the smallest size
+              rule: "!has(self.autoscale) || !has(self.autoscale.maxMemory) || has(self.resources) && has(self.resources.limits) && 'memory' in self.resources.limits"
+            - fieldPath: .autoscale.maxMemory
+              message: >-
+                autoscale.maxMemory is below resources.limits.memory; raise the bound, or lower
+                the limit
+              rule: "!has(self.autoscale) || !has(self.autoscale.maxMemory) || !(has(self.resources) && has(self.resources.limits) && 'memory' in self.resources.limits) || !isQuantity(string(self.autoscale.maxMemory)) || !isQuantity(string(self.resources.limits['memory'])) || quantity(string(self.autoscale.maxMemory)).compareTo(quantity(string(self.resources.limits['memory']))) >= 0"
+            - fieldPath: .autoscale.maxMemory
+              message: >-
+                autoscale.maxMemory cannot be used with config.maxmemory; remove that
+                directive, so that it follows the memory limit
+              rule: "!has(self.autoscale) || !has(self.autoscale.maxMemory) || !has(self.config) || !has(self.config.maxmemory)"
+            - fieldPath: .autoscale.maxStorage
+              message: autoscale.maxStorage must be a quantity, such as 40Gi
+              rule: "!has(self.autoscale) || !has(self.autoscale.maxStorage) || isQuantity(string(self.autoscale.maxStorage))"
+            - fieldPath: .autoscale.maxStorage
+              message: autoscale.maxStorage needs storage; remove it from a group without volumes
+              rule: "!has(self.autoscale) || !has(self.autoscale.maxStorage) || has(self.storage)"
+            - fieldPath: .autoscale.maxStorage
+              message: autoscale.maxStorage is below storage.size; raise the bound
+              rule: "!has(self.autoscale) || !has(self.autoscale.maxStorage) || !has(self.storage) || !isQuantity(string(self.autoscale.maxStorage)) || !isQuantity(string(self.storage.size)) || quantity(string(self.autoscale.maxStorage)).compareTo(quantity(string(self.storage.size))) >= 0"
+            - fieldPath: .autoscale.maxShards
+              message: >-
+                autoscale.maxShards needs shards; remove it from a group that is no Redis
+                Cluster
+              rule: "!has(self.autoscale) || !has(self.autoscale.maxShards) || has(self.shards)"
+            - fieldPath: .autoscale.maxShards
+              message: autoscale.maxShards is below shards; raise the bound, or lower shards
+              rule: "!has(self.autoscale) || !has(self.autoscale.maxShards) || !has(self.shards) || self.autoscale.maxShards >= self.shards"
+            - fieldPath: .autoscale.maxShards
+              message: >-
+                autoscale.maxShards times replicas can be at most 1024; use fewer and larger
+                instances
+              rule: "!has(self.autoscale) || !has(self.autoscale.maxShards) || self.autoscale.maxShards * self.replicas <= 1024"
           status:
             default:
               observedGeneration: -1
@@ -1051,7 +1136,7 @@ spec:
                 - name
                 type: object
               conditions:
-                description: "Available: the Service leads to a primary that accepts writes; with spec.shards, each slot has one. Ready: the observed state matches the spec. Reconciling and Stalled: present only while Ready is not true. Spread: present only while the loss of one node would take all instances, a majority of the vedettes, or half of the primaries. PasswordClean: present only while a password ends with a line feed. BackedUp: the last backup is stored and verified; present only with spec.backup. Restored: present once the data of spec.source have arrived. DataKept: present for an hour after a shard has restarted without its data, and while a new group lacks the data of an earlier one in its store. RequestAccepted: present only while an annotation has a request that was refused. PodsPublished: the hashes are up to date; present only with spec.publishPods. Protected: strict mode is in force, and the instances have what it needs; present only with spec.failover.strictReplicas. Following: new writes become restorable; present only with spec.backup.continuous."
+                description: "Available: the Service leads to a primary that accepts writes; with spec.shards, each slot has one. Ready: the observed state matches the spec. Reconciling and Stalled: present only while Ready is not true. Spread: present only while the loss of one node would take all instances, a majority of the vedettes, or half of the primaries. PasswordClean: present only while a password ends with a line feed. BackedUp: the last backup is stored and verified; present only with spec.backup. Restored: present once the data of spec.source have arrived. DataKept: present for an hour after a shard has restarted without its data, and while a new group lacks the data of an earlier one in its store. RequestAccepted: present only while an annotation has a request that was refused. PodsPublished: the hashes are up to date; present only with spec.publishPods. Protected: strict mode is in force, and the instances have what it needs; present only with spec.failover.strictReplicas. Following: new writes become restorable; present only with spec.backup.continuous. CanGrow: false while the group needs more than it can get; present only with spec.autoscale."
                 items:
                   description: One condition, in the form of metav1.Condition.
                   properties:
@@ -1086,7 +1171,7 @@ spec:
                   - message
                   - lastTransitionTime
                   type: object
-                maxItems: 16
+                maxItems: 32
                 type: array
                 x-kubernetes-list-map-keys:
                 - type
@@ -1164,9 +1249,7 @@ spec:
                   3/3.
                 type: string
               replicas:
-                description: >-
-                  Number of existing instances. With spec.shards, the number in the shard that
-                  has the most.
+                description: Number of existing instances. With spec.shards, the number in shard 0.
                 format: int32
                 type: integer
               requests:
@@ -1265,7 +1348,9 @@ spec:
                     type: string
                 type: object
               selector:
-                description: Label selector of the Pods, for autoscalers.
+                description: >-
+                  Label selector of the Pods, for autoscalers. With spec.shards, it selects shard
+                  0.
                 type: string
               shards:
                 description: >-
@@ -1298,6 +1383,37 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              size:
+                description: >-
+                  The size that the group has or is getting. Missing if spec.autoscale has no
+                  effect on the group.
+                properties:
+                  lastStep:
+                    description: The last automatic step and its cause, in a sentence.
+                    type: string
+                  lastStepAt:
+                    description: Time of that step.
+                    format: date-time
+                    type: string
+                  memory:
+                    anyOf:
+                    - type: integer
+                    - type: string
+                    description: Memory limit of each instance.
+                    maxLength: 32
+                    x-kubernetes-int-or-string: true
+                  shards:
+                    description: Number of shards.
+                    format: int32
+                    type: integer
+                  storage:
+                    anyOf:
+                    - type: integer
+                    - type: string
+                    description: Size of each volume.
+                    maxLength: 32
+                    x-kubernetes-int-or-string: true
+                type: object
               slotsToMove:
                 description: Number of slots that must still move to another shard. Missing if there is none.
                 format: int32

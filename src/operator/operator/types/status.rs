@@ -16,9 +16,9 @@ pub struct GroupStatus {
     pub primary: Option<String>,
     /// Number of instances that are ready, and number of all instances, for example 3/3.
     pub ready: String,
-    /// Number of existing instances. With spec.shards, the number in the shard that has the most.
+    /// Number of existing instances. With spec.shards, the number in shard 0.
     pub replicas: i32,
-    /// Label selector of the Pods, for autoscalers.
+    /// Label selector of the Pods, for autoscalers. With spec.shards, it selects shard 0.
     pub selector: String,
     /// Secret with type, host, port, username, password and uri, in the format of the Service Binding
     /// specification.

@@ -12,6 +12,7 @@ use crate::operator::plan::observed::{data, pods, shards};
 use crate::operator::plan::rules::access::{outside, passwords};
 use crate::operator::plan::rules::problem::Problem;
 use crate::operator::render::GROUP_LABEL;
+use crate::operator::render::cluster::SHARD_LABEL;
 use crate::operator::types::{Binding, GroupStatus, Instance, RedisGroup, Request};
 
 /// The status that follows from what exists.
@@ -25,13 +26,14 @@ pub(in crate::operator) fn status(
     let ready = seen.pods.iter().filter(|pod| works(pod, seen)).count();
     let binding = id(group, "v1", "Secret", &format!("{}-auth", group.name()));
     let has_binding = !passwords::replaced(group, seen).contains(&binding);
+    // An autoscaler computes spec.replicas from the number of selected Pods, and that field counts one shard.
+    let shard = if group.is_cluster() { format!(",{SHARD_LABEL}=0") } else { String::new() };
     GroupStatus {
         observed_generation: group.metadata.generation.unwrap_or_default(),
         primary: seen.primary().map(str::to_owned),
         ready: format!("{ready}/{}", group.spec.replicas * group.spec.shards.unwrap_or(1)),
-        replicas: i32::try_from(sets.iter().map(|set| set.seen.pods.len()).max().unwrap_or_default())
-            .unwrap_or(i32::MAX),
-        selector: format!("{GROUP_LABEL}={}", group.name()),
+        replicas: i32::try_from(sets.first().map_or(0, |set| set.seen.pods.len())).unwrap_or(i32::MAX),
+        selector: format!("{GROUP_LABEL}={}{shard}", group.name()),
         binding: has_binding.then_some(Binding { name: binding.name }),
         instances: sets
             .iter()
