@@ -56,6 +56,17 @@ rules:
     resources: [persistentvolumeclaims]
     # It enlarges volumes. It deletes a claim only if its volume is lost or has damaged files.
     verbs: [list, patch, delete]
+  # It resizes a running Pod if the template of its revision differs from the newest only in CPU and memory.
+  - apiGroups: [""]
+    resources: [pods/resize]
+    verbs: [patch]
+  - apiGroups: [apps]
+    resources: [controllerrevisions]
+    verbs: [get]
+  # It keeps a Pod whose larger successor would be refused.
+  - apiGroups: [""]
+    resources: [limitranges, resourcequotas]
+    verbs: [list]
   # Instances are replaced by eviction, so that PodDisruptionBudgets are respected.
   - apiGroups: [""]
     resources: [pods/eviction]

@@ -10,7 +10,7 @@ use serde::Serialize;
 
 pub(crate) use self::continuous::of_rollback;
 use super::plan::saves;
-use super::render::{self, MAXMEMORY, concerning_pods, directives};
+use super::render::{self, MAXMEMORY, directives};
 use super::types::{ALLOW_EVICTION, Delete, GroupSpec, Instance, PrimaryUpdate, RedisGroup};
 use crate::files::value::memory;
 use crate::types::conditions::{Kind, Reason, Status};
@@ -205,9 +205,12 @@ fn of_restarts(old: &GroupSpec, new: &GroupSpec) -> Vec<Effect> {
     if old.replicas == 0 || new.replicas == 0 {
         return all;
     }
-    if concerning_pods(old) == concerning_pods(new) && !needs_start {
+    if render::is_resize(old, new) && !needs_start {
         let text = "The servers get the directives while they run. If they refuse that for one, they restart one at a time.";
-        return Vec::from_iter((old.config != new.config).then(|| plain(text)));
+        all.extend((old.config != new.config).then(|| plain(text)));
+        let text = "The instances are resized while they run. If Kubernetes can't do that, they are replaced one at a time.";
+        all.extend((old.resources != new.resources).then(|| plain(text)));
+        return all;
     }
     let sets = shards(old).min(shards(new));
     let instances = counted(old.replicas.min(new.replicas) * sets, "instance");

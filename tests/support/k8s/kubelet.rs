@@ -303,7 +303,7 @@ impl Shared {
             } else {
                 running.keep_running();
             }
-            let status = running.status(node_address);
+            let status = running.status(node_address, &spec.containers[0]);
             (status != running.reported).then_some(status)
         };
         if let Some(status) = status {

@@ -150,8 +150,8 @@ impl Pod {
         }})
     }
 
-    /// The current status, as a kubelet reports it.
-    pub(super) fn status(&mut self, node_address: &str) -> Value {
+    /// The current status, as a kubelet reports it. No limit is enforced, so each resize of `spec` is applied at once.
+    pub(super) fn status(&mut self, node_address: &str, spec: &core::Container) -> Value {
         let ended = self.container.ended();
         let ready = ended.is_none() && self.kill_deadline.is_none() && self.container.ready();
         if self.ready_since.0 != ready {
@@ -198,6 +198,7 @@ impl Pod {
                 "ready": ready,
                 "started": ended.is_none(),
                 "restartCount": self.restarts,
+                "resources": spec.resources,
                 "state": state,
                 "lastState": self.last,
             }],

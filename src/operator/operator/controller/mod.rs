@@ -15,6 +15,7 @@ mod leader;
 mod publisher;
 mod read;
 mod reconcile;
+mod resize;
 mod servers;
 mod usage;
 mod watches;

@@ -85,6 +85,7 @@ impl Operator {
         group.adopted = adopted(&group, &seen);
         self.read_lists(&group, &mut seen).await?;
         seen.extend(&group, self.get_all(further_ids(&group, &seen), source).await?)?;
+        seen.for_resize = Arc::new(self.read_for_resize(&group, &seen).await?);
         for uid in seen.lacking_pods().iter().take(MOST_EXPLAINED) {
             seen.failed_creations.extend(self.failed_creations(&group, uid).await);
         }

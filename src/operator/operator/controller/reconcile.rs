@@ -185,6 +185,10 @@ impl Operator {
                     .await?;
                 format!("ended the switchover away from the {}", described(pod))
             }
+            Step::Resize { pod, uid, resources, attempt } => {
+                self.resize(pod, uid, resources, attempt).await?
+            }
+            Step::SetRevision { pod, uid, revision } => self.set_revision(pod, uid, revision).await?,
             Step::Evict(pod, uid) => {
                 self.documents.evict(pod, uid, None, LIMIT).await?;
                 format!("evicted the {}", described(pod))

@@ -58,7 +58,7 @@ fn each_edit_names_its_consequence() {
         (
             json!({"resources": limit("1Gi")}),
             json!({"resources": limit("2Gi")}),
-            "It replaces 3",
+            "resized while they run",
             "may then use",
         ),
         (json!({}), json!({"config": {"maxclients": 5000}}), "while they run", "It replaces"),

@@ -19,12 +19,13 @@ use std::time::Duration;
 pub(super) use self::observed::data::saves;
 pub(super) use self::observed::ids::id;
 pub(super) use self::observed::jobs::{ended, pods_of};
-pub(super) use self::observed::model::{NewPasswords, Observed, Obstacle};
+pub(super) use self::observed::model::{ForResize, NewPasswords, Observed, Obstacle};
 pub(super) use self::observed::nodes::{KILL_SECONDS, is_ready as is_ready_node};
 pub(super) use self::observed::owners::{is_managed, shard_of};
-pub(super) use self::observed::pods::FOR_SWITCHOVER;
+pub(super) use self::observed::pods::{FOR_SWITCHOVER, REVISION, SERVER};
 pub(super) use self::observed::servers::{Answer, Command, Failure, Report};
 use self::observed::set::Set;
+pub(super) use self::observed::sizes::{Attempt, RESIZE, ResizeReply, old_revisions};
 pub(super) use self::observed::start::add_own_source;
 use self::observed::{ids, shards};
 pub(super) use self::rules::access::certificates::Certificates;
@@ -39,7 +40,7 @@ use self::rules::group::{self, Outcome};
 pub(super) use self::rules::instances::faults::may_hang;
 use self::rules::instances::order::{Instances, Next, Waiting};
 pub(super) use self::rules::instances::spread::TRIED;
-use self::rules::instances::{growth, rollout, strict};
+use self::rules::instances::{growth, maxmemory, resize, rollout, strict};
 pub(super) use self::rules::live::{Inquiry, inquiries};
 use self::rules::problem::Problem;
 pub(super) use self::rules::publishing::{Fields, Publication, further_fields, own_fields, publication};
@@ -139,12 +140,13 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
             instances.iter().map(next).collect()
         }
     };
+    sets.iter().zip(&mut next).for_each(|(set, next)| resize::adjust(set, next));
     let count = |(next, instances): (&Next, &Instances)| {
         if let Next::Scale(count) = next { *count } else { instances.replicas }
     };
     let counted: Vec<(&Set<'_>, i32)> = sets.iter().zip(next.iter().zip(&instances).map(count)).collect();
     let rival = rivals::problem(seen);
-    let cluster_commands = if rival.is_some() { Vec::new() } else { turns::commands(group, seen) };
+    let mut cluster_commands = if rival.is_some() { Vec::new() } else { turns::commands(group, seen) };
     // A Pod that keeps the mark of a switchover is never promoted, so neither a pause nor a problem holds this back.
     let releases = if rival.is_some() { Vec::new() } else { requests::releases(group, seen) };
     let Outcome { mut steps, problem, frees_instances, again } = rival
@@ -153,10 +155,14 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
     steps.splice(..0, releases);
     if frees_instances && steps.is_empty() {
         steps.extend(requests::new_password(group, seen));
+        steps.extend(resize::steps(sets));
         steps.extend(rollout::steps_of_all(seen, sets, &next));
         if steps.is_empty() && group.is_cluster() && rollout::is_at_rest(seen, &next) {
             steps.extend(Placement::of(sets).iter().flat_map(Placement::steps));
         }
+    }
+    if resize::has_priority(seen, &steps) {
+        cluster_commands.retain(|command| !turns::moves_slots(command));
     }
     if !steps.is_empty() && next.iter().all(|next| *next == Next::Rest) {
         next.fill(Next::Wait(Waiting::Controller));
@@ -164,7 +170,10 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
     let of_sets = sets
         .iter()
         .zip(&next)
-        .filter_map(|(set, next)| rollout::due_in(&set.seen, *next))
+        .flat_map(|(set, next)| {
+            [rollout::due_in(&set.seen, *next), resize::due_in(set), maxmemory::due_in(set)]
+        })
+        .flatten()
         .filter(|_| frees_instances);
     let of_cluster =
         seen.cluster.as_ref().map(|cluster| turns::due_in(cluster, !cluster_commands.is_empty()));

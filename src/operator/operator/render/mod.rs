@@ -14,6 +14,7 @@ mod monitoring;
 mod network;
 pub(super) mod outside;
 mod pods;
+pub(super) mod resources;
 mod restore;
 mod secrets;
 mod server;
@@ -29,9 +30,7 @@ use sha2::{Digest as _, Sha256};
 
 pub(super) use self::lease::{first_lease, lease_name};
 pub(super) use self::network::milliseconds;
-pub(super) use self::pods::{
-    ADOPTED, INSTANCES, SERVER_IMAGE, SOURCE, TEMPLATE, TRUSTED, WRITER, concerning_pods,
-};
+pub(super) use self::pods::{ADOPTED, INSTANCES, SERVER_IMAGE, SOURCE, TEMPLATE, TRUSTED, WRITER, is_resize};
 pub(super) use self::restore::{Origin, RESTORE};
 pub(super) use self::secrets::{
     BACKUP, BACKUP_USER, FleetLogin, IDENTITY, OPERATOR, OPERATOR_USER, PUBLISHER_USER, Password, Passwords,

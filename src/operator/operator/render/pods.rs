@@ -2,8 +2,10 @@
 
 use serde_json::{Value, json};
 
+use super::store::named;
 use super::{
-    GROUP_LABEL, Inputs, Wanted, cluster, digest, directives, leave_ids_open, merge, object, selector, server,
+    GROUP_LABEL, Inputs, Wanted, cluster, digest, directives, leave_ids_open, merge, object, resources,
+    selector, server,
 };
 use crate::operator::settings::Settings;
 use crate::operator::types::{Delete, GroupSpec, RedisGroup, Spread};
@@ -94,7 +96,8 @@ fn pod_labels(group: &RedisGroup) -> Value {
 /// The Pod template, and annotations of the ConfigMap that record it.
 ///
 /// The template stays as it was rendered first until the user changes a field that concerns it. So a new
-/// version of the operator, with other defaults, restarts no instance.
+/// version of the operator, with other defaults, restarts no instance. A change of the size alone keeps the rest of
+/// the template, so that the Pods of an earlier version can be resized in place.
 pub(super) fn template(group: &RedisGroup, inputs: &Inputs<'_>) -> (Value, Value) {
     let annotation = |name| {
         inputs.record.and_then(|record| record["metadata"]["annotations"].get(name)).and_then(Value::as_str)
@@ -122,17 +125,25 @@ pub(super) fn template(group: &RedisGroup, inputs: &Inputs<'_>) -> (Value, Value
     } else {
         known.to_owned()
     };
-    let mut concerning = vec![concerning_pods(&group.spec), json!(restart_for)];
-    concerning.extend(group.adopted.iter().map(|adopted| json!(adopted)));
-    concerning.extend(group.is_cluster().then(|| json!("cluster")));
-    let wanted = digest(&json!(concerning));
+    let digest_for = |spec: &GroupSpec| {
+        let mut concerning = vec![concerning_pods(spec), json!(restart_for)];
+        concerning.extend(group.adopted.iter().map(|adopted| json!(adopted)));
+        concerning.extend(group.is_cluster().then(|| json!("cluster")));
+        digest(&json!(concerning))
+    };
+    let wanted = digest_for(&group.spec);
+    let needs_only_size = |kept: &Value, known: &str| {
+        let old = resources::read(&named(&kept["spec"]["containers"], "redis")["resources"]);
+        resources::differ_only_in_size(&old, &group.spec.resources)
+            && digest_for(&GroupSpec { resources: old, ..group.spec.clone() }) == known
+    };
     let server_image =
         inputs.source_image.or(annotation(SERVER_IMAGE)).unwrap_or(&inputs.settings.server_image);
     let kept = annotation(TEMPLATE).and_then(|text| serde_json::from_str::<Value>(text).ok());
+    let kept = kept.filter(|_| annotation(SERVER_IMAGE) == Some(server_image));
     let template = match (kept, annotation(TEMPLATE_FOR)) {
-        (Some(kept), Some(known)) if known == wanted && annotation(SERVER_IMAGE) == Some(server_image) => {
-            kept
-        }
+        (Some(kept), Some(known)) if known == wanted => kept,
+        (Some(kept), Some(known)) if needs_only_size(&kept, known) => with_size(kept, &group.spec),
         _ => {
             let image = group.spec.image.as_deref().unwrap_or(server_image);
             render(group, &inputs.settings, image, &restart_for)
@@ -166,8 +177,28 @@ pub(super) fn template(group: &RedisGroup, inputs: &Inputs<'_>) -> (Value, Value
     (template, annotations)
 }
 
+/// Gives the server of a template the resources of the spec. Those in `spec.template` take precedence.
+fn with_size(mut template: Value, spec: &GroupSpec) -> Value {
+    let own =
+        spec.template.as_ref().and_then(|own| named(&own["spec"]["containers"], "redis").get("resources"));
+    for resources in [&Value::Null, &json!(spec.resources)].into_iter().chain(own) {
+        merge::merge(
+            &mut template,
+            &json!({"spec": {"containers": [{"name": "redis", "resources": resources}]}}),
+        );
+    }
+    template
+}
+
+/// Whether running Pods can get all that an edit changes in them.
+pub(in crate::operator) fn is_resize(old: &GroupSpec, new: &GroupSpec) -> bool {
+    let resized = GroupSpec { resources: new.resources.clone(), ..old.clone() };
+    resources::fit_in_place(&old.resources, &new.resources)
+        && concerning_pods(&resized) == concerning_pods(new)
+}
+
 /// The fields of the spec that a Pod depends on.
-pub(in crate::operator) fn concerning_pods(spec: &GroupSpec) -> Value {
+fn concerning_pods(spec: &GroupSpec) -> Value {
     json!([spec.image, spec.image_pull_secrets, spec.resources, spec.placement, spec.template, spec.tls])
 }
 
@@ -274,8 +305,11 @@ fn render(group: &RedisGroup, settings: &Settings, image: &str, restart_for: &st
     leave_ids_open(&mut template["spec"], settings);
     let mut more = json!({"spec": {}});
     // A ResourceQuota for CPU limits needs one in each container. Of an init container only the excess counts.
-    if let Some(limit) = group.spec.resources.limits.get("cpu") {
-        more["spec"]["initContainers"] = json!([{"name": "boot", "resources": {"limits": {"cpu": limit}}}]);
+    // The amounts are fixed because it can't be resized, and equal so that the Pod can have the class Guaranteed.
+    if group.spec.resources.limits.contains_key("cpu") {
+        let fixed = json!({"cpu": "100m", "memory": "64Mi"});
+        more["spec"]["initContainers"] =
+            json!([{"name": "boot", "resources": {"requests": fixed, "limits": fixed}}]);
     }
     if let Some(secret) = group.tls_secret() {
         let secret = json!({"secretName": secret, "defaultMode": 288});

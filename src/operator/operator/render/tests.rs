@@ -44,6 +44,20 @@ fn a_new_version_of_the_operator_changes_no_pod_template() {
 }
 
 #[test]
+fn another_size_keeps_the_rest_of_the_template_and_can_be_taken_back() {
+    let sized =
+        |cpu: &str, memory: &str| group(json!({"resources": {"limits": {"cpu": cpu, "memory": memory}}}));
+    let (old, record) = set(&sized("1", "1Gi"), "old", None);
+    let (larger, record) = set(&sized("2", "2Gi"), "new", Some(&record));
+    let mut expected = old["spec"]["template"].clone();
+    expected["spec"]["containers"][0]["resources"]["limits"] = json!({"cpu": "2", "memory": "2Gi"});
+    assert_eq!(larger["spec"]["template"], expected);
+    assert_eq!(set(&sized("1", "1Gi"), "new", Some(&record)).0, old);
+    let boot = &expected["spec"]["initContainers"][0]["resources"];
+    assert_eq!(boot["requests"], boot["limits"], "the Pod must be Guaranteed");
+}
+
+#[test]
 fn no_apply_contains_the_selector_of_a_service_that_the_fleet_changes() {
     let cache = group(json!({}));
     let mut inputs = Inputs::default();

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::{changes, complete};
 use crate::k8s::site::Site;
-use crate::support::poll;
+use crate::support::{eventually, poll};
 
 #[test]
 fn a_group_in_memory_loses_no_write_from_its_creation_to_its_deletion() {
@@ -34,6 +34,7 @@ fn a_group_in_memory_loses_no_write_from_its_creation_to_its_deletion() {
     a_misspelled_field_of_the_template_is_reported(&site);
     a_wrong_image_stops_after_one_replica(&site);
     an_update_replaces_the_primary_last(&site);
+    more_memory_replaces_no_pod(&site);
     maxmemory_stays_within_the_limit_of_an_old_pod(&site);
     // Scaling down to 1 removes the primary's Pod, unless the primary is `cache-0`.
     for replicas in [4, 1] {
@@ -85,11 +86,39 @@ fn an_update_replaces_the_primary_last(site: &Site) {
     assert_eq!(site.get("v1", "Pod", &primary)["metadata"]["labels"]["team"], "shop");
 }
 
+fn more_memory_replaces_no_pod(site: &Site) {
+    let before = site.pods("cache");
+    let resize = |size| {
+        let label = json!({"metadata": {"labels": {"team": "shop"}}});
+        let spec = json!({"config": {"databases": "32"}, "template": label, "resources": memory_limit(size)});
+        site.apply("cache", spec).unwrap();
+    };
+    site.admin().apply(json!({
+        "apiVersion": "v1", "kind": "LimitRange",
+        "metadata": {"name": "team", "namespace": site.get("v1", "Service", "cache")["metadata"]["namespace"]},
+        "spec": {"limits": [{"type": "Container", "max": {"memory": "2G"}}]},
+    }));
+    resize("200M");
+    site.wait_until_ready("cache");
+    eventually("the StatefulSet counts all Pods as updated", || {
+        site.get("apps/v1", "StatefulSet", "cache")["status"]["updatedReplicas"] == 3
+    });
+    resize("3G");
+    site.wait_for_reason("cache", "PodRefused");
+    resize("200M");
+    site.wait_until_ready("cache");
+    site.delete_object("v1", "LimitRange", "team");
+    assert_eq!(site.pods("cache"), before);
+    for (pod, _) in &before {
+        assert_eq!(changes::setting(site, pod, "maxmemory"), "150000000");
+    }
+}
+
 fn maxmemory_stays_within_the_limit_of_an_old_pod(site: &Site) {
     // The missing image stops the update before the primary is replaced.
     site.apply("cache", json!({"image": "missing:1", "resources": memory_limit("1G")})).unwrap();
     site.wait_for_reason("cache", "ImageUnavailable");
-    assert_eq!(changes::setting(site, &site.primary("cache").unwrap(), "maxmemory"), "75000000");
+    assert_eq!(changes::setting(site, &site.primary("cache").unwrap(), "maxmemory"), "150000000");
 }
 
 fn memory_limit(size: &str) -> Value {

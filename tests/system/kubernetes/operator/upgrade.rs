@@ -48,7 +48,7 @@ fn an_upgrade_separates_the_groups_and_restarts_no_instance() {
     site.run_operator("last-release");
     for (group, mut spec) in GROUPS.into_iter().zip([
         json!({"replicas": 2}),
-        json!({"replicas": 1}),
+        json!({"replicas": 1, "resources": {"limits": {"cpu": 1, "memory": "100M"}}}),
         json!({"shards": 3, "replicas": 1}),
     ]) {
         spec["failover"] = json!({"downAfter": "15s"});
@@ -73,6 +73,8 @@ fn an_upgrade_separates_the_groups_and_restarts_no_instance() {
     access::check(&site);
     writers.check(&site, "cache");
     assert_eq!(instances(&site), before);
+    an_old_pod_is_resized_in_place(&site);
+    let before = instances(&site);
 
     site.operator.set_variables(vec![("VEDETTE_FLEET_OPEN_PORT".to_owned(), "true".to_owned())]);
     wait_for_fleet(&site, r#""anonymous-read-only","no""#);
@@ -86,6 +88,16 @@ fn an_upgrade_separates_the_groups_and_restarts_no_instance() {
     let primary = site.primary("cache").unwrap();
     site.kubelet.signal(&primary, Signal::KILL);
     eventually("the old fleet fails over", || site.primary("cache").is_some_and(|new| new != primary));
+}
+
+fn an_old_pod_is_resized_in_place(site: &Site) {
+    let before = site.pods("orders");
+    let larger = json!({"spec": {"resources": {"limits": {"cpu": 2, "memory": "200M"}}}});
+    site.patch("vedette.dev/v1alpha1", "RedisGroup", "orders", larger);
+    site.wait_until_ready("orders");
+    assert_eq!(site.pods("orders"), before);
+    let reply = site.connect("orders", "orders-0").call(&["CONFIG", "GET", "maxmemory"]);
+    assert_eq!(reply.texts()[1], "150000000");
 }
 
 /// The Pod isn't deleted, so nothing but the hook's request moves the role.

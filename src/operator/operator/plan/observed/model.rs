@@ -7,7 +7,9 @@ use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::coordination::v1::Lease;
-use k8s_openapi::api::core::v1::{Node, PersistentVolumeClaim, Pod, Service};
+use k8s_openapi::api::core::v1::{
+    LimitRange, Node, PersistentVolumeClaim, Pod, PodTemplateSpec, ResourceQuota, Service,
+};
 use k8s_openapi::api::events::v1::Event;
 use serde_json::Value;
 
@@ -47,6 +49,8 @@ pub(in crate::operator) struct Observed {
     pub(in crate::operator) other_operator: Option<Lease>,
     /// The Pods with the group's label, sorted by name.
     pub(in crate::operator) pods: Vec<Pod>,
+    /// What decides whether they are resized, replaced or kept.
+    pub(in crate::operator) for_resize: Arc<ForResize>,
     /// The claims of their volumes.
     pub(in crate::operator) claims: Vec<PersistentVolumeClaim>,
     /// The Pods of the namespace's fleet.
@@ -157,6 +161,15 @@ impl Observed {
     pub(in crate::operator::plan) fn recorded(&self, group: &RedisGroup, annotation: &str) -> Option<&str> {
         self.record(group)?["metadata"]["annotations"].get(annotation)?.as_str()
     }
+}
+
+/// What is read only while a Pod has an old revision.
+#[derive(Clone, Debug, Default)]
+pub(in crate::operator) struct ForResize {
+    /// The templates of those revisions, by their names.
+    pub(in crate::operator) templates: BTreeMap<String, PodTemplateSpec>,
+    pub(in crate::operator) quotas: Vec<ResourceQuota>,
+    pub(in crate::operator) ranges: Vec<LimitRange>,
 }
 
 /// Independent random texts.

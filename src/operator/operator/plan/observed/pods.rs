@@ -5,12 +5,14 @@ use k8s_openapi::api::core::v1::{Container, ContainerStatus, PersistentVolumeCla
 
 use super::ids::id;
 use crate::kubernetes::ObjectId;
-use crate::operator::render::GROUP_LABEL;
-use crate::operator::types::{Quantity, RedisGroup};
+use crate::operator::render::{GROUP_LABEL, resources};
+use crate::operator::types::{RedisGroup, Resources};
 use crate::types::objects::LEAVING;
 
 /// The name of the server's container in the Pods that the operator defines.
 pub(in crate::operator) const SERVER: &str = "redis";
+/// The label with the name of the ControllerRevision that has a Pod's template.
+pub(in crate::operator) const REVISION: &str = "controller-revision-hash";
 /// The value of [`LEAVING`] on a Pod that only hands over its role. The operator removes it afterwards.
 pub(in crate::operator) const FOR_SWITCHOVER: &str = "role-only";
 
@@ -74,10 +76,29 @@ pub(in crate::operator) fn container<'p>(pod: &'p Pod, name: &str) -> Option<&'p
     pod.spec.as_ref()?.containers.iter().find(|container| container.name == name)
 }
 
-/// The memory limit of the server's container, in bytes.
+pub(in crate::operator) fn revision(pod: &Pod) -> Option<&str> {
+    pod.metadata.labels.as_ref()?.get(REVISION).map(String::as_str)
+}
+
+/// The resources of the server's container in the Pod's spec.
+pub(in crate::operator) fn desired_resources(pod: &Pod) -> Resources {
+    resources::read(&container(pod, SERVER).map(|server| &server.resources))
+}
+
+/// The resources that the kubelet has applied. One that reports none can't resize.
+fn actual_resources(pod: &Pod) -> Resources {
+    let reported = server_status(pod).and_then(|status| status.resources.as_ref());
+    reported.map_or_else(|| desired_resources(pod), resources::read)
+}
+
+/// Whether the kubelet has applied the last resize.
+pub(in crate::operator) fn has_desired_resources(pod: &Pod) -> bool {
+    resources::are_equal(&desired_resources(pod), &actual_resources(pod))
+}
+
+/// The memory limit of the server's container, in bytes. During a resize the lower one counts.
 pub(in crate::operator) fn memory_limit(pod: &Pod) -> Option<u64> {
-    let limit = container(pod, SERVER)?.resources.as_ref()?.limits.as_ref()?.get("memory")?;
-    Quantity(limit.0.clone()).units()
+    [desired_resources(pod), actual_resources(pod)].iter().filter_map(resources::memory_limit).min()
 }
 
 fn statuses(pod: &Pod) -> impl Iterator<Item = &ContainerStatus> {

@@ -63,6 +63,7 @@ pub(in crate::operator) fn of_shards(group: &RedisGroup, seen: &Observed) -> Vec
             claims: seen.claims.iter().filter(|claim| is_own(&claim.metadata)).cloned().collect(),
             failed_creations: seen.failed_creations.clone(),
             nodes: seen.nodes.clone(),
+            for_resize: Arc::clone(&seen.for_resize),
             servers: seen.servers.of(pods.iter().map(pods::name)),
             pods,
             cluster: seen.cluster.clone(),

@@ -12,7 +12,9 @@ use crate::operator::plan::observed::{data, owners, source, start, volumes};
 use crate::operator::plan::rules::access::certificates::{self, Certificates};
 use crate::operator::plan::rules::access::{fleet_login, outside, passwords};
 use crate::operator::plan::rules::instances::rollout::{self, POLL_INTERVAL};
-use crate::operator::plan::rules::instances::{causes, drains, formats, growth, recovery, safety, strict};
+use crate::operator::plan::rules::instances::{
+    causes, drains, formats, growth, maxmemory, recovery, safety, strict,
+};
 use crate::operator::plan::rules::shards::turns;
 use crate::operator::plan::rules::source::adoption::{self, Takeover};
 use crate::operator::plan::rules::source::{moving, restore};
@@ -68,6 +70,8 @@ pub(in crate::operator) fn plan(
     let claim_user = origin.as_ref().and_then(|origin| restore::claim_user(origin, group, seen));
     let mut inputs =
         Inputs { passwords, origin, claim_user, ..inputs(group, seen, settings, certificates.as_ref()) };
+    let enlarged = sets.iter().filter_map(|(set, _)| maxmemory::for_file(set)).max();
+    inputs.held.extend(enlarged.map(|bytes| (render::MAXMEMORY, Some(bytes.to_string()))));
     inputs.held.extend(sets.iter().flat_map(|(set, _)| safety::held(&set.group, &set.seen)));
     inputs.forbids_evictions = sets.iter().any(|(set, _)| strict::forbids_evictions(set));
     let takeover = adoption::takeover(group, seen);

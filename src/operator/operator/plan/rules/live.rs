@@ -11,7 +11,7 @@ use crate::operator::plan::observed::servers::{Command, Failure, Report};
 use crate::operator::plan::observed::{data, owners, pods, secrets, shards};
 use crate::operator::plan::rules::access::certificates::{self, Certificates};
 use crate::operator::plan::rules::access::{fleet_login, outside, passwords};
-use crate::operator::plan::rules::instances::{formats, safety, strict};
+use crate::operator::plan::rules::instances::{formats, maxmemory, safety, strict};
 use crate::operator::plan::rules::source::moving;
 use crate::operator::render::{
     self, APPENDONLY, AUTH_CLIENTS, BACKUP_USER, FleetLogin, MAX_LAG, MAXMEMORY, MIN_REPLICAS, OPERATOR_USER,
@@ -215,11 +215,13 @@ fn settings(group: &RedisGroup) -> BTreeMap<String, String> {
 fn settings_for(group: &RedisGroup, seen: &Observed, pod: &Pod, report: &Report) -> BTreeMap<String, String> {
     let mut settings = settings(group);
     strict::adjust(group, seen, &mut settings);
-    safety::adjust(group, seen, pod, &mut settings);
+    safety::adjust(group, seen, &mut settings);
+    maxmemory::adjust(group, seen, pod, report, &mut settings);
     if !pods::is_ready(pod) {
         // With an outdated value of the first, the server may refuse the vedettes, and so never get a role. The others
         // protect its data.
-        let urgent = [AUTH_CLIENTS, APPENDONLY, MIN_REPLICAS, MAX_LAG, render::strict::BACKLOG_TTL];
+        let urgent =
+            [AUTH_CLIENTS, APPENDONLY, MAXMEMORY, MIN_REPLICAS, MAX_LAG, render::strict::BACKLOG_TTL];
         settings.retain(|name, _| urgent.contains(&name.as_str()));
     }
     if would_lock_out(group, report) {

@@ -4,7 +4,8 @@ use k8s_openapi::api::coordination::v1::Lease;
 use serde_json::Value;
 
 use crate::kubernetes::ObjectId;
-use crate::operator::types::{BackupStatus, Quantity};
+use crate::operator::plan::observed::sizes::Attempt;
+use crate::operator::types::{BackupStatus, Quantity, Resources};
 
 /// One write.
 #[derive(Clone, Debug, PartialEq)]
@@ -31,6 +32,10 @@ pub(in crate::operator) enum Step {
     BeginSwitchover(ObjectId),
     /// Remove that annotation.
     EndSwitchover(ObjectId),
+    /// Give the server of a running Pod these resources, and note the attempt and its reply on the Pod.
+    Resize { pod: ObjectId, uid: String, resources: Resources, attempt: Box<Attempt> },
+    /// Label a resized Pod with this revision of its StatefulSet, and remove that note.
+    SetRevision { pod: ObjectId, uid: String, revision: String },
     /// Evict the Pod with this id and uid.
     Evict(ObjectId, String),
     /// Evict the Pod with this id and uid with a short grace period, because its server hangs.

@@ -8,7 +8,7 @@ use crate::operator::plan::observed::set::Set;
 use crate::operator::plan::observed::{data, pods, volumes};
 use crate::operator::plan::rules::access::outside;
 use crate::operator::plan::rules::instances::order::{Instances, Next, Waiting};
-use crate::operator::plan::rules::instances::{causes, safety, strict};
+use crate::operator::plan::rules::instances::{causes, resize, safety, strict};
 use crate::operator::plan::rules::problem::Problem;
 use crate::operator::types::RequestState::Open;
 use crate::operator::types::{REPLACE, ROLLBACK, RedisGroup, Request, SWITCHOVER};
@@ -148,6 +148,8 @@ fn reason(group: &RedisGroup, instances: &Instances, seen: &Observed, next: Next
             "Writes are stopped. All instances stop when the replicas have the last one".to_owned(),
         ),
         Next::Wait(Waiting::Record) => return strict::waiting(group, seen, instances),
+        Next::Wait(Waiting::Resize) => return resize::problem(group, seen),
+        Next::Wait(Waiting::Room(ordinal)) => return resize::kept(group, seen, ordinal),
         Next::Wait(Waiting::Files) => return safety::conversion(group, seen),
         Next::Wait(Waiting::Persistence) => {
             let message = "The instances keep running, because the next ones would find no file with the data. Remove \

@@ -8,6 +8,7 @@ use k8s_openapi::ByteString;
 use proptest::sample::Index;
 use serde_json::{Value, json};
 
+use super::kubelet::{Resizes, Size, revisions};
 use super::node::Task;
 use super::server::{Files, Server};
 use super::typed;
@@ -18,7 +19,7 @@ use crate::operator::plan::{
     Answer, FOR_SWITCHOVER, GENERATED_FOR, NewPasswords, Observed, Plan, Step, commands, further_ids, id,
     ids, inquiries, plan, postpone,
 };
-use crate::operator::render::MANAGER;
+use crate::operator::render::{MANAGER, resources};
 use crate::operator::settings::Settings;
 use crate::operator::types::{Quantity, REPLACE, RedisGroup};
 use crate::types::objects::{LEAVING, POD_KEY};
@@ -64,6 +65,7 @@ pub(super) struct Pod {
     pub(super) template: Value,
     /// The digest of this template.
     pub(super) revision: String,
+    pub(super) size: Size,
     /// `None` until it has started.
     pub(super) server: Option<Server>,
 }
@@ -91,6 +93,7 @@ pub(super) struct Cluster {
     pub(super) acknowledged: u64,
     /// Whether no Pod fails. The fleet then has time to compare all servers before it chooses one.
     pub(super) is_calm: bool,
+    pub(super) resizes: Resizes,
 }
 
 /// The number at the end of the name of a Pod or a claim.
@@ -123,6 +126,7 @@ impl Cluster {
             created: 0,
             acknowledged: 0,
             is_calm: false,
+            resizes: Resizes::Applied,
         }
     }
 
@@ -180,6 +184,8 @@ impl Cluster {
         for (ordinal, pod) in &self.pods {
             let server = &pod.template["spec"]["containers"][0];
             assert_eq!(server["image"], spec.image.as_deref().unwrap_or("valkey"));
+            let sizes = [&pod.size.desired, &pod.size.actual];
+            assert!(sizes.iter().all(|own| resources::are_equal(own, &spec.resources)), "{:?}", pod.size);
             let ports = server["ports"].as_array().unwrap().iter().map(|port| port["containerPort"].clone());
             assert!(ports.eq(spec.ports().into_iter().map(|(_, port)| json!(port))), "{self}");
             if let Some(storage) = &spec.storage {
@@ -253,7 +259,9 @@ impl Cluster {
     /// Without a ready instance, only the user may give up the data of a lost node or volume. Returns whether that was
     /// necessary.
     pub(super) fn repair_by_hand(&mut self) -> bool {
-        if self.pods.values().any(|pod| pod.state.is_ready()) {
+        // The fleet never promotes a Pod that was asked to leave.
+        let can_serve = |pod: &Pod| pod.state.is_ready() && (!pod.is_asked_to_leave || pod.stays);
+        if self.has_ready_primary() || self.pods.values().any(can_serve) {
             return false;
         }
         self.claims.retain(|_, claim| !claim.is_lost);
@@ -283,6 +291,7 @@ impl Cluster {
                 .iter()
                 .map(|(ordinal, claim)| typed(&claim_object(*ordinal, claim)))
                 .collect(),
+            for_resize: revisions(self.pods.values().map(|pod| &pod.template)),
             new_passwords: NewPasswords {
                 default_user: random("default"),
                 fleet: random("fleet"),
@@ -335,6 +344,14 @@ impl Cluster {
             Step::Apply(object) => self.apply(object.clone()),
             Step::Evict(pod, _) | Step::Kill(pod, _) => {
                 self.pods.get_mut(&ordinal(pod)).unwrap().state = State::Leaving;
+            }
+            Step::Resize { pod, resources, attempt, .. } => {
+                self.pods.get_mut(&ordinal(pod)).unwrap().size.request(resources, attempt, self.resizes);
+            }
+            Step::SetRevision { pod, revision, .. } => {
+                let template = self.set().unwrap()["spec"]["template"].clone();
+                let pod = self.pods.get_mut(&ordinal(pod)).unwrap();
+                (pod.template, pod.revision, pod.size.attempt) = (template, revision.clone(), None);
             }
             Step::Abandon(pod, _) => self.run(Task::RemovePod(ordinal(pod))),
             Step::DeleteClaim(claim, _) => self.claims.get_mut(&ordinal(claim)).unwrap().is_deleted = true,
@@ -410,6 +427,7 @@ impl Cluster {
             "containerStatuses": [{"name": "redis", "state": {state: {}}}],
             "podIP": format!("10.0.0.{ordinal}"),
         });
+        pod.size.write_into(&mut object);
         object
     }
 }

@@ -31,7 +31,7 @@ fn event() -> impl Strategy<Value = Event> {
         json!({"appendonly": false, "save": ""}),
         json!({"maxmemory": "1000000"}),
     ];
-    let limits = ["40Mi", "1Gi"].map(|size| json!({"limits": {"memory": size}}));
+    let limits = ["40Mi", "1Gi", "2Gi"].map(|size| json!({"limits": {"memory": size}}));
     let tasks = || proptest::collection::vec(any::<Index>(), 1..12);
     prop_oneof![
         4 => field("replicas", [0, 0, 1, 1, 2, 4].map(Value::from).into()),

@@ -9,6 +9,7 @@ mod data;
 mod faults;
 mod follower;
 mod hazards;
+mod kubelet;
 mod logins;
 mod namespace;
 mod node;
@@ -16,6 +17,7 @@ mod pending;
 mod problems;
 mod rebuilt;
 mod requests;
+mod resize;
 mod rollback;
 mod server;
 mod shards;
@@ -29,6 +31,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use self::cluster::{Cluster, State};
+use self::kubelet::Resizes;
 use super::{Plan, Step};
 use crate::operator::types::{NEW_PASSWORD, REPLACE, SWITCHOVER};
 
@@ -46,6 +49,8 @@ enum Event {
     Edit(&'static str, Value),
     /// The user makes a request for a Pod.
     Request(&'static str, Index),
+    /// The user sets the memory limit and the CPU request, and Kubernetes treats resizes in this way from now on.
+    Resize(&'static str, &'static str, Resizes),
     /// The user doubles the size of the volumes.
     GrowVolumes,
     /// The user deletes an object of the operator.
@@ -77,10 +82,19 @@ fn edit() -> impl Strategy<Value = Event> {
     ]
 }
 
+fn resize() -> impl Strategy<Value = Event> {
+    use Resizes::{Applied, Deferred, Infeasible, OverQuota, Refused};
+    use proptest::sample::select;
+    let resizes = select(vec![Applied, Applied, Deferred, Infeasible, Refused, OverQuota]);
+    (select(vec!["1Gi", "2Gi", "3Gi"]), select(vec!["100m", "1"]), resizes)
+        .prop_map(|(memory, cpu, resizes)| Event::Resize(memory, cpu, resizes))
+}
+
 fn event() -> impl Strategy<Value = Event> {
     let failures = vec![State::Pending, State::Starting, State::Unlinked, State::Leaving, State::OnLostNode];
     prop_oneof![
         3 => edit(),
+        2 => resize(),
         2 => (proptest::sample::select(vec![SWITCHOVER, REPLACE, NEW_PASSWORD]), any::<Index>()).prop_map(|(name, pod)| Event::Request(name, pod)),
         1 => any::<Index>().prop_map(Event::DeleteObject),
         1 => any::<Index>().prop_map(Event::OverwriteObject),
@@ -98,6 +112,10 @@ fn happen(cluster: &mut Cluster, event: Event) {
             let value = cluster::choose(pod, &cluster.pods)
                 .map(|(ordinal, pod)| format!("cache-{ordinal}/{}", pod.uid));
             requests::annotate(&mut cluster.group, annotation, &value.unwrap_or_default());
+        }
+        Event::Resize(memory, cpu, resizes) => {
+            cluster.edit("resources", json!({"requests": {"cpu": cpu}, "limits": {"memory": memory}}));
+            cluster.resizes = resizes;
         }
         Event::GrowVolumes => cluster.grow_volumes(),
         Event::DeleteObject(object) => cluster.delete_object(object),
@@ -135,7 +153,10 @@ fn assert_safe(cluster: &Cluster, step: &Step) {
         Step::Evict(pod, _) | Step::Leave(pod) => {
             let ordinal = cluster::ordinal(pod);
             let state = cluster.pods[&ordinal].state;
-            if state != State::Pending {
+            if state == State::Starting && matches!(step, Step::Leave(_)) {
+                // A primary whose probe fails hands over its role, and keeps its Pod until then.
+                assert!(others_are_in_sync(cluster.replicas(), ordinal), "no successor: {cluster}");
+            } else if state != State::Pending {
                 assert_ready_primary();
             }
             if state.is_ready() {
@@ -145,7 +166,11 @@ fn assert_safe(cluster: &Cluster, step: &Step) {
                 );
                 assert!(cluster.has_volumes() || cluster.replicas() > 1, "the only copy is lost: {cluster}");
                 let is_removed = ordinal + 1 == cluster.replicas() && cluster.wanted() <= ordinal;
-                let is_last = cluster.outdated() == [ordinal] || is_removed;
+                let mut replaced = cluster.outdated();
+                replaced.retain(|other| *other != ordinal && cluster.pods[other].size.attempt.is_none());
+                let has_cause =
+                    cluster.outdated().contains(&ordinal) || cluster.pods[&ordinal].size.attempt.is_some();
+                let is_last = has_cause && replaced.is_empty() || is_removed;
                 assert!(
                     cluster.primary() != Some(ordinal) || is_last,
                     "the primary is not the last: {cluster}"
@@ -200,6 +225,7 @@ proptest! {
         order in proptest::collection::vec(any::<Index>(), 1..8),
     ) {
         let mut cluster = Cluster::new(has_volumes);
+        happen(&mut cluster, Event::Resize("1Gi", "100m", Resizes::Applied));
         if starts_at_rest {
             settle(&mut cluster, &order);
         }
@@ -207,6 +233,12 @@ proptest! {
             happen(&mut cluster, event);
         }
         settle(&mut cluster, &order);
+        // Only a person ends a lack of room.
+        if cluster.plan().status.condition("Stalled").is_some() {
+            cluster.resizes = Resizes::Applied;
+            cluster.pods.values_mut().for_each(|pod| pod.size.wait_a_minute());
+            settle(&mut cluster, &order);
+        }
 
         let status = cluster.plan().status;
         prop_assert_eq!(&status.condition("Ready").unwrap().reason, "Ready", "{}", cluster);

@@ -13,6 +13,7 @@ use proptest::test_runner::TestRunner;
 use serde_json::{Value, json};
 
 use super::cluster::{choose, settings};
+use super::kubelet::{Resizes, Size, revisions};
 use super::typed;
 use crate::kubernetes::ObjectId;
 use crate::operator::plan::{
@@ -34,6 +35,7 @@ pub(super) struct Pod {
     pub(super) is_leaving: bool,
     pub(super) uid: String,
     node: String,
+    size: Size,
     /// The value of its annotation.
     pub(super) leaving: Option<&'static str>,
     settings: BTreeMap<String, String>,
@@ -120,6 +122,7 @@ impl Namespace {
             "containerStatuses": [{"name": "redis", "state": {"running": {}}}],
             "podIP": address(me.bus_port),
         });
+        pod.size.write_into(&mut object);
         object
     }
 
@@ -140,6 +143,7 @@ impl Namespace {
             nodes: (0..self.nodes).map(|number| Arc::new(typed(&node(number)))).collect(),
             pods: self.servers.pods.iter().map(|pod| typed(&self.pod_object(pod))).collect(),
             claims: self.claims.iter().map(claim).collect(),
+            for_resize: revisions(self.pods.values().map(|pod| &pod.template)),
             new_passwords: NewPasswords { default_user, fleet, operator, seed },
             ..Observed::of(&self.group, read(ids(&self.group, &[]))).unwrap()
         };
@@ -181,7 +185,7 @@ impl Namespace {
         plan
     }
 
-    fn carry_out(&mut self, step: &Step) {
+    pub(super) fn carry_out(&mut self, step: &Step) {
         match step {
             Step::Create(object) | Step::Apply(object) => {
                 let (mut object, id) = (object.clone(), ObjectId::of(object));
@@ -198,6 +202,17 @@ impl Namespace {
                 self.objects.insert(id, object);
             }
             Step::Evict(pod, _) => self.pods.get_mut(&pod.name).unwrap().is_leaving = true,
+            Step::Resize { pod, resources, attempt, .. } => {
+                let size = &mut self.pods.get_mut(&pod.name).unwrap().size;
+                size.request(resources, attempt, Resizes::Applied);
+                size.advance(Resizes::Applied);
+            }
+            Step::SetRevision { pod, revision, .. } => {
+                let set =
+                    self.objects.values().find(|set| set["status"]["updateRevision"] == *revision).unwrap();
+                let pod = self.pods.get_mut(&pod.name).unwrap();
+                (pod.template, pod.size.attempt) = (set["spec"]["template"].clone(), None);
+            }
             Step::Leave(pod) => self.pods.get_mut(&pod.name).unwrap().leaving = Some("yes"),
             Step::BeginSwitchover(pod) => {
                 self.pods.get_mut(&pod.name).unwrap().leaving = Some(FOR_SWITCHOVER);
@@ -269,8 +284,18 @@ impl Namespace {
                 self.created += 1;
                 let (uid, settings) = (format!("{:036}", self.created), BTreeMap::new());
                 let node = format!("node-{}", self.next_node.or_else(|| name.rsplit('-').next()).unwrap());
-                self.pods
-                    .insert(name, Pod { template, node, is_leaving: false, uid, leaving: None, settings });
+                self.pods.insert(
+                    name,
+                    Pod {
+                        size: Size::of(&template),
+                        template,
+                        node,
+                        is_leaving: false,
+                        uid,
+                        leaving: None,
+                        settings,
+                    },
+                );
             }
             Task::DeletePod(name) => self.pods.get_mut(&name).unwrap().is_leaving = true,
             Task::RemovePod(name) => {

@@ -4,6 +4,7 @@ use proptest::sample::Index;
 use serde_json::{Value, json};
 
 use super::cluster::{Claim, Cluster, Pod, SIZE, State, choose};
+use super::kubelet::Size;
 use super::server::{Files, Server};
 use crate::operator::plan::id;
 use crate::operator::plan::observed::ids::lease_id;
@@ -19,6 +20,7 @@ pub(super) enum Task {
     StartServer(usize),
     ChangePod(usize, State),
     Replicate(usize),
+    Resize(usize),
     FinishRewrite(usize),
     RemovePod(usize),
     Promote(usize),
@@ -98,6 +100,7 @@ impl Cluster {
             let data = |ordinal| self.server(ordinal).map(|server| server.data);
             let is_rewriting = pod.server.as_ref().is_some_and(|server| server.is_rewriting);
             tasks.extend(is_rewriting.then_some(Task::FinishRewrite(ordinal)));
+            tasks.extend(pod.size.has_task(self.resizes).then_some(Task::Resize(ordinal)));
             tasks.extend(match pod.state {
                 State::OnLostNode => None,
                 State::Leaving => {
@@ -180,6 +183,7 @@ impl Cluster {
                     is_asked_to_leave: false,
                     stays: false,
                     revision,
+                    size: Size::of(&template),
                     template,
                     server: None,
                 };
@@ -197,6 +201,7 @@ impl Cluster {
                 self.server_mut(ordinal).data = self.server(self.serving().unwrap()).unwrap().data;
                 self.pods.get_mut(&ordinal).unwrap().state = State::InSync;
             }
+            Task::Resize(ordinal) => self.pods.get_mut(&ordinal).unwrap().size.advance(self.resizes),
             Task::FinishRewrite(ordinal) => self.server_mut(ordinal).is_rewriting = false,
             Task::RemovePod(ordinal) => {
                 let server = self.pods.remove(&ordinal).unwrap().server;

@@ -325,6 +325,7 @@ fn a_full_primary_is_not_available_and_is_still_updated() {
         assert_eq!(condition(&group, &seen, "Available").reason, reason);
         assert_eq!(condition(&group, &seen, "Ready").status, "True");
         seen.set.as_mut().unwrap().status.as_mut().unwrap().update_revision = Some("larger".into());
+        seen.set.as_mut().unwrap().spec.as_mut().unwrap().template.metadata = None;
         assert!(matches!(outcome(&group, &seen).steps[..], [Step::Evict(..)]));
     }
 }

@@ -1,5 +1,6 @@
 //! Why a Pod doesn't exist or doesn't start, as far as Kubernetes says so. Each message says what to do.
 
+use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ContainerStatus, PersistentVolumeClaim, Pod};
 use k8s_openapi::api::events::v1::Event;
 
@@ -52,29 +53,32 @@ pub(in crate::operator) fn of_pod(pod: &Pod, seen: &Observed) -> Option<Problem>
 
 /// Reports that the API server refuses a Pod of the group or of the fleet, for example because of a quota.
 pub(in crate::operator) fn refused_pod(seen: &Observed) -> Option<Problem> {
-    let last_seen = |event: &Event| {
-        let repeated = event.series.as_ref().map(|series| series.last_observed_time.0);
-        let once = event.event_time.as_ref().map(|time| time.0);
-        repeated.max(once).max(event.deprecated_last_timestamp.as_ref().map(|time| time.0))
-    };
     let all = [
         (&seen.set, &seen.pods, "Correct spec.resources or spec.template"),
         (&seen.fleet_set, &seen.members, "Correct fleet.template or assignedIds in the operator's chart"),
     ];
     all.into_iter().find_map(|(set, pods, advice)| {
-        let set = set.as_ref().filter(|set| model::lacks_pods(set, pods.len()))?;
-        let is_about_set =
-            |event: &&Event| event.regarding.as_ref().is_some_and(|one| one.uid == set.metadata.uid);
-        let event = seen.failed_creations.iter().filter(is_about_set).max_by_key(|event| last_seen(event))?;
-        let newest_pod =
-            pods.iter().filter_map(|pod| Some(pod.metadata.creation_timestamp.as_ref()?.0)).max();
-        // A conflict between two attempts is reported in the same way.
-        let why =
-            event.note.as_deref().filter(|note| note.contains("forbidden") || note.contains("denied"))?;
+        let why = refused_creation(seen, set.as_ref()?, pods)?;
         let message =
             format!("Kubernetes refuses a Pod: {why}. {advice}, or change the rule that refuses it");
-        (last_seen(event) >= newest_pod).then(|| Problem::stalled(Reason::PodRefused, message))
+        Some(Problem::stalled(Reason::PodRefused, message))
     })
+}
+
+/// Why the API server refuses a missing Pod of a StatefulSet that has these Pods.
+pub(super) fn refused_creation<'s>(seen: &'s Observed, set: &StatefulSet, pods: &[Pod]) -> Option<&'s str> {
+    let last_seen = |event: &Event| {
+        let repeated = event.series.as_ref().map(|series| series.last_observed_time.0);
+        let once = event.event_time.as_ref().map(|time| time.0);
+        repeated.max(once).max(event.deprecated_last_timestamp.as_ref().map(|time| time.0))
+    };
+    let is_about_set =
+        |event: &&Event| event.regarding.as_ref().is_some_and(|one| one.uid == set.metadata.uid);
+    let event = seen.failed_creations.iter().filter(is_about_set).max_by_key(|event| last_seen(event))?;
+    let newest_pod = pods.iter().filter_map(|pod| Some(pod.metadata.creation_timestamp.as_ref()?.0)).max();
+    // A conflict between two attempts is reported in the same way.
+    let why = event.note.as_deref().filter(|note| note.contains("forbidden") || note.contains("denied"))?;
+    (model::lacks_pods(set, pods.len()) && last_seen(event) >= newest_pod).then_some(why)
 }
 
 /// `why` is the scheduler's message.

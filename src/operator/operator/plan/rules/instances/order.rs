@@ -11,7 +11,7 @@
 pub(crate) struct Pod {
     /// Its number in the StatefulSet.
     pub(crate) ordinal: i32,
-    /// Whether it was created from the newest Pod template, and wasn't asked to leave.
+    /// Whether it has the newest Pod template or gets it by a resize, and wasn't asked to leave.
     pub(crate) is_updated: bool,
     /// Whether the kubelet reports it as ready. A replica is ready after its first synchronization, but also while
     /// the fleet knows no primary.
@@ -94,6 +94,10 @@ pub(crate) enum Waiting {
     Turn,
     /// The fleet, which updates the record of strict mode.
     Record,
+    /// Pods that are resized in place.
+    Resize,
+    /// Room for the successor of the Pod with this ordinal.
+    Room(i32),
 }
 
 impl Instances {

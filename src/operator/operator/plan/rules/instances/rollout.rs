@@ -8,6 +8,7 @@ use super::order::{self, Instances, Next, Waiting};
 use super::{drains, growth, recovery, safety, spread};
 use crate::operator::plan::observed::model::Observed;
 use crate::operator::plan::observed::set::{self, Set};
+use crate::operator::plan::observed::sizes::{self, Progress};
 use crate::operator::plan::observed::{data, pods, source};
 use crate::operator::plan::rules::requests;
 use crate::operator::plan::rules::step::Step;
@@ -25,8 +26,6 @@ const DRAIN_INTERVAL: Duration = Duration::from_millis(250);
 pub(in crate::operator) fn instances(set: &Set<'_>) -> Instances {
     let (group, seen) = (&*set.group, &*set.seen);
     let set = set::own(group, seen);
-    let status = set.and_then(|set| set.status.as_ref());
-    let revision = status.and_then(|status| status.update_revision.as_ref());
     // An instance that hasn't joined its shard is a primary, too.
     let shard = group
         .shard
@@ -39,11 +38,9 @@ pub(in crate::operator) fn instances(set: &Set<'_>) -> Instances {
             || drains::must_move(group, pod, seen)
     };
     let describe = |pod: &Pod| {
-        let own_revision =
-            pod.metadata.labels.as_ref().and_then(|labels| labels.get("controller-revision-hash"));
         Some(order::Pod {
             ordinal: pods::ordinal(group, pods::name(pod))?,
-            is_updated: !must_go(pod) && revision.is_some() && own_revision == revision,
+            is_updated: !must_go(pod) && sizes::progress(group, seen, pod) != Progress::Outdated,
             is_ready: pods::is_ready(pod),
             is_in_sync: seen.servers.is_in_sync(pods::name(pod))
                 && shard.is_none_or(|shard| shard.in_sync.contains(pods::name(pod))),
@@ -65,9 +62,7 @@ pub(in crate::operator) fn instances(set: &Set<'_>) -> Instances {
         is_drained: data::is_drained(seen),
         is_converting: data::is_converting(group, seen),
         count_to_start,
-        is_observed: revision.is_some()
-            && set.and_then(|set| set.metadata.generation)
-                == status.and_then(|status| status.observed_generation),
+        is_observed: sizes::newest(group, seen).is_some(),
         is_manual: group.spec.update.primary == PrimaryUpdate::Manual
             && !seen.primary_pod().is_some_and(|pod| {
                 source::is_first(group, pod)

@@ -14,7 +14,7 @@ use crate::operator::plan::observed::data::{
     wants_append_only, without_file,
 };
 use crate::operator::plan::observed::model::Observed;
-use crate::operator::plan::observed::pods;
+use crate::operator::plan::observed::{pods, sizes};
 use crate::operator::plan::rules::problem::Problem;
 use crate::operator::render::{self, APPENDONLY, MAX_LAG, MAXMEMORY, MIN_REPLICAS};
 use crate::operator::types::{ALLOW_EVICTION, Quantity, RedisGroup};
@@ -26,7 +26,7 @@ const ALLOW_FEWER_DATABASES: &str = "vedette.dev/allow-fewer-databases";
 const DEFAULT_DATABASES: u64 = 16;
 
 /// A value of `maxmemory` in bytes. `None` means no limit.
-fn bytes(value: Option<&str>) -> Option<u64> {
+pub(super) fn bytes(value: Option<&str>) -> Option<u64> {
     u64::try_from(memory(value?)?).ok().filter(|bytes| *bytes > 0)
 }
 
@@ -59,7 +59,7 @@ pub(in crate::operator) fn too_few_databases(group: &RedisGroup, seen: &Observed
 }
 
 /// The memory limit of new servers in bytes, and its field.
-fn memory_limit(group: &RedisGroup) -> Option<(&'static str, u64)> {
+pub(super) fn memory_limit(group: &RedisGroup) -> Option<(&'static str, u64)> {
     let in_template = || {
         let mut containers = group.spec.template.as_ref()?["spec"]["containers"].as_array()?.iter();
         let limit =
@@ -74,8 +74,24 @@ fn memory_limit(group: &RedisGroup) -> Option<(&'static str, u64)> {
     })
 }
 
+/// Whether another controller has given a Pod more memory than new Pods get.
+pub(super) fn is_enlarged(group: &RedisGroup, seen: &Observed, pod: &Pod) -> bool {
+    memory_limit(group).is_some_and(|(_, wanted)| sizes::is_enlarged(group, seen, pod, wanted))
+}
+
 /// Reports a change that leaves the data less memory than they need. The server would evict keys, or refuse writes.
 pub(in crate::operator) fn too_little_memory(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
+    // The data may use what another controller has added, as long as no Pod is replaced.
+    let own = group.spec.config.contains_key(MAXMEMORY).then(|| wanted(&group.spec, MAXMEMORY)).flatten();
+    let lowers_own = bytes(own.as_deref())
+        .zip(primary(seen))
+        .is_some_and(|(new, report)| is_lower(new, bytes(report.setting(MAXMEMORY))));
+    let is_edit = lowers_own || !is_enlarged(group, seen, seen.primary_pod()?);
+    too_small_for_new_pods(group, seen).filter(|_| is_edit)
+}
+
+/// Reports that the data need more memory than the spec gives them.
+pub(super) fn too_small_for_new_pods(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
     let (report, pod) = primary(seen).zip(seen.primary_pod()).filter(|_| !group.says_yes(ALLOW_EVICTION))?;
     let shrinks = |new: Option<u64>, old| new.filter(|new| is_lower(*new, old) && *new < report.data_bytes);
     let (field, limit) = memory_limit(group).unzip();
@@ -100,22 +116,10 @@ pub(in crate::operator) fn too_little_memory(group: &RedisGroup, seen: &Observed
 pub(in crate::operator) fn adjust(
     group: &RedisGroup,
     seen: &Observed,
-    pod: &Pod,
     settings: &mut BTreeMap<String, String>,
 ) {
     if primary(seen).is_none() || too_little_memory(group, seen).is_some() {
         settings.remove(MAXMEMORY);
-    }
-    // After the limit was raised, an old Pod keeps its value: its data could grow until the kernel kills the server.
-    if !group.spec.config.contains_key(MAXMEMORY)
-        && let Some(value) = settings.get_mut(MAXMEMORY)
-        && let Some(allowed) = pods::memory_limit(pod).map(render::maxmemory)
-        && value.parse().is_ok_and(|wanted: u64| wanted > allowed)
-    {
-        *value = allowed.to_string();
-        if primary(seen).is_some_and(|primary| allowed < primary.data_bytes) {
-            settings.remove(MAXMEMORY);
-        }
     }
     // A server that restarted with the old file would load an append-only file that has stopped growing.
     let recorded = seen.record(group).and_then(|record| render::recorded(record, APPENDONLY));

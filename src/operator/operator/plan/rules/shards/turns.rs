@@ -15,7 +15,7 @@ use crate::operator::plan::rules::step::Step;
 use crate::operator::render::cluster::{FORMED, SHARDS};
 use crate::operator::types::RedisGroup;
 use crate::protocol::cluster::SLOTS;
-use crate::redis_cluster::{self, Command, Decision};
+use crate::redis_cluster::{self, Action, Command, Decision};
 
 /// How often the instances of a cluster at rest are asked. No watch reports a failover.
 const REST_INTERVAL: Duration = Duration::from_secs(10);
@@ -46,6 +46,10 @@ pub(in crate::operator) fn commands(group: &RedisGroup, seen: &Observed) -> Vec<
         || objects::predecessor(group, seen).is_some()
         || source::is_loading(group, seen) && !source::has_all_parts(group, seen);
     seen.cluster.as_ref().filter(|_| !is_held).map(|cluster| cluster.commands.clone()).unwrap_or_default()
+}
+
+pub(in crate::operator) const fn moves_slots(command: &Command) -> bool {
+    matches!(command.action, Action::Move { .. } | Action::Migrate { .. })
 }
 
 /// The next step of each shard that must exist. One shard at a time loses an instance, and none while slots move.
