@@ -27,12 +27,32 @@ pub(super) struct Draft {
     notes: Vec<String>,
 }
 
+/// The data of a group that has grown don't fit the size in its spec.
+fn at_present_size(group: &Group) -> Option<Map<String, Value>> {
+    let (mut spec, size) = (group.object["spec"].clone(), group.size());
+    let all = [
+        ("/resources/limits/memory", json!(size.memory)),
+        ("/storage/size", json!(size.storage)),
+        ("/shards", json!(size.shards)),
+    ];
+    for (path, now) in all {
+        if let Some(own) =
+            spec.pointer_mut(path).filter(|_| group.typed.status.size.is_some() && !now.is_null())
+        {
+            *own = now;
+        }
+    }
+    spec.as_object().cloned()
+}
+
 impl Draft {
     /// `original` is the group that had the data, if it still exists. `server` has written them, such as `redis 8.0.2`.
     pub(super) fn new(source: Value, original: Option<&Group>, server: Option<&str>) -> Self {
-        let mut spec =
-            original.and_then(|group| group.object["spec"].as_object().cloned()).unwrap_or_default();
+        let mut spec = original.and_then(at_present_size).unwrap_or_default();
         let mut notes = Vec::new();
+        if original.and_then(|group| group.object["spec"].as_object()).is_some_and(|own| *own != spec) {
+            notes.push("It starts with the size to which the original has grown.".to_owned());
+        }
         for (field, note) in LEFT_OUT {
             let is_set = spec
                 .remove(field)

@@ -12,7 +12,7 @@ pub(super) use self::backup::{Backup, Stream};
 use self::state::{Answer, GroupState};
 use super::connect::Connect;
 use super::{point, yaml};
-use crate::operator::types::{Condition, GroupSpec, GroupStatus, RedisGroup};
+use crate::operator::types::{Condition, GroupSpec, GroupStatus, Quantity, RedisGroup};
 use crate::types::explanation::Tone;
 use crate::types::restorable::Restorable;
 
@@ -47,6 +47,7 @@ pub(super) struct Row {
     ready: String,
     /// Instances that the spec asks for; with shards, in each.
     replicas: i32,
+    /// Their present number, which autoscaling may have raised above the spec.
     shards: Option<i32>,
     primary: Option<String>,
     /// What the instances report. Several during an update.
@@ -59,6 +60,18 @@ pub(super) struct Row {
     has_backup: bool,
 }
 
+/// The size that a group has or is getting: that of `status.size`, or else that of the spec
+#[derive(Serialize, ToSchema)]
+pub(super) struct Size {
+    /// The memory limit of each instance, such as `2Gi`.
+    pub(super) memory: Option<String>,
+    /// The size of each volume.
+    pub(super) storage: Option<String>,
+    pub(super) shards: Option<i32>,
+    /// The last automatic step, in a sentence.
+    last_step: Option<String>,
+}
+
 /// One group
 #[derive(Serialize, ToSchema)]
 pub(super) struct Details {
@@ -67,6 +80,7 @@ pub(super) struct Details {
     /// As it is stored.
     #[schema(value_type = Object)]
     spec: Value,
+    size: Size,
     yaml: String,
     /// The program that has created it, and may revert a change.
     managed_by: Option<String>,
@@ -163,6 +177,19 @@ impl Group {
         format!("{}/{}", self.typed.uid(), self.generation())
     }
 
+    pub(super) fn size(&self) -> Size {
+        let (spec, now) = (&self.typed.spec, self.typed.status.size.clone().unwrap_or_default());
+        let text = |now: Option<Quantity>, own: Option<&Quantity>| {
+            now.or_else(|| own.cloned()).map(|amount| amount.0)
+        };
+        Size {
+            memory: text(now.memory, spec.resources.limits.get("memory")),
+            storage: text(now.storage, spec.storage.as_ref().map(|storage| &storage.size)),
+            shards: now.shards.or(spec.shards),
+            last_step: now.last_step,
+        }
+    }
+
     pub(super) fn row(&self) -> Row {
         let RedisGroup { metadata, spec, status, .. } = &self.typed;
         let (state, tone, reason) = self.state();
@@ -183,7 +210,7 @@ impl Group {
             is_available: self.is_available(),
             ready: if self.is_unattended { String::new() } else { status.ready.clone() },
             replicas: spec.replicas,
-            shards: spec.shards,
+            shards: self.size().shards,
             primary: status.primary.clone(),
             version: (!versions.is_empty()).then(|| versions.join(", ")),
             last_backup: status.last_backup.as_ref().and_then(|last| milliseconds(&last.time)),
@@ -237,6 +264,7 @@ impl Group {
         Details {
             now,
             row: self.row(),
+            size: self.size(),
             yaml: yaml::text(&manifest),
             spec: manifest["spec"].clone(),
             managed_by: self.managed_by(),

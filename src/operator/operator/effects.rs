@@ -3,6 +3,7 @@
 //! Only the object is known here. Where the outcome depends on the servers, the sentence says so.
 
 mod continuous;
+mod sizes;
 
 use std::cmp::Ordering;
 
@@ -24,7 +25,7 @@ pub(crate) struct Effect {
     pub(crate) tone: Tone,
 }
 
-fn plain(text: impl Into<String>) -> Effect {
+pub(crate) fn plain(text: impl Into<String>) -> Effect {
     Effect { text: text.into(), tone: Tone::Plain }
 }
 
@@ -83,6 +84,8 @@ pub(crate) fn of_creation(spec: &GroupSpec) -> Vec<Effect> {
         ));
     }
     all.extend(weakness(spec));
+    all.extend(sizes::of_eviction(&GroupSpec::default(), spec));
+    all.extend(sizes::of_autoscale(&GroupSpec::default(), spec));
     all.extend(continuous::of_edit(&GroupSpec::default(), spec));
     all.extend(of_strict_mode(0, spec.failover.strict_replicas));
     if let Some(source) = &spec.source {
@@ -108,10 +111,12 @@ pub(crate) fn of_creation(spec: &GroupSpec) -> Vec<Effect> {
 }
 
 pub(crate) fn of_edit(group: &RedisGroup, new: &GroupSpec) -> Vec<Effect> {
-    let old = &group.spec;
-    if old == new {
+    if group.spec == *new {
         return vec![plain("Nothing changes.")];
     }
+    let new = &sizes::sized(group, new);
+    let group = &RedisGroup { spec: sizes::sized(group, &group.spec), ..group.clone() };
+    let old = &group.spec;
     let mut all = Vec::new();
     match (old.paused, new.paused) {
         (false, true) => {
@@ -123,10 +128,14 @@ pub(crate) fn of_edit(group: &RedisGroup, new: &GroupSpec) -> Vec<Effect> {
         _ => all.extend(delay(group)),
     }
     all.extend(of_size(group, new));
-    let restarts = of_restarts(old, new);
+    // Running servers get `tls.clients` by CONFIG SET.
+    let mut live = old.clone();
+    live.tls.iter_mut().zip(&new.tls).for_each(|(own, next)| own.clients = next.clients);
+    let restarts = of_restarts(&live, new);
     let is_quiet = restarts.is_empty() && old.paused == new.paused && old.config == new.config;
     all.extend(restarts);
     all.extend(of_memory(group, new));
+    all.extend(sizes::of_autoscale(old, new));
     all.extend(of_storage(old, new));
     all.extend(of_access(old, new));
     all.extend(of_strict_mode(old.failover.strict_replicas, new.failover.strict_replicas));
@@ -248,12 +257,7 @@ fn of_memory(group: &RedisGroup, new: &GroupSpec) -> Vec<Effect> {
             warning(format!("{size} If they need more now, the operator changes nothing, and says so."))
         });
     }
-    let policy = |spec: &GroupSpec| {
-        spec.config.get("maxmemory-policy").filter(|name| !name.eq_ignore_ascii_case("noeviction")).cloned()
-    };
-    if policy(new).is_some() && policy(new) != policy(&group.spec) {
-        all.push(warning("When the memory is full, the server deletes keys by this policy."));
-    }
+    all.extend(sizes::of_eviction(&group.spec, new));
     all
 }
 

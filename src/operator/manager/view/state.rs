@@ -10,9 +10,10 @@ use crate::types::conditions::{Kind, Reason, Status};
 use crate::types::explanation::Tone;
 
 /// The conditions that are only present, or only false, if a person should look. The worst is first.
-const WARNINGS: [Kind; 9] = [
+const WARNINGS: [Kind; 10] = [
     Kind::DataKept,
     Kind::Protected,
+    Kind::CanGrow,
     Kind::Following,
     Kind::BackedUp,
     Kind::Spread,

@@ -97,6 +97,7 @@ fn each_edit_names_its_consequence() {
             "It replaces",
         ),
         (json!({}), json!({"failover": {"strictReplicas": 1}}), "that WAIT 1 has confirmed", "It replaces"),
+        (json!({"tls": {}}), json!({"tls": {"clients": "Optional"}}), "No instance restarts", "It replaces"),
         (json!({"failover": {"strictReplicas": 1}}), json!({}), "Strict mode ends.", "It replaces"),
         (json!({"paused": true}), json!({"paused": true, "replicas": 5}), "waits until it is resumed", "!"),
         (
@@ -162,5 +163,26 @@ fn a_switchover_without_a_ready_replica_of_its_shard_waits() {
             waits,
             "{name} {role}"
         );
+    }
+}
+
+#[test]
+fn an_edit_of_a_grown_group_starts_from_its_present_size() {
+    let spec = |memory: &str, autoscale: Value| json!({"shards": 3, "resources": {"limits": {"memory": memory}}, "autoscale": autoscale});
+    let bounds = |memory: &str, shards: u8| json!({"maxMemory": memory, "maxShards": shards});
+    let mut cache = spec("1Gi", bounds("8Gi", 9));
+    let mut grown = group(&cache);
+    grown.status.size = serde_json::from_value(json!({"memory": "4Gi", "shards": 5})).unwrap();
+    cache["config"] = json!({"maxmemory-policy": "allkeys-lru"});
+    for (new, present, absent) in [
+        (spec("2Gi", bounds("8Gi", 9)), "No instance restarts", "resized"),
+        (spec("6Gi", bounds("8Gi", 9)), "resized while they run", "shard"),
+        (spec("1Gi", bounds("2Gi", 9)), "It replaces 15 instances", "It removes"),
+        (spec("1Gi", bounds("8Gi", 4)), "It removes 1 shard,", "to its bound"),
+        (spec("1Gi", Value::Null), "It removes 2 shards", "No instance restarts"),
+        (cache, "grows to its bound", "It replaces"),
+    ] {
+        let text = told(of_edit(&grown, &group(&new).spec));
+        assert!(text.contains(present) && !text.contains(absent), "{new}:\n{text}");
     }
 }
