@@ -9,6 +9,7 @@ use axum::http::{Method, Request, StatusCode, header};
 use k8s_openapi::api::authorization::v1::{
     ResourceAttributes, SelfSubjectAccessReview, SelfSubjectAccessReviewSpec,
 };
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Secret};
 use kube::api::{ApiResource, PostParams};
 use kube::core::Status;
 use kube::{Api, Client};
@@ -33,6 +34,14 @@ pub(super) fn groups() -> ApiResource {
 
 pub(super) fn backups() -> ApiResource {
     ApiResource::erase::<RedisBackup>(&())
+}
+
+pub(super) fn secrets() -> ApiResource {
+    ApiResource::erase::<Secret>(&())
+}
+
+pub(super) fn claims() -> ApiResource {
+    ApiResource::erase::<PersistentVolumeClaim>(&())
 }
 
 /// A name that can be part of a path.
@@ -236,6 +245,7 @@ fn field_error(field: &str, message: &str) -> FieldError {
     // The messages of the definition's own rules begin with their field, and have the whole object before it.
     let rule = message
         .strip_prefix("Invalid value: \"object\": ")
+        .or_else(|| message.strip_prefix("Invalid value: \"array\": "))
         .or_else(|| message.strip_prefix("Invalid value: "));
     let own = rule.filter(|rule| rule.starts_with(|letter: char| letter.is_ascii_alphabetic()));
     let is_name = field == "metadata.name" || own.is_some_and(|rule| rule.starts_with("metadata.name "));

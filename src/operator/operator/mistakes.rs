@@ -44,6 +44,19 @@ pub(super) fn explain(spec: &GroupSpec, reason: Reason, message: String) -> Stri
     }
 }
 
+/// What is wrong with the amount in this field.
+pub(crate) fn of_amount(field: &str, amount: &Quantity) -> Option<String> {
+    let is_size = field.ends_with(".limits.memory") || field.ends_with(".size");
+    let example = if field.ends_with(".cpu") { "500m or 2" } else { "512Mi or 2Gi" };
+    match amount.units() {
+        None => Some(format!("'{}' is no amount: write it like {example}", amount.0)),
+        Some(bytes) if is_size && bytes < LEAST_BYTES => {
+            Some(format!("'{}' is only {bytes} bytes: write it like {example}", amount.0))
+        }
+        Some(_) => None,
+    }
+}
+
 fn of_amounts(spec: &GroupSpec) -> Vec<(String, String)> {
     let (requests, limits) = (&spec.resources.requests, &spec.resources.limits);
     let mut amounts: Vec<(String, &Quantity)> = Vec::new();
@@ -53,15 +66,7 @@ fn of_amounts(spec: &GroupSpec) -> Vec<(String, String)> {
     amounts.extend(spec.storage.iter().map(|storage| ("spec.storage.size".to_owned(), &storage.size)));
     let mut all = Vec::new();
     for (field, amount) in amounts {
-        let is_size = field.ends_with(".limits.memory") || field.ends_with(".size");
-        let example = if field.ends_with(".cpu") { "500m or 2" } else { "512Mi or 2Gi" };
-        match amount.units() {
-            None => all.push((field, format!("'{}' is no amount: write it like {example}", amount.0))),
-            Some(bytes) if is_size && bytes < LEAST_BYTES => {
-                all.push((field, format!("'{}' is only {bytes} bytes: write it like {example}", amount.0)));
-            }
-            Some(_) => {}
-        }
+        all.extend(of_amount(&field, amount).map(|why| (field, why)));
     }
     if let Some((request, limit)) = requests.get("memory").zip(limits.get("memory"))
         && request.units().zip(limit.units()).is_some_and(|(request, limit)| request > limit)

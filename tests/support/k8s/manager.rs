@@ -104,6 +104,8 @@ pub fn editor() -> Value {
         {"apiGroups": ["vedette.dev"], "resources": ["redisgroups", "redisbackups"], "verbs": verbs},
         {"apiGroups": ["events.k8s.io"], "resources": ["events"], "verbs": ["list"]},
         {"apiGroups": [""], "resources": ["pods", "pods/proxy", "secrets"], "verbs": ["get"]},
+        {"apiGroups": [""], "resources": ["secrets", "persistentvolumeclaims"], "verbs": ["create"]},
+        {"apiGroups": ["", "storage.k8s.io"], "resources": ["persistentvolumeclaims", "storageclasses"], "verbs": ["list"]},
     ])
 }
 

@@ -47,7 +47,7 @@ subjects:
     name: vedette-manager
     namespace: {{ .Release.Namespace }}
 {{- end }}
-{{- range $role := list "viewer" "editor" }}
+{{- range $role := list "viewer" "editor" "storage" "secret-creator" }}
 ---
 # For people. The chart binds it to no user. To see the password of a group, a user also needs "get" on its Secret NAME-auth.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -60,6 +60,22 @@ metadata:
   labels:
     {{- include "vedette-operator.managerLabels" $ | nindent 4 }}
 rules:
+  {{- if eq $role "storage" }}
+  # The volumes of deleted groups, and a new claim for backups.
+  - apiGroups: [""]
+    resources: [persistentvolumeclaims]
+    verbs: [list, create]
+  {{- if not $.Values.oneNamespace }}
+  - apiGroups: [storage.k8s.io]
+    resources: [storageclasses]
+    verbs: [list]
+  {{- end }}
+  {{- else if eq $role "secret-creator" }}
+  # Kubernetes can't limit this to some names or types, such as the token of a ServiceAccount. So no other role has it.
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [create]
+  {{- else }}
   - apiGroups: [vedette.dev]
     resources: [redisgroups, redisbackups]
     verbs: [get, list, watch]
@@ -71,6 +87,7 @@ rules:
     resources: [pods/proxy]
     resourceNames: ["vedette-0:9355", "vedette-1:9355", "vedette-2:9355"]
     verbs: [get]
+  {{- end }}
   {{- if eq $role "editor" }}
   # spec.template can mount any Secret of the namespace, so this is as much as the right to create Pods there.
   - apiGroups: [vedette.dev]

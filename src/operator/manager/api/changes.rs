@@ -15,8 +15,9 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::caller::Caller;
+use super::companions::{Companions, NewClaim, NewSecret};
 use super::extract::{Body, InNamespace, Named, Trial};
-use super::{Shared, State};
+use super::{Shared, State, volumes};
 use crate::manager::change::{CHANGE, Change};
 use crate::manager::view::{Group, Row};
 use crate::manager::{cluster, point, yaml};
@@ -125,6 +126,12 @@ struct NewGroup {
     /// The spec of a RedisGroup.
     #[schema(value_type = Object)]
     spec: Map<String, Value>,
+    /// Secrets to create first.
+    #[serde(default)]
+    secrets: Vec<NewSecret>,
+    /// Claims to create first.
+    #[serde(default)]
+    claims: Vec<NewClaim>,
 }
 
 /// Create a group
@@ -140,7 +147,7 @@ async fn create(
     caller: Caller,
     InNamespace { namespace }: InNamespace,
     Trial { dry_run }: Trial,
-    Body(NewGroup { name, spec }): Body<NewGroup>,
+    Body(NewGroup { name, spec, secrets, claims }): Body<NewGroup>,
 ) -> Result<Response, Problem> {
     if name.is_empty() {
         return Err(cluster::in_field("name", "The group needs a name."));
@@ -158,14 +165,19 @@ async fn create(
     let mut group = write(true).await?;
     check(&GroupSpec::default(), &group.typed.spec)?;
     check_backup(&caller, &namespace, &group.typed.spec).await?;
+    let mut companions = Companions::new(&secrets, &claims, dry_run)?;
+    let mut more = companions.check(&caller, &group.typed).await?;
+    more.extend(volumes::unknown_class(&caller, &group.typed.spec).await);
     if !dry_run {
-        group = write(false).await?;
+        companions.create(&caller, &group.typed).await.map_err(|problem| companions.explain(problem))?;
+        group = write(false).await.map_err(|problem| companions.explain(problem))?;
         log_change(&state, &caller, "create", &group);
     }
-    let consequences = group
+    let mut consequences = group
         .unreadable
         .clone()
         .map_or_else(|| effects::of_creation(&group.typed.spec), |why| vec![effects::warning(why)]);
+    consequences.extend(more);
     Ok(json(&Outcome::new(None, Some(&group), consequences)))
 }
 
@@ -231,6 +243,12 @@ struct ChangeRequest {
     to: Option<String>,
     /// The group's name, if the dry run says `needs_confirm`.
     confirm: Option<String>,
+    /// For `edit`: Secrets to create first.
+    #[serde(default)]
+    secrets: Vec<NewSecret>,
+    /// For `edit`: claims to create first.
+    #[serde(default)]
+    claims: Vec<NewClaim>,
 }
 
 /// Change or delete a group
@@ -248,19 +266,20 @@ async fn change(
     Trial { dry_run }: Trial,
     Body(request): Body<ChangeRequest>,
 ) -> Result<Response, Problem> {
+    if request.action != Action::Edit && !(request.secrets.is_empty() && request.claims.is_empty()) {
+        return Err(cluster::in_field("action", "Only the action 'edit' can create Secrets and claims."));
+    }
+    let mut companions = Companions::new(&request.secrets, &request.claims, dry_run)?;
     let mut attempts = 1..ATTEMPTS;
     loop {
-        let group = readable(caller.group(&namespace, &name).await?)?;
-        if group.revision() != request.revision {
-            return Err(overtaken(&group, &request.revision));
-        }
-        if group.typed.metadata.deletion_timestamp.is_some() {
-            return Err(cluster::refused("The group is being deleted."));
-        }
-        match (Attempt { caller: &caller, group: &group, request: &request }).run(dry_run).await {
+        let found =
+            caller.group(&namespace, &name).await.and_then(|group| changeable(group, &request.revision));
+        let group = found.map_err(|problem| companions.explain(problem))?;
+        let attempt = Attempt { caller: &caller, group: &group, request: &request };
+        match attempt.run(&mut companions, dry_run).await {
             // The resource version has changed. The next round sees whether the spec has, too.
             Err(problem) if problem.is("overtaken") && attempts.next().is_some() => {}
-            Err(problem) => return Err(problem),
+            Err(problem) => return Err(companions.explain(problem)),
             Ok(outcome) => {
                 if !dry_run {
                     log_change(&state, &caller, &request.action.word(), &group);
@@ -269,6 +288,18 @@ async fn change(
             }
         }
     }
+}
+
+/// The group, if it is still the one that the person has seen.
+fn changeable(group: Group, revision: &str) -> Result<Group, Problem> {
+    let group = readable(group)?;
+    if group.revision() != revision {
+        return Err(overtaken(&group, revision));
+    }
+    if group.typed.metadata.deletion_timestamp.is_some() {
+        return Err(cluster::refused("The group is being deleted."));
+    }
+    Ok(group)
 }
 
 fn overtaken(group: &Group, revision: &str) -> Problem {
@@ -293,7 +324,7 @@ struct Attempt<'a> {
 }
 
 impl Attempt<'_> {
-    async fn run(&self, is_dry_run: bool) -> Result<Outcome, Problem> {
+    async fn run(&self, companions: &mut Companions<'_>, is_dry_run: bool) -> Result<Outcome, Problem> {
         let (group, action) = (&self.group.typed, self.request.action);
         let (spec, request) = self.content().await?;
         // The operator may write the status at any time. That must not disturb a dry run.
@@ -306,19 +337,23 @@ impl Attempt<'_> {
         };
         tried.iter().try_for_each(|new| check(&group.spec, &new.typed.spec))?;
         let pod = self.request.instance.as_deref().unwrap_or_default();
-        let consequences = match (action, &tried) {
+        let next = &tried.as_ref().unwrap_or(self.group).typed;
+        let created = companions.check(self.caller, next).await?;
+        let mut consequences = match (action, &tried) {
             (Action::Delete, _) | (_, None) => effects::of_deletion(group),
+            (Action::Edit, _) if group.spec == next.spec && !created.is_empty() => Vec::new(),
             (Action::Edit, Some(new)) => effects::of_edit(group, &new.typed.spec),
             (Action::Switchover, _) => effects::of_switchover(group, pod),
             (Action::Replace, _) => effects::of_replacement(group, self.instance()?),
             (Action::NewPassword, _) => effects::of_new_password(group),
             (Action::Rollback, _) => effects::of_rollback(self.state()?),
         };
+        consequences.extend(created);
         let mut outcome = Outcome::new(Some(self.group), tried.as_ref(), consequences);
         // Otherwise the note would name this person for the last real change.
         let is_empty = action == Action::Edit
             && tried.as_ref().is_some_and(|new| new.generation() == self.group.generation());
-        if is_dry_run || is_empty {
+        if is_dry_run {
             return Ok(outcome);
         }
         if outcome.needs_confirm && self.request.confirm.as_deref() != Some(group.name()) {
@@ -326,6 +361,10 @@ impl Attempt<'_> {
                 "confirm",
                 &format!("Type the name of the group, '{}', to confirm this.", group.name()),
             ));
+        }
+        companions.create(self.caller, next).await?;
+        if is_empty {
+            return Ok(outcome);
         }
         let generation = tried.as_ref().unwrap_or(self.group).generation();
         let mut annotations = request;

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use axum::extract::{RawQuery, State as Extract};
 use axum::response::Response;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use k8s_openapi::api::core::v1::Secret;
 use kube::api::ApiResource;
 use serde::Serialize;
 use serde_json::Value;
@@ -16,6 +15,7 @@ use utoipa_axum::routes;
 use super::caller::{Caller, Scope};
 use super::extract::{self, InNamespace, Named, Wanted};
 use super::{Shared, State};
+use crate::manager::cluster::secrets;
 use crate::manager::usage::{Latest, Sample};
 use crate::manager::view::{Details, Group, Row};
 use crate::manager::{cluster, connect, fleet, now};
@@ -167,10 +167,6 @@ async fn group_usage(
 struct Password {
     username: &'static str,
     password: String,
-}
-
-fn secrets() -> ApiResource {
-    ApiResource::erase::<Secret>(&())
 }
 
 /// The password of a group, for a caller who may get its Secret

@@ -4,9 +4,11 @@ mod activity;
 mod backups;
 mod caller;
 mod changes;
+mod companions;
 mod extract;
 mod groups;
 mod stream;
+mod volumes;
 
 use std::sync::Arc;
 
@@ -84,6 +86,7 @@ pub(super) fn router(shared: Shared, prefix: &str) -> Router {
         .merge(groups::router())
         .merge(changes::router())
         .merge(backups::router())
+        .merge(volumes::router())
         .merge(activity::router())
         .routes(routes!(stream::events))
         .split_for_parts();

@@ -104,6 +104,7 @@ fn the_api_acts_with_the_rights_of_its_caller() {
     each_caller_sees_and_does_what_the_role_allows(&team);
     only_a_change_of_the_spec_overtakes(&team);
     a_loss_needs_the_name(&team);
+    secrets_and_claims_are_created_only_with_their_group(&team);
     the_stream_follows_the_groups_and_ends_with_the_token(&team);
     the_answers_follow_the_document(&team);
 
@@ -308,6 +309,41 @@ fn the_stream_follows_the_groups_and_ends_with_the_token(team: &Team) {
     poll("the token has ended", || {
         Some(team.manager.get(&team.vic, "groups")).filter(|(status, _)| *status == 401).ok_or(())
     });
+}
+
+fn secrets_and_claims_are_created_only_with_their_group(team: &Team) {
+    let body = |secret: &str, size: &str| {
+        json!({
+            "name": "keyed", "spec": {"users": [{"name": "app", "secretName": secret}], "backup": {"destination": {"claimName": "store"}}},
+            "secrets": [{"name": secret, "data": {"password": "typed-secret"}}], "claims": [{"name": "store", "size": size}],
+        })
+    };
+    let post = |body: &Value| team.manager.post(&team.ada, GROUPS, body);
+    let good = body("login", "1Gi");
+    let eve = person(team.plane.admin(), "shop", "eve", &json!([editor()[0]]));
+    let field = refused(team.manager.post(&eve, GROUPS, &good), 403, "the role vedette-secret-creator");
+    assert_eq!(field, "spec.users[0].secretName");
+    assert!(ok(team.manager.get(&eve, "volumes"))["problem"].as_str().unwrap().contains("vedette-storage"));
+    refused(post(&body("keyed-users", "1Gi")), 422, "choose another one");
+    assert_eq!(refused(post(&body("login", "10")), 422, "only 10 bytes"), "claims.size");
+    for (path, value, why) in [
+        ("/claims/0/name", json!("other"), "name it in the spec"),
+        ("/secrets/0/data/password", json!(""), "a text for each"),
+        ("/spec/users/0/name", json!("default"), "reserved"),
+    ] {
+        let mut wrong = good.clone();
+        *wrong.pointer_mut(path).unwrap() = value;
+        refused(post(&wrong), 422, why);
+    }
+    // The names would be taken if an earlier request had created something.
+    for path in [&format!("{GROUPS}?dry_run=true"), GROUPS] {
+        let answer = ok(team.manager.post(&team.ada, path, &good)).to_string();
+        assert!(answer.contains("'login' is created") && !answer.contains("typed-secret"), "{answer}");
+    }
+    let again = json!({"action": "edit", "patch": {"replicas": 5}, "secrets": good["secrets"]});
+    refused(team.change("keyed", "", again), 409, "stays as it is");
+    assert_eq!(team.read("keyed")["spec"]["replicas"], 3);
+    ok(team.change("keyed", "", json!({"action": "delete", "confirm": "keyed"})));
 }
 
 /// Schemathesis sends valid and invalid values, and checks each response against the OpenAPI document.
