@@ -20,6 +20,8 @@ pub(super) struct Connect {
     /// For clients that support Sentinel.
     sentinel: Option<String>,
     examples: Vec<Example>,
+    /// A command that opens redis-cli from outside the cluster. It asks for the password.
+    terminal: String,
 }
 
 /// Code for one client
@@ -37,6 +39,22 @@ pub(super) fn password_place(group: &RedisGroup) -> Option<(String, &str)> {
     auth.enabled.then(|| (usual, key.unwrap_or("password")))
 }
 
+/// It runs in an instance, because the redirects of a Redis Cluster would lead past a forwarded port. A password among its
+/// arguments would be in the API server's audit log.
+fn terminal(group: &RedisGroup) -> String {
+    let (spec, name, namespace) = (&group.spec, group.name(), group.namespace());
+    let options = [
+        (spec.shards.is_some(), " -c"),
+        (spec.is_encrypted(), " --tls --cacert /tls/ca.crt --cert /tls/tls.crt --key /tls/tls.key"),
+        (spec.auth.enabled, " --askpass"),
+    ];
+    let options: String = options.into_iter().filter_map(|(holds, text)| holds.then_some(text)).collect();
+    format!(
+        "kubectl -n {namespace} exec -it service/{name} -c redis -- redis-cli -p {}{options}",
+        spec.port()
+    )
+}
+
 impl Connect {
     pub(super) fn to(group: &RedisGroup) -> Self {
         let (name, namespace, is_cluster) = (group.name(), group.namespace(), group.spec.shards.is_some());
@@ -49,6 +67,7 @@ impl Connect {
             replica_host: (!is_cluster).then(|| format!("{name}-replicas.{namespace}.svc")),
             sentinel: (!is_cluster).then(|| format!("vedette.{namespace}.svc:26379")),
             examples: Vec::new(),
+            terminal: terminal(group),
         };
         connect.examples = connect.examples(group);
         connect

@@ -24,20 +24,20 @@ function absence(row) {
   };
 }
 
-/** `toBody(patch, values)` returns the request without the revision. */
-function change(group, title, accept, definitions, toBody, done) {
-  let { row } = group;
+/** `toBody(patch, values, spec, companions)` returns the request without the revision. */
+export function change(group, title, accept, definitions, toBody, done) {
+  let { row, spec: current } = group;
   const inputs = fields(definitions, group.spec);
   const form = h("form", { novalidate: true }, inputs.element);
   const [box, signal] = dialog(title, form);
   box.classList.add("change");
   const preview = previewed(form, signal, {
     inputs, accept, name: row.name, obstacle: absence(row), cancel: () => box.close(),
-    read: () => ({ path: groupPath(row, "changes"), body: { ...toBody(inputs.patch(), inputs.typed()), revision: row.revision } }),
+    read: () => ({ path: groupPath(row, "changes"), body: { ...toBody(inputs.patch(), inputs.typed(), current, inputs.companions(false)), revision: row.revision } }),
     async reload() {
       const next = await request(groupPath(row));
       if (next.row.uid !== row.uid) throw new Problem("overtaken", replaced(row));
-      row = next.row;
+      [row, current] = [next.row, next.spec];
       inputs.rebase(next.spec);
     },
     done() {
@@ -46,29 +46,35 @@ function change(group, title, accept, definitions, toBody, done) {
     },
   });
   form.append(preview.element);
+  spec.suggestClasses(signal, inputs);
   // The answer to a request that was sent must not be lost.
   box.addEventListener("cancel", (event) => form.ariaBusy === "true" && event.preventDefault());
   watch(signal, preview.refresh);
-  const first = form.querySelector(definitions.length ? "input, select" : ".buttons button");
+  const first = form.querySelector(definitions.length ? ".field:not([hidden]) :is(input, select)" : ".buttons button");
   first.focus();
   first.select?.();
 }
 
-function edit(group, title, accept, definitions) {
-  change(group, title, accept, definitions, (patch) => {
-    if (!Object.keys(patch).length) throw new Problem("incomplete", "Change a value to see what would happen.");
+export function edit(group, title, accept, definitions) {
+  change(group, title, accept, definitions, (patch, _values, _spec, companions) => {
+    if (!Object.keys({ ...patch, ...companions }).length) throw new Problem("incomplete", "Change a value to see what would happen.");
     return { action: "edit", patch };
   });
 }
 
+/** With a bound for it, a field of the spec is only the smallest size. */
+const smallest = (field, bound, present) => (bound ? { ...field, hint: `The least for autoscaling. It is ${present} now, and at most ${bound}.` } : field);
+
 export function scale(group) {
-  const sharded = [{ ...spec.shards, missing: "Enter the number of shards." }, { ...spec.replicas, label: "Instances in each shard" }];
+  const sharded = [{ ...smallest(spec.shards, group.spec.autoscale?.maxShards, group.size.shards), missing: "Enter the number of shards." }, { ...spec.replicas, label: "Instances in each shard" }];
   edit(group, `Scale ${group.row.name}`, "Scale", group.spec.shards ? sharded : [spec.replicas]);
 }
 
 export function resize(group) {
   const volume = { ...spec.volume, missing: "Enter the size of the volumes.", hint: "It can grow, but not shrink." };
-  edit(group, `Resize ${group.row.name}`, "Resize", [...spec.resources, ...(group.spec.storage ? [volume] : [])]);
+  const { maxMemory, maxStorage } = group.spec.autoscale ?? {};
+  const resources = spec.resources.map((field) => smallest(field, field === spec.memoryLimit && maxMemory, group.size.memory));
+  edit(group, `Resize ${group.row.name}`, "Resize", [...resources, ...(group.spec.storage ? [smallest(volume, maxStorage, group.size.storage)] : [])]);
 }
 
 export function update(group) {

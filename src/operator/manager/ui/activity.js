@@ -3,6 +3,7 @@
 import { h, mark, number, size } from "./dom.js";
 import { groupLink, link, request } from "./api.js";
 import chooser from "./chooser.js";
+import { located } from "./commands.js";
 import { morph } from "./morph.js";
 import { TONE_MARKS, button, diff, known, note, table, unknown, when } from "./parts.js";
 import { explain, trouble } from "./signin.js";
@@ -23,8 +24,8 @@ function groupCell({ namespace, group: name, group_uid: uid, is_deleted: isDelet
   return [h("a", { href: link(["activity"], { namespace, group: name }) }, words), (isDeleted || (uid && state.rows)) && h("span", { class: "muted" }, " deleted")];
 }
 
-function what({ summary, tone, diff: changes }) {
-  const words = h("span", { class: "marked" }, TONE_MARKS[tone] && mark(TONE_MARKS[tone], tone), h("span", {}, summary));
+function what({ namespace, summary, tone, diff: changes }) {
+  const words = h("span", { class: "marked" }, TONE_MARKS[tone] && mark(TONE_MARKS[tone], tone), h("span", {}, located(summary, namespace)));
   return [words, changes && h("details", {}, h("summary", {}, "Diff"), diff(changes))];
 }
 

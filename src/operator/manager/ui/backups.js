@@ -5,6 +5,7 @@ import { backUp, backupSettings, rollBack } from "./actions.js";
 import { groupLink, groupPath, link, rightsPath } from "./api.js";
 import bar from "./bar.js";
 import chooser from "./chooser.js";
+import { located } from "./commands.js";
 import { morph } from "./morph.js";
 import { button, count, denied, known, note, reasons, section, table, when } from "./parts.js";
 import point from "./point.js";
@@ -43,7 +44,7 @@ function list(backups, showsGroup, whyNot, inPlace) {
   const columns = [["Taken"], ...(showsGroup ? [["Group"]] : []), ["Backup"], ["Keys", "number"], ["Size", "number"], ["State", "words"], ["Asked by"], ["", "number"]];
   return table("Backups", columns, backups.map((backup) => {
     const { snapshot, namespace, group } = backup;
-    const state = isStored(backup) ? [VERIFIED[snapshot.verified] ?? "Complete", snapshot.encrypted && ", encrypted"] : [backup.phase, backup.message && `: ${backup.message}`];
+    const state = isStored(backup) ? [VERIFIED[snapshot.verified] ?? "Complete", snapshot.encrypted && ", encrypted"] : [backup.phase, backup.message && `: ${located(backup.message, namespace)}`];
     return [
       keyOf(backup), known(snapshot?.time ?? backup.created, when),
       ...(showsGroup ? [h("a", { href: link(["backups"], { namespace, group }) }, `${namespace}/${group}`)] : []),
@@ -94,7 +95,7 @@ export default function (main, signal, query) {
     if (!group.value) return !backups.problem && trouble(group);
     return h("div", { "data-key": "group" }, h("p", { class: "lead" }, "Of the group ", h("a", { class: "inline", href: groupLink(group.value.row) }, query.group), ` in ${query.namespace}.`),
       backupButtons(group.value, rightsIn(query.namespace), backups.reload),
-      !group.value.restorable && group.value.conditions.filter((one) => one.type === "Following").map((one) => note(`Continuous backup: ${one.message}.`)));
+      !group.value.restorable && group.value.conditions.filter((one) => one.type === "Following").map((one) => note(`Continuous backup: ${located(one.message, query.namespace)}.`)));
   }
 
   function draw() {

@@ -1,9 +1,10 @@
 // How clients connect to a group. The password is only requested on a click, and is hidden again after a minute.
 
-import { h } from "./dom.js";
+import { code, h } from "./dom.js";
 import { groupPath, request } from "./api.js";
 import { newPassword } from "./actions.js";
-import { block, button, copy, denied, facts, reasons, section } from "./parts.js";
+import { located } from "./commands.js";
+import { block, button, copy, denied, facts, note, reasons, section } from "./parts.js";
 import { explain } from "./signin.js";
 import { onReturn } from "./store.js";
 
@@ -28,6 +29,7 @@ export default function (signal, redraw) {
     const { password, problem } = secret?.uid === row.uid ? secret : {};
     const isShown = password !== undefined;
     const example = connect.examples.find((one) => one.client === client) ?? connect.examples[0];
+    const terminal = located(connect.terminal, row.namespace);
     const own = spec.auth?.secretName && `The password comes from your Secret ‘${spec.auth.secretName}’: change it there.`;
     const buttons = connect.secret ? [
       button(isShown ? "Hide the password" : "Show the password", isShown ? hide : () => show(row), denied(rights, "password"), { "data-key": "password" }),
@@ -44,6 +46,8 @@ export default function (signal, redraw) {
       h("div", { class: "actions", "data-key": "buttons" }, buttons), reasons(buttons.filter((one) => one.title !== whyNotChange)),
       problem && h("p", { class: "error", role: "alert", "data-key": "problem" }, explain(problem)),
       example && h("div", { "data-key": "examples" }, h("div", { class: "filters tabs", role: "group", "aria-label": "Clients" }, connect.examples.map(choice)),
-        block(example.text, `Example for ${example.client}`), copy("Copy the example", example.text)));
+        block(example.text, `Example for ${example.client}`), copy("Copy the example", example.text)),
+      h("details", { class: "fold", "data-key": "terminal" }, h("summary", {}, "From your machine"), code(terminal), copy("Copy the command", terminal),
+        note("The address and the examples above are for Pods. This command needs the right to create pods/exec.")));
   };
 }

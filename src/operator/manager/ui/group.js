@@ -7,10 +7,12 @@ import * as actions from "./actions.js";
 import { groupPath, link, rightsPath } from "./api.js";
 import { backupButtons } from "./backups.js";
 import charts from "./charts.js";
+import { located, locatedCheckup } from "./commands.js";
 import connectSection from "./connect.js";
 import { plainTopology, slotMap } from "./layout.js";
 import { morph } from "./morph.js";
 import { ago, block, button, copy, count, denied, facts, known, line, note, reasons, section, table } from "./parts.js";
+import settings from "./settings.js";
 import { trouble } from "./signin.js";
 import { keyOf, poll, state, successive, watch } from "./store.js";
 
@@ -22,7 +24,7 @@ const withPods = (fleet, parts) => parts?.map((part) => (typeof part === "string
 
 /** The fleet notices a failure sooner. Only the operator knows of a change that runs or is stalled. */
 function threeAnswers(group, fleet) {
-  const own = group.answers.map(({ tone, headline, detail }) => ({ tone, title: [headline], detail: [detail] }));
+  const own = group.answers.map(({ tone, headline, detail }) => ({ tone, title: [headline], detail: [located(detail, group.row.namespace)] }));
   // To the fleet, a group that is created or stopped has lost its primary.
   if (!fleet || ["Creating", "Stopped"].includes(group.row.state)) return answers(QUESTIONS, own);
   return answers(QUESTIONS, [fleet.can_write, fleet.doing, fleet.advice].map((theirs, index) => {
@@ -68,7 +70,7 @@ function backups(group, rights) {
 }
 
 function conditions(group) {
-  const rows = group.conditions.map(({ type, status, message, reason, since }) => [type, type, status, message || reason, known(since, ago)]);
+  const rows = group.conditions.map(({ type, status, message, reason, since }) => [type, type, status, located(message, group.row.namespace) || reason, known(since, ago)]);
   return h("details", { "data-key": "conditions" }, h("summary", {}, "Conditions"), table("Conditions", [["Condition"], ["Status"], ["Why"], ["Changed", "number"]], rows));
 }
 
@@ -128,9 +130,10 @@ export default function (main, signal, id) {
         h("div", {}, row.state === "Creating" ? progress(group) : picture,
           group.instances.length > 0 && section("Instances", state.isUnattended ? "as the last operator has left them" : row.ready && `${row.ready} ready`, instances(group, whyNoRequest)),
           section("Last hour", row.shards !== null && "sums of the primaries", charts(usage)),
+          settings(group, whyNot),
           section("More", h("a", { class: "inline", href: activity }, "activity of this group"), conditions(group),
             h("details", { "data-key": "yaml" }, h("summary", {}, "YAML"), block(group.yaml, "YAML"), copy("Copy the YAML", group.yaml)))),
-        h("aside", {}, connect(group, rights.value, whyNoRequest), backups(group, rights.value), details && h("section", { "data-key": "doctor" }, findings(details.checkup)))));
+        h("aside", {}, connect(group, rights.value, whyNoRequest), backups(group, rights.value), details && h("section", { "data-key": "doctor" }, findings(locatedCheckup(details.checkup, group))))));
   }
 
   const source = poll(signal, groupPath(id), 15000, draw);

@@ -2,11 +2,13 @@
 
 import { QUESTIONS, answers, h, mark, number } from "./dom.js";
 import { groupLink } from "./api.js";
+import { located } from "./commands.js";
 import { NAMESPACE } from "./create.js";
 import { input } from "./fields.js";
 import { morph } from "./morph.js";
 import { TONE_MARKS, ago, count, isBusy, known, markOf, memory, note, unknown } from "./parts.js";
 import { added, connect, keyOf, listPath, poll, state, watch } from "./store.js";
+import volumes from "./volumes.js";
 
 const FILTERS = [["no_primary", "Failing"], ["at_risk", "At risk"], ["failing_over", "Changing"]];
 const COLUMNS = [["", ""], ["Group", ""], ["Namespace", ""], ["Instances", ""], ["Version", "extra"], ["Memory", "extra"], ["Ops/s", "extra number"], ["Backup", "extra"], ["State", ""]];
@@ -17,6 +19,7 @@ const MOST_ADDED = 20;
 const rank = (row) => (FILTERS.findIndex(([name]) => name === markOf(row)) + FILTERS.length + 1) % (FILTERS.length + 1);
 const byName = (a, b) => ((a.name === b.name ? a.namespace < b.namespace : a.name < b.name) ? -1 : 1);
 const names = (rows) => rows.slice(0, 3).map((row) => row.name).join(", ") + (rows.length > 3 ? ` and ${number(rows.length - 3)} more` : "");
+const reasonOf = (row) => located(row.reason, row.namespace);
 const answer = (tone, title, detail) => ({ tone, title: [title], detail: [detail] });
 
 /** The three answers for all groups. `rows` has the worst first. */
@@ -35,7 +38,7 @@ function summary(rows) {
     busy.length ? answer("acting", `Changing ${count(busy.length, "group")}`, `${names(busy)}.`)
       : state.isUnattended ? answer("warning", "Unknown", "Failovers go on: they need no operator.") : answer("plain", "Watching", `${number(rows.filter((row) => row.state === "Ready").length)} of ${count(rows.length, "group")} ready.`),
     state.isUnattended ? answer("warning", "Look at the operator", "It is the Deployment vedette-operator.")
-      : troubled.length ? answer("warning", `Look at ${troubled[0].name}`, troubled[0].reason || `${troubled[0].state}.`) : answer("plain", "Nothing", "No group needs you."),
+      : troubled.length ? answer("warning", `Look at ${troubled[0].name}`, reasonOf(troubled[0]) || `${troubled[0].state}.`) : answer("plain", "Nothing", "No group needs you."),
   ]);
 }
 
@@ -57,7 +60,7 @@ function line(row, sample) {
     cell("extra", known(sample?.memory, () => used(sample))),
     cell("extra number", known(sample?.operations, (rate) => number(Math.round(rate)))),
     cell("extra", backup),
-    cell("note", row.state === "Ready" && row.tone === "plain" || !row.reason ? row.state : `${row.state}: ${row.reason}`, row.reason || null));
+    cell("note", row.state === "Ready" && row.tone === "plain" || !row.reason ? row.state : `${row.state}: ${reasonOf(row)}`, reasonOf(row) || null));
 }
 
 /** For a user who may not list all namespaces: the ones that are shown, and a field for another. */
@@ -95,7 +98,7 @@ export default function (main, signal, search) {
   const head = h("div", { class: "row head", role: "row" }, COLUMNS.map(([title, kind]) => h("span", { role: "columnheader", class: kind }, title)));
   const table = h("div", { class: "table groups", role: "table", "aria-label": "Groups", hidden: true }, h("div", { role: "rowgroup" }, head), body);
   main.append(h("div", { class: "title-line" }, h("h1", {}, "Groups"), h("div", { class: "actions" }, h("a", { class: "button primary", href: "#/new" }, "New group"))),
-    top, filters, table, bottom, namespaces.element);
+    top, filters, table, bottom, volumes(signal), namespaces.element);
   const phone = matchMedia("(max-width: 759px)");
 
   function draw() {

@@ -10,6 +10,7 @@ use crate::web::assets::{self, File, HTML, SCRIPT, STYLE};
 
 const FILES: &[File] = &[
     ("manager.css", STYLE, include_bytes!("manager.css")),
+    ("access.js", SCRIPT, include_bytes!("access.js")),
     ("actions.js", SCRIPT, include_bytes!("actions.js")),
     ("activity.js", SCRIPT, include_bytes!("activity.js")),
     ("api.js", SCRIPT, include_bytes!("api.js")),
@@ -17,8 +18,10 @@ const FILES: &[File] = &[
     ("bar.js", SCRIPT, include_bytes!("bar.js")),
     ("charts.js", SCRIPT, include_bytes!("charts.js")),
     ("chooser.js", SCRIPT, include_bytes!("chooser.js")),
+    ("commands.js", SCRIPT, include_bytes!("commands.js")),
     ("connect.js", SCRIPT, include_bytes!("connect.js")),
     ("create.js", SCRIPT, include_bytes!("create.js")),
+    ("directives.js", SCRIPT, include_bytes!("directives.js")),
     ("fields.js", SCRIPT, include_bytes!("fields.js")),
     ("group.js", SCRIPT, include_bytes!("group.js")),
     ("groups.js", SCRIPT, include_bytes!("groups.js")),
@@ -28,10 +31,12 @@ const FILES: &[File] = &[
     ("parts.js", SCRIPT, include_bytes!("parts.js")),
     ("point.js", SCRIPT, include_bytes!("point.js")),
     ("preview.js", SCRIPT, include_bytes!("preview.js")),
+    ("settings.js", SCRIPT, include_bytes!("settings.js")),
     ("signin.js", SCRIPT, include_bytes!("signin.js")),
     ("spec.js", SCRIPT, include_bytes!("spec.js")),
     ("storage.js", SCRIPT, include_bytes!("storage.js")),
     ("store.js", SCRIPT, include_bytes!("store.js")),
+    ("volumes.js", SCRIPT, include_bytes!("volumes.js")),
 ];
 
 pub(super) fn router<S: Clone + Send + Sync + 'static>() -> Router<S> {

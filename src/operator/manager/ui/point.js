@@ -3,6 +3,7 @@
 import { day, h, time } from "./dom.js";
 import { rollBack } from "./actions.js";
 import { link } from "./api.js";
+import { located } from "./commands.js";
 import { input } from "./fields.js";
 import { morph } from "./morph.js";
 import { button, note, section } from "./parts.js";
@@ -93,7 +94,7 @@ export default function () {
     const before = ({ command: name, before_ms: at }) =>
       h("li", {}, `${name} just after ${utc(at)} `, button("Choose the time before it", () => choose(at), null, { class: "link", "aria-label": `Choose the time before it: ${name}, ${utc(at)}` }));
     morph(bar, restorableBar({ ...restorable, flushes }), flushes.length > 0 && h("ul", { class: "flushes muted small" }, flushes.slice(-LISTED).map(before)));
-    morph(problem, following && h("p", { class: "notice" }, `The bar may not advance. ${following.message}.`));
+    morph(problem, following && h("p", { class: "notice" }, `The bar may not advance. ${located(following.message, row.namespace)}.`));
     const restore = () => { location.hash = link(["new"], { namespace: row.namespace, group: row.name, ...query }); };
     const inPlace = group.spec && button("Roll back …", () => rollBack(group, Object.entries(query)[0].join("=")), whyNot.change || why);
     morph(selected, h("div", { class: "selected" }, h("p", {}, words), inPlace, button("Restore into a new group …", restore, whyNot.create || why)), note(whyNot.create));

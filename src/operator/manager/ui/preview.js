@@ -68,7 +68,7 @@ export function previewed(form, signal, { inputs, read, obstacle, accept, cancel
       try {
         if (signal.aborted) return;
         Object.assign(own, read());
-        own.outcome = await request(`${own.path}?dry_run=true`, { body: own.body });
+        own.outcome = await request(`${own.path}?dry_run=true`, { body: { ...own.body, ...inputs.companions(false) } });
       } catch (problem) {
         own.problem = problem instanceof Problem ? problem : new Problem("invalid", String(problem));
       }
@@ -90,8 +90,9 @@ export function previewed(form, signal, { inputs, read, obstacle, accept, cancel
   }
 
   async function send() {
-    const { path, body, outcome } = attempt;
-    const controls = [...form.querySelectorAll("input")];
+    const { path, outcome } = attempt;
+    const body = { ...attempt.body, ...inputs.companions(true) };
+    const controls = [...form.querySelectorAll("input:not([readonly]), textarea")];
     const hold = (holds) => {
       isSending = holds;
       form.setAttribute("aria-busy", String(holds));

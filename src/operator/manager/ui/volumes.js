@@ -1,0 +1,40 @@
+// The volumes that deleted groups have left, and how to use or delete them.
+
+import { code, h } from "./dom.js";
+import { link } from "./api.js";
+import { located } from "./commands.js";
+import { morph } from "./morph.js";
+import { button, copy, count, dialog, known, line, note, section, table } from "./parts.js";
+import { listPath, poll, state, watch } from "./store.js";
+
+function showDeletion({ namespace, group, claims }) {
+  const command = located(`kubectl delete pvc ${claims.join(" ")}`, namespace);
+  const [box] = dialog(`Delete the volumes of ${group}`,
+    h("ul", { class: "findings" }, line("no_primary", "This command deletes the data for good, unless the StorageClass retains them. The group’s passwords are deleted too. Its backups stay.")),
+    code(command), h("p", { class: "lead" }, copy("Copy the command", command)), button("Close", () => box.close()));
+}
+
+function row(left) {
+  const { namespace, group, claims, spec: { storage } } = left;
+  const key = `${namespace}/${group}`;
+  const action = (verb, act) => button(`${verb} …`, act, null, { class: "link", "aria-label": `${verb} the volumes of ${key} …` });
+  return [key, key, count(claims.length, "volume"), known(storage.size), storage.storageClassName || "–",
+    [action("Use", () => { location.hash = link(["new"], { namespace, volumes: group }); }), " ", action("Delete", () => showDeletion(left))]];
+}
+
+/** Returns an element that is empty while there are no such volumes. */
+export default function (signal) {
+  const element = h("div");
+  const source = poll(signal, () => listPath(["volumes"]), 60000, () => {
+    const [all, problem] = [source.value?.groups ?? [], source.problem?.message ?? source.value.problem];
+    const [title, columns] = ["Volumes of deleted groups", [["Group"], ["Has left"], ["Size"], ["StorageClass"], ["", "number"]]];
+    morph(element, all.length > 0 && section(title, "they keep their data until you delete them", table(title, columns, all.map(row))),
+      problem && !state.problem && h("details", { class: "muted small more" }, h("summary", {}, "Volumes of deleted groups may be missing here"), note(problem)));
+  });
+  let groups = state.rows?.size;
+  watch(signal, () => {
+    if (groups !== undefined && groups !== state.rows?.size) source.reload();
+    groups = state.rows?.size;
+  });
+  return element;
+}
