@@ -3,17 +3,10 @@
 //   node manager-life.mjs URL [PICTURE]
 import assert from "node:assert/strict";
 import { run } from "./browser.mjs";
-import { accept, ask, begin, button, eventually, field, follow, inspect, see, visitAs } from "./manager.mjs";
+import { accept, ask, begin, button, eventually, field, follow, inspect, opened, ready, see, visitAs } from "./manager.mjs";
+import * as forms from "./manager-forms.mjs";
 
 const [url, picture] = process.argv.slice(2);
-
-const opened = (page, name) => page.getByRole("heading", { name, exact: true, level: 1 }).waitFor();
-
-async function ready(page, name, instances) {
-  await opened(page, name);
-  await ask("ready", name);
-  await see(page, `${instances}/${instances} ready`);
-}
 
 async function create(page) {
   await see(page, "No group yet");
@@ -24,6 +17,7 @@ async function create(page) {
   await see(page.getByRole("group", { name: "YAML" }), "name: cache");
   await button(page, "Create").click({ trial: true });
   await inspect(page, "new");
+  assert.ok(await button(page, "Create").evaluate((element) => element.getBoundingClientRect().bottom + scrollY <= innerHeight), "Create needs no scrolling");
   await button(page, "Create").click();
   await ready(page, "cache", 3);
   await button(page, "Show the password").click();
@@ -75,9 +69,10 @@ async function pause(page) {
 async function backUp(page) {
   assert.ok(await button(page, "Back up now …").isDisabled());
   let dialog = await begin(page, "Set up backups");
-  await field(dialog, "Backups").selectOption("claim");
+  await field(dialog, "Backups").selectOption("new-claim");
   await field(dialog, "Name of the claim").fill("store");
   await accept(dialog, "Save");
+  assert.equal(await ask("shell", "kubectl -n shop get pvc store -o jsonpath={.spec.resources.requests.storage}"), "10Gi");
   dialog = await begin(page, "Back up now");
   await see(dialog, "deletes older ones");
   await accept(dialog, "Back up");
@@ -152,7 +147,7 @@ async function activity(page) {
   await field(page, "Show").selectOption("deleted");
   await page.getByRole("row", { name: /shop\/cache deleted/ }).waitFor();
   await button(page, "Snapshots").click();
-  await page.getByRole("table", { name: "Snapshots" }).getByRole("row", { name: /shop\/cache deleted/ }).waitFor();
+  await page.getByRole("table", { name: "Snapshots" }).getByRole("row", { name: /shop\/cache deleted/ }).first().waitFor();
   await button(page, "Instances").click();
   await see(page.getByRole("table", { name: "Instances" }), "cache-2");
   await inspect(page, "instances");
@@ -160,5 +155,6 @@ async function activity(page) {
 
 await run(async () => {
   const page = await visitAs(url, "ada");
-  for (const step of [create, scale, switchOver, newPassword, pause, backUp, restore, replace, cluster, findByKeyboard, remove, activity]) await step(page);
+  for (const step of [create, forms.strictMode, scale, switchOver, newPassword, pause, backUp, restore, replace, cluster, findByKeyboard]) await step(page);
+  for (const step of [forms.doctor, remove, activity, forms.cache, forms.settings, forms.users, forms.bucket, forms.tls, forms.sizes, forms.volumes]) await step(page);
 });

@@ -7,12 +7,11 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer, request } from "node:http";
 import { run } from "./browser.mjs";
-import { accept, ask, begin, button, field, follow, inspect, see, signIn, visit, visitAs } from "./manager.mjs";
+import { accept, ask, begin, button, errorOf, field, follow, inspect, see, signIn, visit, visitAs } from "./manager.mjs";
+import { grownGroup, keptFields, wrongSettings } from "./manager-mistakes.mjs";
 
 const [url, local] = process.argv.slice(2);
 const HTML = "<img src=x onerror=alert(1)>";
-
-const errorOf = (page, label) => page.locator(".field", { has: field(page, label) }).locator(".error:not(:empty)");
 
 async function wrongInput(page) {
   await follow(page, "New group");
@@ -263,6 +262,10 @@ async function laptop() {
   assert.doesNotMatch(page.url(), /key/);
   await page.reload();
   await page.getByRole("link", { name: "trial" }).waitFor();
+  await ask("stall", "cache", "See 'kubectl describe rdg/cache'");
+  await follow(page, "cache");
+  const advice = await page.locator(".answer").getByText(/See 'kubectl --context=/).innerText();
+  assert.match(await ask("shell", advice.split("'")[1]), /Namespace: +shop/);
 }
 
 await run(async () => {
@@ -271,6 +274,7 @@ await run(async () => {
   const page = await visitAs(url, "ada");
   await page.getByRole("link", { name: "trial" }).waitFor();
   for (const step of [wrongInput, refusedChange, latePreview, overtakenEdit, liveUpdate, expiredToken, vanishingGroup, pointInTime]) await step(page);
+  for (const step of [wrongSettings, keptFields, grownGroup]) await step(page, url);
   await page.context().close();
   for (const step of [reader, gateway, laptop]) await step();
 });

@@ -34,6 +34,23 @@ export const field = (place, name) => place.getByLabel(name, { exact: true });
 export const see = (place, text) => place.getByText(text).filter({ visible: true }).first().waitFor();
 export const follow = (page, name) => page.getByRole("link", { name, exact: true }).first().click();
 
+export const errorOf = (page, label) => page.locator(".field", { has: field(page, label) }).locator(".error:not(:empty)");
+export const opened = (page, name) => page.getByRole("heading", { name, exact: true, level: 1 }).waitFor();
+
+export async function ready(page, name, instances) {
+  await opened(page, name);
+  await ask("ready", name);
+  await see(page, `${instances}/${instances} ready`);
+}
+
+/** Fills in fields and menus by their labels. */
+export async function enter(place, values) {
+  for (const [label, value] of Object.entries(values)) {
+    const control = field(place, label);
+    await ((await control.evaluate((element) => element.matches("select"))) ? control.selectOption(value) : control.fill(value));
+  }
+}
+
 export async function signIn(page, token) {
   await field(page, "Kubernetes token").fill(token);
   await button(page, "Sign in").click();

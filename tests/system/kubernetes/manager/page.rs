@@ -3,7 +3,7 @@
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 
 use k8s_openapi::api::core::v1::ServiceAccount;
 use kube::Api;
@@ -62,12 +62,8 @@ impl<'a> Stage<'a> {
             .arg(format!("{}{PREFIX}/", self.manager.url()))
             .args(arguments);
         command.stdin(Stdio::piped()).stdout(Stdio::piped());
-        let spawned = match self.plane.place() {
-            Some(host) => host.run(|| command.spawn()),
-            None => command.spawn(),
-        };
         // If this test panics, the script reads the end of its input, and closes the browser.
-        let mut browser = spawned.unwrap();
+        let mut browser = self.spawn(command);
         let mut answers = browser.stdin.take().unwrap();
         for line in BufReader::new(browser.stdout.take().unwrap()).lines() {
             let words: Vec<Value> = serde_json::from_str(&line.unwrap()).unwrap();
@@ -108,15 +104,41 @@ impl<'a> Stage<'a> {
                 });
             }
             (["stall", name, message], _) => report(self.plane, name, Some(message)),
+            (["shell", command], _) => return self.shell(command).into(),
+            (["exec", name, command], Some(site)) => {
+                let words = ["sh", "-c", command].map(str::to_owned);
+                return site.kubelet.exec(&site.primary(name).unwrap(), &words).into();
+            }
+            (["certificates"], Some(site)) => return json!(site.certs.dir()),
             (["ready", name], Some(site)) => site.wait_until_ready(name),
             (["pods", name], Some(site)) => return json!(site.pods(name)),
             (["password", name], Some(site)) => return site.password(name).into(),
             (["command", name, command @ ..], Some(site)) => {
-                return site.connect(name, &site.primary(name).unwrap()).call(command).text().into();
+                let reply = site.connect(name, &site.primary(name).unwrap()).call(command);
+                return if command[0] == "CONFIG" { json!(reply.texts()[1]) } else { reply.text().into() };
             }
             _ => panic!("the script asks for {words:?}"),
         }
         Value::Null
+    }
+
+    /// Runs a command as on a laptop, whose context has another namespace than the groups. Returns its output.
+    fn shell(&self, text: &str) -> String {
+        let mut command = Command::new("sh");
+        let path = format!("{}:/usr/bin:/bin", external("kubernetes").display());
+        command.args(["-c", text]).env("PATH", path).env("HOME", self.manager.dir());
+        command.env("KUBECONFIG", self.plane.kubeconfig()).stdout(Stdio::piped());
+        let output = self.spawn(command).wait_with_output().unwrap();
+        assert!(output.status.success(), "{text}");
+        String::from_utf8(output.stdout).unwrap()
+    }
+
+    /// Starts a program where it reaches the manager and the API server.
+    fn spawn(&self, mut command: Command) -> Child {
+        match self.plane.place() {
+            Some(host) => host.run(|| command.spawn()).unwrap(),
+            None => command.spawn().unwrap(),
+        }
     }
 
     fn sign_in(&mut self, user: &str) -> String {
@@ -187,7 +209,7 @@ fn report(plane: &ControlPlane, name: &str, stalled: Option<&str>) {
 /// With `PICTURE=docs/manager.png` in the environment, the page of a group is saved there for the guide.
 #[test]
 fn a_group_is_created_scaled_backed_up_restored_and_deleted() {
-    let site = Site::new(14);
+    let site = Site::new(32);
     let dir = TempDir::with_prefix("vedette-records").unwrap();
     let database = format!("--database={}", dir.path().join("records.db").display());
     let mut stage = Stage::new(&site.plane, Some(&site), &["--operator=127.0.0.1:9355", &database]);
@@ -198,6 +220,12 @@ fn a_group_is_created_scaled_backed_up_restored_and_deleted() {
     let _recorder = Process::spawn_at(site.plane.place(), "the recorder", command, dir.path());
     let picture = std::env::var_os("PICTURE").map(|path| Path::new(env!("CARGO_MANIFEST_DIR")).join(path));
     stage.browse("manager-life.mjs", picture.as_deref().and_then(Path::to_str).as_slice());
+    // The logs and the records. Each value that the script types into a Secret begins like this.
+    for file in [dir.path(), stage.manager.dir()].into_iter().flat_map(|dir| dir.read_dir().unwrap()) {
+        let path = file.unwrap().path();
+        let has_secret = || String::from_utf8_lossy(&std::fs::read(&path).unwrap()).contains("typed-secret");
+        assert!(!path.is_file() || !has_secret(), "{}", path.display());
+    }
 }
 
 #[test]
