@@ -33,10 +33,7 @@ struct Example {
 
 /// The Secret and its key with the password of the default user. `None` if there is no password.
 pub(super) fn password_place(group: &RedisGroup) -> Option<(String, &str)> {
-    let (auth, usual) = (&group.spec.auth, format!("{}-auth", group.name()));
-    // The user's own Secret can have the usual name. The operator then leaves it as it is.
-    let key = auth.secret_key.as_deref().filter(|_| auth.secret_name.as_ref() == Some(&usual));
-    auth.enabled.then(|| (usual, key.unwrap_or("password")))
+    group.spec.auth.enabled.then(|| crate::operator::insight::password_place(group))
 }
 
 /// It runs in an instance, because the redirects of a Redis Cluster would lead past a forwarded port. A password among its

@@ -8,10 +8,12 @@
 //! - `render`: the Kubernetes objects of a group
 //! - `plan`: a pure function from what exists to the next writes
 //! - `controller`: reads, watches and writes
+//! - `insight`: what the manager can ask about the instances
 //! - `effects`, `mistakes`: what a change will cause, and why it can't work, before it is made
 
 mod controller;
 pub(crate) mod effects;
+pub(crate) mod insight;
 pub(crate) mod mistakes;
 mod plan;
 mod render;

@@ -1,4 +1,5 @@
-//! The port for probes and for Prometheus: `/live`, `/ready` and `/metrics`. The manager reads `/usage`.
+//! The port for probes and for Prometheus: `/live`, `/ready` and `/metrics`. The manager reads `/usage`, `/load`
+//! and `/slowlog`.
 //!
 //! A thread of its own serves it, so it can tell when the operator's event loop hangs.
 
@@ -9,24 +10,27 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use axum::Router;
-use axum::extract::Path;
-use axum::http::StatusCode;
+use axum::extract::{Path, RawQuery};
 use axum::http::header::CONTENT_TYPE;
+use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use kube::runtime::reflector::{ObjectRef, Store};
 use prometheus::{
     Histogram, HistogramOpts, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry, TextEncoder,
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
 use super::exported::{ClusterSample, Exported};
+use super::slowlog;
 use super::usage::Usage;
 use super::watches::GroupKey;
+use crate::operator::insight::{OfGroup, PROOF, SlowLog};
 use crate::operator::types::RedisGroup;
 use crate::types::conditions::{Kind, Status};
+use crate::web::{self, Parameters};
 
 /// How often the event loop shows that it runs, and for how long that counts.
 const BEAT: Duration = Duration::from_secs(1);
@@ -43,6 +47,8 @@ struct State {
     is_ready: AtomicBool,
     /// Set while this operator has the Lease.
     groups: OnceLock<Store<RedisGroup>>,
+    /// The namespace in which it runs. Set with `groups`.
+    namespace: OnceLock<String>,
     reconciles: IntCounterVec,
     durations: Histogram,
     clusters: Exported,
@@ -62,6 +68,7 @@ impl Admin {
             beat_at: Mutex::new(Instant::now()),
             is_ready: AtomicBool::new(false),
             groups: OnceLock::new(),
+            namespace: OnceLock::new(),
             reconciles,
             durations: Histogram::with_opts(durations)?,
             clusters: Exported::default(),
@@ -83,7 +90,8 @@ impl Admin {
     }
 
     /// The operator has acquired the Lease. It exits when it loses it.
-    pub(super) fn set_active(&self, groups: Store<RedisGroup>) {
+    pub(super) fn set_active(&self, groups: Store<RedisGroup>, namespace: &str) {
+        self.0.namespace.get_or_init(|| namespace.to_owned());
         self.0.groups.get_or_init(|| groups);
     }
 
@@ -116,11 +124,32 @@ impl Admin {
         })
     }
 
+    /// The operator logs in with the password that the caller has proved to know, so it shows nothing that this
+    /// password doesn't open.
+    async fn slow_log(self, [namespace, name, pod]: [String; 3], headers: HeaderMap) -> Response {
+        let group =
+            self.0.groups.get().and_then(|groups| groups.get(&ObjectRef::new(&name).within(&namespace)));
+        let Some((key, own)) = group.as_deref().map(GroupKey::of).zip(self.0.namespace.get()) else {
+            return self.show(|_, _| None).await;
+        };
+        let proof = headers.get(PROOF).and_then(|value| value.to_str().ok()).unwrap_or_default();
+        let now = jiff::Timestamp::now().as_millisecond();
+        let found = self.usage().default_user(&key, &pod);
+        let content = match found.filter(|(secret, _)| secret.accepts(proof, &pod, own, now)) {
+            Some((_, Some(login))) => slowlog::read(&login).await,
+            Some((_, None)) => SlowLog::unknown(&format!("'{pod}' is no running instance of '{name}'.")),
+            None => {
+                return (StatusCode::UNAUTHORIZED, "Read the slow log through the manager\n").into_response();
+            }
+        };
+        web::json(&OfGroup { uid: key.uid, content })
+    }
+
     pub(in crate::operator) fn routes(&self) -> Router {
         let verdict = |holds: bool| {
             if holds { (StatusCode::OK, "yes\n") } else { (StatusCode::SERVICE_UNAVAILABLE, "no\n") }
         };
-        let [live, ready, metrics, all, one] = [(); 5].map(|()| self.clone());
+        let [live, ready, metrics, all, one, each, slow] = [(); 7].map(|()| self.clone());
         let is_live =
             move || live.0.beat_at.lock().unwrap_or_else(PoisonError::into_inner).elapsed() < LONGEST_SILENCE;
         let text = move || metrics.text().map_err(|_| StatusCode::INTERNAL_SERVER_ERROR);
@@ -131,7 +160,19 @@ impl Admin {
                 Some(one.usage().history(now, &GroupKey::of(&group)))
             })
         };
+        let load = move |Path((namespace, name)): Path<(String, String)>, RawQuery(query): RawQuery| {
+            each.show(|groups, now| {
+                let group = groups.get(&ObjectRef::new(&name).within(&namespace))?;
+                let content =
+                    each.usage().load(now, &group, Parameters::of(query).get("instance").unwrap_or_default());
+                Some(json!(OfGroup { uid: group.uid().to_owned(), content }))
+            })
+        };
+        let slow_log =
+            move |Path(names): Path<[String; 3]>, headers: HeaderMap| slow.slow_log(names, headers);
         Router::new()
+            .route("/load/{namespace}/{name}", get(load))
+            .route("/slowlog/{namespace}/{name}/{pod}", get(slow_log))
             .route("/usage", get(newest))
             .route("/usage/{namespace}/{name}", get(history))
             .route("/live", get(move || std::future::ready(verdict(is_live()))))

@@ -17,6 +17,7 @@ mod read;
 mod reconcile;
 mod resize;
 mod servers;
+mod slowlog;
 mod usage;
 mod watches;
 
@@ -85,7 +86,7 @@ pub(super) async fn run(
         log.line(Level::Notice, None, "This operator is active");
         let client = access.client();
         let (watched, due) = watches::begin(&client, namespace, &log);
-        admin.set_active(watched.groups.clone());
+        admin.set_active(watched.groups.clone(), &candidate.namespace);
         let config = Config::default().debounce(BATCH_DELAY).concurrency(CONCURRENT_RECONCILES);
         let (publishers, published) = Publishers::new(client.clone(), watched.clone());
         let (sender, mut sampled) = tokio::sync::mpsc::channel(usage::MOST_GROUPS);

@@ -1,9 +1,15 @@
-//! The memory and the commands of each group during the last hour.
+//! The memory and the commands of each group during the last hour, and the load of its instances.
 //!
-//! A group at rest isn't reconciled, so a loop of its own asks the primaries that the last reconcile has named. It
-//! requests a reconcile when one of them may refuse writes.
+//! A group at rest isn't reconciled, so a loop of its own asks the instances that the last reconcile has named. It
+//! requests a reconcile when a primary may refuse writes.
+
+mod forecast;
+mod instance;
+mod logins;
+pub(super) mod reading;
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -12,31 +18,34 @@ use kube::runtime::reflector::{ObjectRef, Store};
 use serde::Serialize;
 use serde_json::{Value, json};
 use tokio::sync::mpsc;
-use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
+use self::forecast::{Ceiling, Trend};
+use self::instance::{FRESH, History};
+use self::logins::Logins;
+use self::reading::Reading;
 use super::servers::connect;
 use super::watches::GroupKey;
+use crate::operator::insight::{GroupLoad, SecretKey};
 use crate::operator::plan::{Contact, Inquiry};
 use crate::operator::types::RedisGroup;
-use crate::protocol::info::{Details, Info};
-use crate::protocol::role::Role;
-use crate::types::explanation::WriteState;
 
 /// Time between two samples of a group, and after a failed attempt.
 const INTERVAL: Duration = Duration::from_secs(30);
 const RETRY: Duration = Duration::from_secs(10);
 /// How often the loop looks for groups that are due.
 const TICK: Duration = Duration::from_secs(1);
-/// Timeout for all primaries of a group together.
+/// Timeout for all instances of a group together.
 const LIMIT: Duration = Duration::from_secs(10);
-/// Most groups that are asked at the same time, and most primaries of each.
+/// Most groups that are asked at the same time, and most instances of each.
 pub(super) const MOST_GROUPS: usize = 32;
-const MOST_PRIMARIES: usize = 8;
-/// How long a sample is kept, and how long it counts as the present value, in milliseconds.
+const MOST_INSTANCES: usize = 8;
+/// How long a sample is kept, in milliseconds.
 const KEPT: i64 = 3_600_000;
-const FRESH: i64 = 120_000;
 /// Most samples of a group, whatever the clock does.
 const MOST_SAMPLES: usize = 120;
+/// Most samples of all instances together, about 3 MiB. Beyond 500 instances each has less than an hour.
+const ALL_SAMPLES: usize = 500 * MOST_SAMPLES;
 
 /// Sums over the primaries.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
@@ -51,46 +60,17 @@ struct Sample {
     operations: u64,
 }
 
-/// What one primary has replied.
-struct Reading {
-    run_id: String,
-    memory: u64,
-    limit: u64,
-    /// Commands since its start, and per second at this moment.
-    commands: u64,
-    rate: u64,
-    /// Only a reconcile reads the settings that decide it.
-    may_refuse_writes: bool,
-}
-
-impl Reading {
-    /// Reads the reply to INFO. `None` unless it is that of a primary that has loaded its data.
-    fn parse(info: &str) -> Option<Self> {
-        let (details, info) = (Details::parse(info), Info::parse(info)?);
-        if info.role != Some(Role::Primary) || info.loading || info.run_id.is_empty() {
-            return None;
-        }
-        Some(Self {
-            run_id: info.run_id.to_owned(),
-            memory: details.used_bytes?,
-            limit: details.memory_limit?,
-            commands: details.commands?,
-            rate: details.commands_per_second?,
-            may_refuse_writes: WriteState::of(&info).obstacle(None).is_some()
-                || details.has_failed_save == Some(true),
-        })
-    }
-}
-
 #[derive(Default)]
 struct Series {
-    /// Empty while a part of the data has no primary.
-    primaries: Arc<[Inquiry]>,
+    logins: Arc<Logins>,
     /// `None`: at once.
     due: Option<Instant>,
     /// The readings of the last sample.
     last: Vec<Reading>,
     samples: VecDeque<Sample>,
+    trend: Trend,
+    /// By the names of their Pods.
+    instances: BTreeMap<String, Box<History>>,
 }
 
 impl Series {
@@ -104,7 +84,7 @@ impl Series {
         let sample = Sample {
             at,
             memory: sum(&|one| one.memory),
-            limit: readings.iter().all(|one| one.limit > 0).then(|| sum(&|one| one.limit)),
+            limit: readings.iter().all(|one| one.maxmemory > 0).then(|| sum(&|one| one.maxmemory)),
             operations: sum(&|one| rate(one).unwrap_or(one.rate)),
         };
         self.samples.retain(|old| old.at < at);
@@ -112,26 +92,40 @@ impl Series {
             self.samples.pop_front();
         }
         self.samples.push_back(sample);
+        self.trend.add(at, &readings);
         self.last = readings;
+    }
+
+    /// An instance that is gone keeps its samples for an hour, because its Pod may return.
+    fn add_instances(&mut self, now: i64, mut replies: BTreeMap<&str, (i64, Reading)>, most: usize) {
+        for name in replies.keys() {
+            self.instances.entry((*name).to_owned()).or_default();
+        }
+        self.instances.retain(|name, history| {
+            history.add(replies.remove(name.as_str()), most);
+            history.samples.back().is_some_and(|sample| now - sample.at <= KEPT)
+        });
     }
 }
 
 /// The samples of all groups.
 #[derive(Default)]
-pub(super) struct Usage(Mutex<BTreeMap<GroupKey, Series>>);
+pub(super) struct Usage {
+    groups: Mutex<BTreeMap<GroupKey, Series>>,
+    /// How many instances have samples.
+    instances: AtomicUsize,
+}
 
 impl Usage {
     fn all(&self) -> MutexGuard<'_, BTreeMap<GroupKey, Series>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.groups.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Notes which primaries a group has now.
+    /// Notes which instances a group has now.
     pub(super) fn follow(&self, group: &RedisGroup, contact: &Contact) {
-        let primaries = contact.servers.iter().filter(|server| server.is_primary && contact.is_complete);
-        let primaries = primaries.map(|server| server.login.clone()).collect();
         let mut all = self.all();
         let series = all.entry(GroupKey::of(group)).or_default();
-        series.primaries = primaries;
+        series.logins = Arc::new(Logins::of(contact));
         if series.samples.is_empty() {
             series.due = None;
         }
@@ -172,28 +166,65 @@ impl Usage {
             due.extend(exists.then(|| key.clone()));
             exists
         });
+        self.instances
+            .store(self.all().values().map(|series| series.instances.len()).sum(), Ordering::Relaxed);
         due
     }
 
     /// Returns whether a primary may refuse writes.
     async fn sample(&self, key: GroupKey) -> bool {
-        let Some(primaries) = self.all().get(&key).map(|series| Arc::clone(&series.primaries)) else {
-            return false;
-        };
-        let replies = stream::iter(primaries.iter()).map(read).buffer_unordered(MOST_PRIMARIES);
-        let readings = timeout(LIMIT, replies.collect::<Vec<_>>()).await.unwrap_or_default();
-        let may_refuse_writes = readings.iter().flatten().any(|reading| reading.may_refuse_writes);
-        let readings: Option<Vec<Reading>> = readings.into_iter().collect();
+        let Some(logins) = self.logins(&key) else { return false };
+        let replies =
+            stream::iter(logins.names()).map(|pod| read(&logins, pod)).buffer_unordered(MOST_INSTANCES);
+        // The primaries are asked first, so replicas that hang cost no sample of the group.
+        let replies: BTreeMap<_, _> = replies.take_until(sleep(LIMIT)).flat_map(stream::iter).collect().await;
+        let primaries = logins.names().take(logins.primaries).filter_map(|pod| replies.get(pod));
+        let (times, readings): (Vec<i64>, Vec<Reading>) =
+            primaries.filter(|(_, one)| one.is_primary).cloned().unzip();
+        let may_refuse_writes = readings.iter().any(|reading| reading.may_refuse_writes);
+        let most = (ALL_SAMPLES / self.instances.load(Ordering::Relaxed).max(1)).clamp(1, MOST_SAMPLES);
         let mut all = self.all();
         let Some(series) = all.get_mut(&key) else { return false };
-        match readings.filter(|readings| !readings.is_empty()) {
-            Some(readings) => {
-                series.add(jiff::Timestamp::now().as_millisecond(), readings);
+        series.add_instances(jiff::Timestamp::now().as_millisecond(), replies, most);
+        match times.into_iter().max().filter(|_| readings.len() == logins.primaries) {
+            Some(at) => {
+                series.add(at, readings);
                 series.due = series.due.or(Some(Instant::now() + INTERVAL));
             }
             None => series.due = series.due.min(Some(Instant::now() + RETRY)),
         }
         may_refuse_writes
+    }
+
+    fn logins(&self, key: &GroupKey) -> Option<Arc<Logins>> {
+        self.all().get(key).map(|series| Arc::clone(&series.logins))
+    }
+
+    /// What the group's Secret has, and the login of an instance with that password if the instance runs.
+    pub(super) fn default_user(&self, key: &GroupKey, pod: &str) -> Option<(SecretKey, Option<Inquiry>)> {
+        let logins = self.logins(key)?;
+        let secret = logins.secret.clone()?;
+        let login = logins.get(pod).map(|own| Inquiry {
+            user: None,
+            passwords: vec![secret.password.clone()],
+            ..own
+        });
+        Some((secret, login))
+    }
+
+    /// The body of `GET /load/NAMESPACE/NAME`, with the samples of the instance `pod`.
+    pub(super) fn load(&self, now: i64, group: &RedisGroup, pod: &str) -> GroupLoad {
+        let (all, unknown) = (self.all(), Box::default());
+        let Some(series) = all.get(&GroupKey::of(group)) else { return GroupLoad::default() };
+        let history = |name: &str| series.instances.get(name).unwrap_or(&unknown);
+        let newest = series.samples.back().filter(|sample| now - sample.at <= FRESH);
+        GroupLoad {
+            instances: series.logins.names().map(|name| history(name).load(name, now)).collect(),
+            samples: history(pod).samples.iter().filter(|sample| now - sample.at <= KEPT).copied().collect(),
+            forecast: newest
+                .and_then(|sample| series.trend.forecast(sample.at, &series.last, Ceiling::of(&group.spec))),
+            problem: None,
+        }
     }
 
     /// The body of `GET /usage`. `now` is in milliseconds since 1970.
@@ -221,13 +252,15 @@ impl Usage {
 }
 
 /// The connection isn't kept: a thousand groups would need as many file descriptors.
-async fn read(primary: &Inquiry) -> Option<Reading> {
-    Reading::parse(connect(primary).await.ok()?.ask(&["INFO"]).await.ok()?.text()?)
+async fn read<'a>(logins: &Logins, pod: &'a str) -> Option<(&'a str, (i64, Reading))> {
+    let reply = connect(&logins.get(pod)?).await.ok()?.ask(&["INFO"]).await.ok()?;
+    Some((pod, (jiff::Timestamp::now().as_millisecond(), Reading::parse(reply.text()?)?)))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::operator::plan::Server;
 
     fn info(role: &str, run_id: &str, limit: u64, commands: u64) -> String {
         format!(
@@ -252,7 +285,6 @@ mod tests {
             series.samples,
             [sample(0, Some(1000), 14), sample(10_000, Some(1000), 250), sample(20_000, None, 14)]
         );
-        assert!(Reading::parse(&info("slave", "a", 0, 0)).is_none());
     }
 
     #[test]
@@ -284,20 +316,42 @@ mod tests {
             directives: [].into(),
         };
         let (usage, key) = (Usage::default(), GroupKey::of(&RedisGroup::default()));
-        usage.all().entry(key.clone()).or_default().primaries = [login.clone(), login].into();
-        for (answers, samples) in [([true, false], 0), ([true, true], 1)] {
+        let instance = |pod: &str, is_primary, port| Server {
+            login: Inquiry { pod: pod.to_owned(), port, ..login.clone() },
+            is_primary,
+            other_copies: 0,
+        };
+        // The replica never answers.
+        let replica = tokio::net::TcpSocket::new_v4().unwrap();
+        replica.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let closed = replica.local_addr().unwrap().port();
+        let servers = vec![
+            instance("c", false, closed),
+            instance("a", true, login.port),
+            instance("b", true, login.port),
+        ];
+        usage.follow(&RedisGroup::default(), &Contact { servers, is_complete: true, secret: None });
+        for (roles, samples, known) in
+            [(["master", ""], 0, 1), (["master", "slave"], 0, 2), (["master"; 2], 1, 2)]
+        {
             let serve = async {
-                for answers in answers {
+                for role in roles {
                     let (mut stream, _) = server.accept().await.unwrap();
                     stream.read_exact(&mut [0; 14]).await.unwrap();
-                    let text = info("master", "a", 0, 0);
-                    let reply =
-                        if answers { format!("${}\r\n{text}\r\n", text.len()) } else { String::new() };
+                    let text = info(role, "a", 0, 0);
+                    let reply = if !role.is_empty() {
+                        format!("${}\r\n{text}\r\n", text.len())
+                    } else {
+                        String::new()
+                    };
                     stream.write_all(reply.as_bytes()).await.unwrap();
                 }
             };
             tokio::join!(serve, usage.sample(key.clone()));
             assert_eq!(usage.all()[&key].samples.len(), samples);
+            let all =
+                usage.load(jiff::Timestamp::now().as_millisecond(), &RedisGroup::default(), "").instances;
+            assert_eq!((all.len(), all.iter().filter_map(|one| one.latest).count()), (3, known));
         }
     }
 }

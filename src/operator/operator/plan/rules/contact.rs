@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::live::{Inquiry, inquiries};
+use crate::operator::insight::{SecretKey, password_place};
 use crate::operator::plan::observed::model::Observed;
 use crate::operator::plan::observed::pods;
 use crate::operator::plan::observed::set::{self, Set};
@@ -35,6 +36,8 @@ pub(in crate::operator) struct Contact {
     pub(in crate::operator) servers: Vec<Server>,
     /// Whether the primaries among them have all data.
     pub(in crate::operator) is_complete: bool,
+    /// What a reader of the slow log must know.
+    pub(in crate::operator) secret: Option<SecretKey>,
 }
 
 /// A pause concerns the group's objects. Its servers are still read, and its hashes must not expire.
@@ -64,5 +67,6 @@ pub(in crate::operator) fn contact(group: &RedisGroup, seen: &Observed) -> Conta
     Contact {
         is_complete: has_all_slots && primaries == sets.iter().filter(|set| has_data(set)).count(),
         servers,
+        secret: seen.secret(group, &password_place(group).0).and_then(|secret| SecretKey::of(group, secret)),
     }
 }
