@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
+use sha2::{Digest as _, Sha256};
 
 use super::authors::{Actor, Named, only};
 use super::hide::{self, DOCUMENT, SENTENCE};
@@ -68,7 +69,7 @@ pub(super) fn group(
     moment: Moment,
 ) -> Option<(GroupRow, Vec<ActionRow>)> {
     let mut noted = group.noted.clone();
-    let mut actions = Vec::from_iter(restored(group));
+    let mut actions = Vec::from_iter(restored(group).into_iter().chain(step(group)));
     if let Some(stored) = stored {
         let is_newer = stored.deleted_at.is_none() && group.row.revision > stored.revision;
         if !is_newer && moment.at <= stored.deleted_at.unwrap_or(stored.seen_at).saturating_add(LONGEST_LAG) {
@@ -128,6 +129,13 @@ fn restored(group: &Group) -> Option<ActionRow> {
     // The source is part of the first spec.
     let actor = group.authors.creator("create", group.row.created_at);
     Some(action(&group.row, "restored", Kind::Restore, exactly(*at), sentence, actor))
+}
+
+/// The last step of `spec.autoscale`. It has no kind of its own, because a released manager couldn't read that row.
+pub(super) fn step(group: &Group) -> Option<ActionRow> {
+    let (at, sentence) = group.step.as_ref()?;
+    let id = format!("size/{at}-{:.8x}", Sha256::digest(sentence));
+    Some(action(&group.row, &id, Kind::Event, exactly(*at), sentence, None))
 }
 
 fn is_manager(managers: &BTreeSet<&str>) -> bool {

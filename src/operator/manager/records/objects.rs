@@ -36,6 +36,8 @@ pub(super) struct Group {
     pub(super) requests: BTreeMap<&'static str, String>,
     /// When the data of `spec.source` arrived, and the operator's sentence about it.
     pub(super) restored: Option<(i64, String)>,
+    /// The time and the sentence of the last step of `spec.autoscale`.
+    pub(super) step: Option<(i64, String)>,
     pub(super) deleting_since: Option<i64>,
     pub(super) authors: Authors,
     instances: Vec<types::Instance>,
@@ -109,14 +111,19 @@ impl Group {
                 .unwrap_or_default(),
             ..GroupRow::default()
         };
+        let size = status.size.unwrap_or_default();
+        // A group that is created again on its volumes inherits the size, but not the step.
+        let step_at = size.last_step_at.as_deref().and_then(milliseconds).filter(|at| *at >= row.created_at);
+        let step = step_at.zip(size.last_step.as_deref().map(hide::sentence));
         let deleting_since = metadata.deletion_timestamp.as_ref().map(|time| time.0.as_millisecond());
-        Self { row, noted, requests, restored, deleting_since, authors, instances: status.instances }
+        Self { row, noted, requests, restored, step, deleting_since, authors, instances: status.instances }
     }
 
     /// Whether the records would show no difference between two versions.
     pub(super) fn is_like(&self, other: &Self) -> bool {
         (&self.row.uid, self.row.generation, &self.row.spec, &self.noted, &self.restored)
             == (&other.row.uid, other.row.generation, &other.row.spec, &other.noted, &other.restored)
+            && self.step == other.step
     }
 
     /// The size of its texts and lists in memory, roughly.

@@ -286,6 +286,6 @@ impl Recorder {
         }
         let items = world.first(BATCH);
         let current_at = world.is_current_after(items.len()).then_some(now);
-        (items, Health { current_at, problem: world.problem().map(str::to_owned) })
+        (items, Health { now, current_at, problem: world.problem().map(str::to_owned) })
     }
 }

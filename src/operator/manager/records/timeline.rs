@@ -11,6 +11,9 @@ use super::{Filter, Page, compare, hide};
 use crate::operator::types::{KIND, RedisBackup};
 use crate::types::conditions::Reason;
 
+/// The Event of a step and the time in the status differ by less than this many milliseconds.
+const SAME_STEP: u64 = 300_000;
+
 /// Add all groups first.
 #[derive(Default)]
 pub(in crate::manager) struct Timeline {
@@ -31,7 +34,13 @@ impl Timeline {
     }
 
     pub(in crate::manager) fn add_event(&mut self, event: &Event) {
-        self.rows.extend(self.of_event(event));
+        let Some(row) = self.of_event(event) else { return };
+        if let Some(group) = self.groups.get_mut(&(row.namespace.clone(), row.group_name.clone())) {
+            group.step.take_if(|(at, sentence)| {
+                *sentence == row.summary && at.abs_diff(row.happened_at) < SAME_STEP
+            });
+        }
+        self.rows.push(row);
     }
 
     fn of_event(&self, event: &Event) -> Option<ActionRow> {
@@ -69,6 +78,8 @@ impl Timeline {
         filter: &Filter,
         problem: String,
     ) -> (Page<ActionRow>, BTreeSet<String>) {
+        // Events expire after an hour. The last step of each group stays in its status.
+        self.rows.extend(self.groups.values().filter_map(compare::step));
         self.rows.retain(|row| {
             filter.group.as_ref().is_none_or(|group| *group == row.group_name)
                 && filter.kind.is_none_or(|kind| kind == row.kind)

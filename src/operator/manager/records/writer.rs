@@ -10,6 +10,8 @@ use crate::sql::{self, Connection, Error, Mode, Place};
 
 /// A row is removed this many milliseconds after its object has ended: 400 days.
 const KEPT_FOR: i64 = 400 * 86_400_000;
+/// Another recorder counts as working for this many milliseconds after its heartbeat.
+const WORKS_FOR: u64 = 30_000;
 /// Rows of each table that are kept, beside those of groups and Pods that exist.
 pub(super) const KEPT_ROWS: usize = 250_000;
 /// Each table with the column that tells when an object has ended, and the column by which surplus rows go.
@@ -25,10 +27,13 @@ pub(super) struct Writer {
     connection: Connection,
     /// It changes only the rows of this namespace. Empty for all.
     namespace: String,
+    /// The last `current_at` that it has written.
+    current_at: Option<i64>,
 }
 
 /// The state of the watches, for the heartbeat.
 pub(super) struct Health {
+    pub(super) now: i64,
     /// Set if the records are complete after this transaction.
     pub(super) current_at: Option<i64>,
     pub(super) problem: Option<String>,
@@ -45,7 +50,7 @@ impl Writer {
             connection.run("PRAGMA temp_store = MEMORY").await?;
         }
         tables::create(&mut connection).await?;
-        Ok(Self { connection, namespace: namespace.to_owned() })
+        Ok(Self { connection, namespace: namespace.to_owned(), current_at: None })
     }
 
     /// Begins a transaction, and waits for those of other recorders.
@@ -86,12 +91,24 @@ impl Writer {
                 }
             }
         }
-        let known: Option<RecorderRow> = get(&mut self.connection, &self.namespace).await?;
-        let current_at = health.current_at.or_else(|| known?.current_at);
-        let beat = RecorderRow { namespace: self.namespace.clone(), current_at, problem: health.problem };
-        replace(&mut self.connection, &beat).await?;
+        self.beat(health).await?;
         self.connection.run("COMMIT").await?;
         Ok(())
+    }
+
+    /// Recorders share one row. The problem of one doesn't matter while another keeps the records complete.
+    async fn beat(&mut self, health: Health) -> Result<(), Error> {
+        let known: RecorderRow = get(&mut self.connection, &self.namespace).await?.unwrap_or_default();
+        let other_works = known.problem.is_none()
+            && known.current_at != self.current_at
+            && known.current_at.is_some_and(|at| at.abs_diff(health.now) <= WORKS_FOR);
+        self.current_at = health.current_at.or(self.current_at);
+        let beat = RecorderRow {
+            namespace: self.namespace.clone(),
+            current_at: health.current_at.or(known.current_at),
+            problem: health.problem.filter(|_| !other_works),
+        };
+        replace(&mut self.connection, &beat).await
     }
 
     /// Writes a version of a group. Returns its row, unless that is closed.

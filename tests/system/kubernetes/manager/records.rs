@@ -85,6 +85,12 @@ impl Scene<'_> {
     }
 }
 
+fn start_manager(team: &Team<'_>, database: &str) -> Manager {
+    let port = Port::reserve();
+    let command = team.command(&["manager", &format!("--listen=127.0.0.1:{}", port.number()), database]);
+    Manager::spawn(None, command, port)
+}
+
 fn keeps_records(kind: Kind) {
     let cluster = Shared::get();
     let (team, mut database) = (Team::new(&cluster), Database::granting(kind, ", UPDATE"));
@@ -96,9 +102,7 @@ fn keeps_records(kind: Kind) {
         }
         HistoryPlace::Sqlite(path) | HistoryPlace::UrlFile(path) => format!("--database={}", path.display()),
     };
-    let port = Port::reserve();
-    let command = team.command(&["manager", &format!("--listen=127.0.0.1:{}", port.number()), &option]);
-    let mut scene = Scene { manager: Manager::spawn(None, command, port), team, database, option };
+    let mut scene = Scene { manager: start_manager(&team, &option), team, database, option };
 
     let mut recorder = scene.record(&scene.team);
     let uid = groups_and_instances_are_recorded(&scene);
@@ -108,7 +112,7 @@ fn keeps_records(kind: Kind) {
     assert!(recorder.wait().success());
     let _recorder = a_new_recorder_catches_up(&scene);
     each_user_sees_the_own_namespace(&scene, &Team::new(&cluster));
-    two_recorders_write_nothing_twice(&scene);
+    two_managers_record_each_change_once_and_one_may_die(&mut scene);
     the_guide_is_true(&scene);
     assert!(!scene.team.log().contains("secret"), "{}", scene.team.log());
 }
@@ -309,21 +313,40 @@ fn each_user_sees_the_own_namespace(scene: &Scene<'_>, others: &Team<'_>) {
     assert_eq!(scene.get("activity?group=cache")["entries"][0]["is_deleted"], false);
 }
 
-fn two_recorders_write_nothing_twice(scene: &Scene<'_>) {
+/// As in the chart, each manager has a recorder beside it.
+fn two_managers_record_each_change_once_and_one_may_die(scene: &mut Scene<'_>) {
     let writers = || scene.team.log().matches("The records are written").count();
     let earlier = writers();
-    let _second = scene.team.record(&scene.option);
+    let mut doomed = Some((scene.team.record(&scene.option), start_manager(&scene.team, &scene.option)));
     eventually("both write", || writers() > earlier);
-    for number in 1..=20 {
-        scene.team.patch("cache", "script", json!({"spec": {"config": {"maxclients": 1000 + number}}}));
+    for number in 1..=12 {
+        if let Some((_, manager)) = &mut doomed {
+            std::mem::swap(&mut scene.manager, manager);
+        }
+        scene.change(json!({"action": "edit", "patch": {"config": {"maxclients": 1000 + number}}}));
+        let size =
+            json!({"lastStep": format!("Step {number}"), "lastStepAt": jiff::Timestamp::now().to_string()});
+        scene.team.set_status("RedisGroup", "cache", json!({"size": size}));
+        // SIGKILL for a recorder with changes in its queue, and for its manager.
+        doomed.take_if(|_| number == 8);
+        // A recorder that lists the group only now would join this change and the next.
+        if number < 8 {
+            let step = format!("Step {number}");
+            scene.expect(&format!("SELECT summary FROM vedette_action WHERE summary = '{step}'"), &[&step]);
+        }
     }
     scene.change(json!({"action": "delete"}));
     scene.expect("SELECT group_name FROM vedette_group WHERE deleted_at IS NULL", &["bank"]);
-    let mut diffs = scene
-        .database
-        .query("SELECT diff FROM vedette_action WHERE diff LIKE '%maxclients%' ORDER BY id")
-        .unwrap();
-    assert!(diffs.len() <= 20 && diffs.pop().unwrap().contains("+  maxclients: 1020"), "{diffs:?}");
+    scene.expect(
+        "SELECT actor FROM vedette_action WHERE diff LIKE '%maxclients%'",
+        &[scene.user().as_str(); 12],
+    );
+    let page = scene.get("activity?kind=event");
+    let steps = page["entries"].as_array().unwrap().iter().map(|entry| entry["summary"].as_str().unwrap());
+    assert!(
+        steps.rev().eq((1..=12).map(|number| format!("Step {number}"))) && page["problem"].is_null(),
+        "{page}"
+    );
     scene.expect(
         "SELECT group_name, actor FROM vedette_action WHERE kind = 'deleted' ORDER BY group_name",
         &[&format!("cache|{}", scene.user()), "old|-"],

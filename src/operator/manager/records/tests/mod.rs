@@ -3,6 +3,7 @@
 mod actions;
 mod outages;
 mod released;
+mod steps;
 
 use kube::api::DynamicObject;
 use kube::runtime::watcher::Event;
@@ -73,7 +74,10 @@ impl Recorder {
             dropped += self.world.catch_up(at);
             let items = self.world.first(3);
             for _ in 0..2 {
-                self.writer.write(&items, Health { current_at: Some(at), problem: None }).await.unwrap();
+                self.writer
+                    .write(&items, Health { now: at, current_at: Some(at), problem: None })
+                    .await
+                    .unwrap();
             }
             self.world.written(items.len());
         }

@@ -7,6 +7,7 @@ use tempfile::TempDir;
 use super::super::reader::staleness;
 use super::super::rows::RecorderRow;
 use super::super::world::World;
+use super::super::writer::Health;
 use super::super::{ActionRow, Filter, Kind, Records};
 use super::{CREATED, Recorder, group, typed};
 use crate::sql::{self, Mode, Place};
@@ -72,6 +73,26 @@ async fn a_recorder_that_is_behind_undoes_nothing() {
     quick.write(CREATED + DAY).await;
     let (page, existing) = quick.records.actions(&Filter { limit: 9, ..Filter::default() }, 0).await.unwrap();
     assert!(existing.len() == 2 && page.rows.iter().all(|row| row.kind != Kind::Deleted), "{page:?}");
+}
+
+#[tokio::test]
+async fn a_failing_recorder_is_reported_only_if_no_other_works() {
+    let folder = TempDir::new().unwrap();
+    let mut recorders = [Recorder::start(&folder, "").await, Recorder::start(&folder, "").await];
+    for (second, index, works, is_reported) in [
+        (0, 0, true, false),
+        (1, 0, false, true),
+        (2, 1, true, false),
+        (3, 0, false, false),
+        (40, 0, false, true),
+    ] {
+        let (now, Recorder { writer, records, .. }) = (CREATED + second * 1000, &mut recorders[index]);
+        let health =
+            Health { now, current_at: works.then_some(now), problem: (!works).then(|| "Cut off".to_owned()) };
+        writer.write(&[], health).await.unwrap();
+        let page = records.page::<ActionRow>(&Filter::default(), now).await.unwrap();
+        assert_eq!(page.problem.is_some(), is_reported, "after {second} s");
+    }
 }
 
 #[tokio::test]
