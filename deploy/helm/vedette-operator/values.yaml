@@ -71,6 +71,8 @@ priorityClassName: ""
 # has only that user's rights.
 manager:
   enabled: false
+  # More than one needs records.urlSecret, or no records. Each Pod serves any user.
+  replicas: 1
   # Who changed what, and which instances and backups existed.
   records:
     enabled: true

@@ -19,6 +19,11 @@ newer chart.
 {{- if and $records.existingClaim $records.urlSecret -}}
 {{- fail "manager.records: set either existingClaim or urlSecret, not both" -}}
 {{- end -}}
+{{- $replicas := dig "replicas" 1 $given | int -}}
+{{- if and $given.enabled (gt $replicas 1) $hasRecords (not $records.urlSecret) -}}
+{{- fail (printf "manager.replicas is %d, but only one Pod can use the SQLite file of the records. Name a PostgreSQL or MySQL database in manager.records.urlSecret, or set manager.records.enabled=false or manager.replicas=1" $replicas) -}}
+{{- end -}}
+replicas: {{ $replicas }}
 enabled: {{ $given.enabled | default false }}
 hasRecords: {{ $hasRecords }}
 urlSecret: {{ and $hasRecords $records.urlSecret | default "" | quote }}

@@ -11,10 +11,16 @@ metadata:
   labels:
     {{- include "vedette-operator.managerLabels" . | nindent 4 }}
 spec:
-  replicas: 1
-  # Only one Pod at a time can have the volume. The type can't be changed by an upgrade, so it is the same without one.
+  replicas: {{ $manager.replicas }}
   strategy:
+    {{- if gt (int $manager.replicas) 1 }}
+    type: RollingUpdate
+    # Both are named, so that an upgrade to one replica removes them. The API server refuses Recreate beside its defaults.
+    rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
+    {{- else }}
+    # Only one Pod at a time can have the volume.
     type: Recreate
+    {{- end }}
   selector:
     matchLabels:
       app.kubernetes.io/name: vedette-manager
@@ -39,6 +45,16 @@ spec:
       {{- with .Values.tolerations }}
       tolerations:
         {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- if gt (int $manager.replicas) 1 }}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          matchLabelKeys: [pod-template-hash]
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: vedette-manager
       {{- end }}
       securityContext:
         runAsNonRoot: true

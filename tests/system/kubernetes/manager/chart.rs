@@ -67,7 +67,22 @@ fn the_api_server_accepts_each_form_and_only_the_recorder_has_a_token() {
             assert!(matches!(parsed, vedette::cli::Invocation::Tool(_)), "{parsed:?}");
         }
     }
+    for (records, replicas, strategy) in [
+        ("enabled=true", 1, "Recreate"),
+        ("urlSecret=a", 2, "RollingUpdate"),
+        ("enabled=false", 3, "RollingUpdate"),
+        ("enabled=true", 0, "Recreate"),
+    ] {
+        let values = format!("{ENABLED},manager.records.{records},manager.replicas={replicas}");
+        let objects = render("vedette-operator", "any", namespace, &["--set", &values]).unwrap();
+        let spec =
+            &admin.apply(find(&objects, "Deployment", "vedette-manager").unwrap().clone()).data["spec"];
+        assert!(spec["replicas"] == replicas && spec["strategy"]["type"] == strategy, "{spec}");
+    }
     for (values, named) in [
+        ("manager.replicas=2", "manager.replicas is 2, but only one Pod can use the SQLite file"),
+        ("manager.replicas=3,manager.records.existingClaim=a", "manager.records.urlSecret"),
+        ("manager.replicas=-1", "/manager/replicas"),
         ("manager.records.urlSecret=a,manager.records.existingClaim=b", "either existingClaim or urlSecret"),
         ("manager.ingress.host=https://redis.example.org", "/manager/ingress/host"),
         ("manager.ingress.path=redis", "/manager/ingress/path"),
