@@ -1,4 +1,4 @@
-//! What the manager asks the operator: whether one is active, and the memory and the operations that it has measured.
+//! What the manager asks the operator: whether one is active, what it has measured, and the slow log of an instance.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -19,6 +19,8 @@ use utoipa::ToSchema;
 
 use super::cluster;
 use crate::dns;
+use crate::operator::insight::{GroupLoad, OfGroup, PROOF, SecretKey, SlowLog};
+use crate::operator::types::RedisGroup;
 
 const OPERATORS: &str = "app.kubernetes.io/name=vedette-operator";
 const PORT: u16 = 9355;
@@ -53,6 +55,9 @@ pub(super) struct Latest {
     #[serde(flatten)]
     sample: Sample,
 }
+
+/// The key that signs a request, and the instance that it is about.
+type Signer<'a> = (&'a SecretKey, &'a str);
 
 /// The way to the operator.
 pub(super) struct Operators {
@@ -112,7 +117,8 @@ impl Operators {
         struct Answer {
             groups: Vec<Latest>,
         }
-        let answers: Vec<Answer> = self.ask(caller, namespace, "/usage").await?;
+        let answers: Vec<Answer> =
+            self.ask(caller, namespace, "/usage", None).await.map_err(unknown_usage)?;
         Ok(answers.into_iter().flat_map(|answer| answer.groups).collect())
     }
 
@@ -127,13 +133,50 @@ impl Operators {
             uid: String,
             samples: Vec<Sample>,
         }
-        let answers: Vec<Answer> =
-            self.ask(caller, Some(namespace), &format!("/usage/{namespace}/{name}")).await?;
+        let answers: Vec<Answer> = self
+            .ask(caller, Some(namespace), &format!("/usage/{namespace}/{name}"), None)
+            .await
+            .map_err(unknown_usage)?;
         Ok(answers
             .into_iter()
             .find(|answer| answer.uid == uid)
             .map(|answer| answer.samples)
             .unwrap_or_default())
+    }
+
+    /// With the last hour of `instance`, unless that is empty.
+    pub(super) async fn load(&self, caller: &Client, group: &RedisGroup, instance: &str) -> GroupLoad {
+        let path = format!("/load/{}/{}?instance={instance}", group.namespace(), group.name());
+        let answer = self.ask_about(caller, group, &path, None).await;
+        answer.unwrap_or_else(|why| GroupLoad::unknown(format!("The load is unknown: {why}")))
+    }
+
+    pub(super) async fn slow_log(
+        &self,
+        caller: &Client,
+        group: &RedisGroup,
+        instance: &str,
+        key: &SecretKey,
+    ) -> SlowLog {
+        let path = format!("/slowlog/{}/{}/{instance}", group.namespace(), group.name());
+        self.ask_about(caller, group, &path, Some((key, instance)))
+            .await
+            .unwrap_or_else(|why| SlowLog::unknown(&why))
+    }
+
+    /// The answer of the group's operator.
+    async fn ask_about<T: DeserializeOwned>(
+        &self,
+        caller: &Client,
+        group: &RedisGroup,
+        path: &str,
+        signer: Option<Signer<'_>>,
+    ) -> Result<T, String> {
+        let answers = self.ask::<OfGroup<T>>(caller, Some(group.namespace()), path, signer).await;
+        let own =
+            answers.map_err(|why| cluster::sentence(&why))?.into_iter().find(|one| one.uid == group.uid());
+        let missing = "the operator doesn't know this group yet, or is older than this manager.";
+        own.map(|answer| answer.content).ok_or_else(|| missing.to_owned())
     }
 
     /// The answers of the active operators. There are several if each has one namespace.
@@ -142,21 +185,32 @@ impl Operators {
         caller: &Client,
         namespace: Option<&str>,
         path: &str,
+        signer: Option<Signer<'_>>,
     ) -> Result<Vec<T>, String> {
-        let unknown = |why: &str| format!("Memory and operations are unknown: {}", cluster::sentence(why));
         let (client, places) = match &self.address {
             Some((host, port)) => {
                 let found =
                     timeout(LIMIT, dns::lookup(host, *port)).await.unwrap_or_else(|late| Err(late.into()));
-                let found = found.map_err(|_| unknown(&format!("no operator is ready at '{host}'")))?;
-                (&self.direct, found.iter().map(|address| format!("http://{address}")).collect())
+                let found = found.map_err(|_| format!("no operator is ready at '{host}'"))?;
+                (
+                    &self.direct,
+                    found.iter().map(|address| (String::new(), format!("http://{address}"))).collect(),
+                )
             }
-            None => (caller, proxies(caller, namespace).await.map_err(|why| unknown(&why))?),
+            None => (caller, proxies(caller, namespace).await?),
         };
-        let one = |place: &String| {
+        let one = |(recipient, place): &(String, String)| {
             let request = cluster::request(Method::GET, &format!("{place}{path}"), None);
-            async move { timeout(LIMIT, client.request::<T>(request.ok()?)).await.ok() }
+            let proof = signer.map(|(key, instance)| key.prove(instance, recipient, super::now()));
+            async move {
+                let mut request = request.ok()?;
+                if let Some(proof) = proof {
+                    request.headers_mut().insert(PROOF, proof.parse().ok()?);
+                }
+                timeout(LIMIT, client.request::<T>(request)).await.ok()
+            }
         };
+        let mut is_refused = false;
         let (mut answers, mut is_active) = (Vec::new(), false);
         let mut why = "no active operator answers";
         for reply in join_all(places.iter().take(MOST_PODS).map(one)).await.into_iter().flatten() {
@@ -171,11 +225,23 @@ impl Operators {
                 Err(kube::Error::Api(status)) if status.code == StatusCode::FORBIDDEN => {
                     why = "you may not get pods/proxy in the operator's namespace";
                 }
+                Err(kube::Error::Api(status)) if status.code == StatusCode::UNAUTHORIZED => {
+                    is_refused = signer.is_some()
+                }
                 Err(_) => {}
             }
         }
-        if is_active || !answers.is_empty() { Ok(answers) } else { Err(unknown(why)) }
+        if is_refused {
+            is_active = false;
+            why = "the operator hasn't read the present password yet, or its clock differs from the manager's by \
+                   more than a minute. Try again, and then check the clocks";
+        }
+        if is_active || !answers.is_empty() { Ok(answers) } else { Err(why.to_owned()) }
     }
+}
+
+fn unknown_usage(why: String) -> String {
+    format!("Memory and operations are unknown: {}", cluster::sentence(&why))
 }
 
 /// `None` if the caller may not list the Leases of the operators, or if there are none.
@@ -191,8 +257,8 @@ async fn have_left_their_leases(caller: &Client) -> Option<bool> {
     (!leases.is_empty()).then(|| !leases.iter().any(is_held))
 }
 
-/// The paths at which the API server passes requests on to the operators' Pods.
-async fn proxies(caller: &Client, namespace: Option<&str>) -> Result<Vec<String>, String> {
+/// For each Pod of an operator: its namespace, and the path at which the API server passes requests on to it.
+async fn proxies(caller: &Client, namespace: Option<&str>) -> Result<Vec<(String, String)>, String> {
     let pods = ApiResource::erase::<Pod>(&());
     let mut why = "you may not list the operator's Pods".to_owned();
     for place in std::iter::once(None).chain(namespace.map(Some)) {
@@ -205,7 +271,10 @@ async fn proxies(caller: &Client, namespace: Option<&str>) -> Result<Vec<String>
                 let path = |pod: &serde_json::Value| {
                     let [namespace, name] =
                         ["namespace", "name"].map(|field| pod["metadata"][field].as_str());
-                    Some(format!("{}/{}:{PORT}/proxy", cluster::path(&pods, namespace), name?))
+                    Some((
+                        namespace?.to_owned(),
+                        format!("{}/{}:{PORT}/proxy", cluster::path(&pods, namespace), name?),
+                    ))
                 };
                 return Ok(found.iter().filter_map(path).collect());
             }

@@ -7,6 +7,7 @@ mod changes;
 mod companions;
 mod extract;
 mod groups;
+mod load;
 mod stream;
 mod volumes;
 
@@ -84,6 +85,7 @@ pub(super) fn router(shared: Shared, prefix: &str) -> Router {
     let (api, mut document) = OpenApiRouter::with_openapi(Document::openapi())
         .routes(routes!(session))
         .merge(groups::router())
+        .merge(load::router())
         .merge(changes::router())
         .merge(backups::router())
         .merge(volumes::router())

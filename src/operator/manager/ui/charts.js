@@ -1,4 +1,4 @@
-// Memory and operations of the last hour.
+// Charts of the last hour.
 
 import { h, number, svg } from "./dom.js";
 import { memory, note, unknown } from "./parts.js";
@@ -9,7 +9,8 @@ const HOUR = 3600000;
 const GAP = 120000;
 const [WIDTH, HEIGHT] = [360, 64];
 
-function chart(title, samples, field, format, limit) {
+/** `caption` stands in the place of the newest value. */
+export function chart(title, samples, field, format, limit, caption) {
   const points = samples.filter((sample) => sample[field] !== null && now() - sample.at <= HOUR);
   const highest = Math.max(0, ...points.map((point) => point[field]));
   const top = Math.max(highest, limit ?? 0, 1);
@@ -23,7 +24,7 @@ function chart(title, samples, field, format, limit) {
   const label = points.length ? `${title} in the last hour: at most ${format(highest)}` : `${title} in the last hour: unknown`;
   return h("figure", { class: "chart" },
     h("figcaption", {}, h("span", { class: "muted small" }, title),
-      h("b", {}, newest && now() - newest.at <= GAP ? [format(newest[field]), limit && h("span", { class: "muted" }, ` of ${format(limit)}`)].filter(Boolean) : unknown())),
+      h("b", {}, caption || (newest && now() - newest.at <= GAP ? [format(newest[field]), limit && h("span", { class: "muted" }, ` of ${format(limit)}`)].filter(Boolean) : unknown()))),
     svg("svg", { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: "none", role: "img", "aria-label": label },
       svg("path", { class: "limit", d: limit ? `M0 ${y(limit)}H${WIDTH}` : "" }), svg("path", { d: steps.join("") })),
     h("div", { class: "ends", "aria-hidden": "true" }, h("span", {}, "1 h ago"), points.length > 0 && h("span", {}, `peak ${format(highest)}`), h("span", {}, "now")));

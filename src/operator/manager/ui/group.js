@@ -10,6 +10,7 @@ import charts from "./charts.js";
 import { located, locatedCheckup } from "./commands.js";
 import connectSection from "./connect.js";
 import { plainTopology, slotMap } from "./layout.js";
+import loadSection, { withForecast } from "./load.js";
 import { morph } from "./morph.js";
 import { ago, block, button, copy, count, denied, facts, known, line, note, reasons, section, table } from "./parts.js";
 import settings from "./settings.js";
@@ -26,14 +27,14 @@ const withPods = (fleet, parts) => parts?.map((part) => (typeof part === "string
 function threeAnswers(group, fleet) {
   const own = group.answers.map(({ tone, headline, detail }) => ({ tone, title: [headline], detail: [located(detail, group.row.namespace)] }));
   // To the fleet, a group that is created or stopped has lost its primary.
-  if (!fleet || ["Creating", "Stopped"].includes(group.row.state)) return answers(QUESTIONS, own);
-  return answers(QUESTIONS, [fleet.can_write, fleet.doing, fleet.advice].map((theirs, index) => {
+  if (!fleet || ["Creating", "Stopped"].includes(group.row.state)) return own;
+  return [fleet.can_write, fleet.doing, fleet.advice].map((theirs, index) => {
     const lead = SEVERITY[theirs.tone] - SEVERITY[own[index].tone];
     // Only the fleet knows whether clients can write while no operator is active.
     const isOwn = state.isUnattended && index === 0 ? false : lead < 0 || (lead === 0 && group.row.state !== "Ready");
     if (isOwn) return own[index];
     return { tone: theirs.tone, title: withPods(fleet, theirs.title), detail: withPods(fleet, theirs.detail) };
-  }));
+  });
 }
 
 /** The steps until the first write works. */
@@ -80,7 +81,7 @@ export default function (main, signal, id) {
   main.append(h("p", { class: "crumbs" }, h("a", { href: "#/" }, "Groups"), ` / ${id.namespace}`), h("div", { class: "title-line" }, h("h1", {}, id.name), title), page);
   const connect = connectSection(signal, draw);
   const nextGroup = successive(signal);
-  let [uid, isSuccessor, fleet, usage] = [null, false, null, null];
+  let [uid, isSuccessor, fleet, usage, load] = [null, false, null, null, null];
 
   /** What was polled for an earlier group of this name must not be shown for this one. */
   function adopt({ row }) {
@@ -88,6 +89,7 @@ export default function (main, signal, id) {
     [isSuccessor, uid] = [uid !== null, row.uid];
     const own = nextGroup();
     usage = poll(own, groupPath(id, "usage"), 15000, draw);
+    load = poll(own, groupPath(id, "load"), 15000, draw);
     fleet = row.shards !== null ? null : poll(own, groupPath(id, "fleet"), (value) => (value?.details ? 2000 : 5000), () => {
       if (!fleet.problem && fleet.value.details) setClock(fleet.value.details.now);
       draw();
@@ -125,10 +127,11 @@ export default function (main, signal, id) {
       h("div", { class: "why", "data-key": "why" }, reasons(buttons)), trouble(source),
       isSuccessor && h("p", { class: "notice", role: "status", "data-key": "successor" }, `‘${id.name}’ was deleted and created again while this page was open. This is the new group.`),
       group.managed_by && h("p", { class: "notice calm", "data-key": "managed" }, `${group.managed_by} manages this group, and may revert a change that you make here. Each dialog has the diff to commit instead.`),
-      threeAnswers(group, details),
+      answers(QUESTIONS, withForecast(threeAnswers(group, details), load)),
       h("div", { class: "split", "data-key": "split" },
         h("div", {}, row.state === "Creating" ? progress(group) : picture,
           group.instances.length > 0 && section("Instances", state.isUnattended ? "as the last operator has left them" : row.ready && `${row.ready} ready`, instances(group, whyNoRequest)),
+          loadSection(group, load, rights.value),
           section("Last hour", row.shards !== null && "sums of the primaries", charts(usage)),
           settings(group, whyNot),
           section("More", h("a", { class: "inline", href: activity }, "activity of this group"), conditions(group),

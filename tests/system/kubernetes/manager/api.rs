@@ -213,7 +213,7 @@ fn each_caller_sees_and_does_what_the_role_allows(team: &Team) {
     {
         refused(manager.get(&team.bo, path), 403, "may not list redisgroups in the namespace 'shop'");
     }
-    for part in ["", "/fleet", "/usage", "/password"] {
+    for part in ["", "/fleet", "/usage", "/load", "/slowlog?instance=cache-0", "/password"] {
         refused(
             manager.get(&team.bo, &format!("{GROUPS}/cache{part}")),
             403,

@@ -179,6 +179,7 @@ fn the_plugin_serves_its_user_alone_and_the_operator_does_what_it_asks() {
         assert_eq!(ok(manager.get(key, GROUP))["answers"][2]["headline"], "Look at the operator");
     });
     eventually("the next operator is found", || state() == "Ready");
+    super::load::check(&site);
 }
 
 fn the_requests_are_carried_out(site: &Site, manager: &Manager, key: &str) {

@@ -3,6 +3,7 @@
 mod api;
 mod chart;
 mod laptop;
+mod load;
 mod page;
 mod recorded;
 mod records;

@@ -22,7 +22,7 @@ const RBAC: &str = "rbac.authorization.k8s.io";
 const PREFIX: &str = "/tools/redis";
 
 /// A manager with two users: ada may do everything, and bob may read the namespaces `lab` and `yard`.
-struct Stage<'a> {
+pub(super) struct Stage<'a> {
     plane: &'a ControlPlane,
     /// The operator and its Pods, if they run.
     site: Option<&'a Site>,
@@ -32,7 +32,7 @@ struct Stage<'a> {
 }
 
 impl<'a> Stage<'a> {
-    fn new(plane: &'a ControlPlane, site: Option<&'a Site>, options: &[&str]) -> Self {
+    pub(super) fn new(plane: &'a ControlPlane, site: Option<&'a Site>, options: &[&str]) -> Self {
         let admin = plane.admin();
         for namespace in [NAMESPACE, "lab", "yard"] {
             admin.namespace(namespace);
@@ -55,7 +55,7 @@ impl<'a> Stage<'a> {
         Self { plane, site, manager: Manager::start(plane, &options), token: String::new() }
     }
 
-    fn browse(&mut self, script: &str, arguments: &[&str]) {
+    pub(super) fn browse(&mut self, script: &str, arguments: &[&str]) {
         let mut command = Command::new("node");
         command
             .arg(external("browser").join(script))
