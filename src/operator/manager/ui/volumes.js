@@ -10,7 +10,7 @@ import { listPath, poll, state, watch } from "./store.js";
 function showDeletion({ namespace, group, claims }) {
   const command = located(`kubectl delete pvc ${claims.join(" ")}`, namespace);
   const [box] = dialog(`Delete the volumes of ${group}`,
-    h("ul", { class: "findings" }, line("no_primary", "This command deletes the data for good, unless the StorageClass retains them. The group’s passwords are deleted too. Its backups stay.")),
+    h("ul", { class: "findings" }, line("no_primary", "This command deletes the data for good, unless the StorageClass retains them. The passwords that the operator made are deleted too. Its backups stay.")),
     code(command), h("p", { class: "lead" }, copy("Copy the command", command)), button("Close", () => box.close()));
 }
 
@@ -26,7 +26,8 @@ function row(left) {
 export default function (signal) {
   const element = h("div");
   const source = poll(signal, () => listPath(["volumes"]), 60000, () => {
-    const [all, problem] = [source.value?.groups ?? [], source.problem?.message ?? source.value.problem];
+    // An old list could offer to delete the volumes of a group that exists again.
+    const { groups: all, problem } = source.problem ? { groups: [], problem: source.problem.message } : source.value;
     const [title, columns] = ["Volumes of deleted groups", [["Group"], ["Has left"], ["Size"], ["StorageClass"], ["", "number"]]];
     morph(element, all.length > 0 && section(title, "they keep their data until you delete them", table(title, columns, all.map(row))),
       problem && !state.problem && h("details", { class: "muted small more" }, h("summary", {}, "Volumes of deleted groups may be missing here"), note(problem)));
