@@ -295,3 +295,12 @@ tests:
       - {eval_time: 3m, expr: *firing, exp_samples: [{labels: '{alertname="RedisGroupWritesRefused"}', value: 1}]}
       - {eval_time: 7m, expr: *firing, exp_samples: [{labels: '{alertname="RedisGroupBackupFailed"}', value: 1}]}
       - {eval_time: 17m, expr: *firing, exp_samples: [{labels: '{alertname="RedisGroupStalled"}', value: 1}]}
+
+  # A paused group isn't known to need more.
+  - interval: 1m
+    input_series:
+      - {series: 'vedette_operator_group_condition{group_namespace="n",group="c",condition="CanGrow"}', values: '0x20'}
+      - {series: 'vedette_operator_group_reason{group_namespace="n",group="c",condition="CanGrow",reason="LoadUnknown"}', values: '1x9 stale'}
+    promql_expr_test:
+      - {eval_time: 9m, expr: *firing, exp_samples: []}
+      - {eval_time: 17m, expr: *firing, exp_samples: [{labels: '{alertname="RedisGroupCannotGrow"}', value: 1}]}

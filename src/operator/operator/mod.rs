@@ -6,6 +6,7 @@
 //!
 //! - `types`: the resource
 //! - `render`: the Kubernetes objects of a group
+//! - `scaling`: a pure function from the load of a group to its size
 //! - `plan`: a pure function from what exists to the next writes
 //! - `controller`: reads, watches and writes
 //! - `insight`: what the manager can ask about the instances
@@ -17,6 +18,7 @@ pub(crate) mod insight;
 pub(crate) mod mistakes;
 mod plan;
 mod render;
+mod scaling;
 mod settings;
 pub mod types;
 

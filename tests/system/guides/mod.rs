@@ -109,6 +109,7 @@ guides! {
     operator_move_in: "operator/move-in",
     operator_problems: "operator/problems",
     operator_published_pods: "operator/published-pods",
+    operator_scale: "operator/scale",
     operator_start: "operator/start",
     readme: "README",
     reference_api: "reference/api",

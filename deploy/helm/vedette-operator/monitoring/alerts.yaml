@@ -111,3 +111,12 @@ spec:
           annotations:
             summary: "The operator can't bring {{ $labels.group_namespace }}/{{ $labels.group }} to its spec without your help"
             runbook_url: docs/alerts.md#redisgroupstalled
+
+        - alert: RedisGroupCannotGrow
+          expr: max by (group_namespace, group) (vedette_operator_group_condition{condition="CanGrow"}) == 0 unless on (group_namespace, group) vedette_operator_group_reason{condition="CanGrow",reason="LoadUnknown"}
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $labels.group_namespace }}/{{ $labels.group }} needs more memory, volume or shards than it can get"
+            runbook_url: docs/alerts.md#redisgroupcannotgrow

@@ -207,6 +207,7 @@ impl Admin {
                 group.spec.backup.as_ref().map(|_| Kind::BackedUp),
                 is_strict.then_some(Kind::Protected),
                 group.spec.continuous().map(|_| Kind::Following),
+                group.spec.autoscale.as_ref().map(|_| Kind::CanGrow),
             ];
             for kind in CONDITIONS.into_iter().chain(optional.into_iter().flatten()) {
                 let holds = group.status.get(kind).is_some_and(|condition| condition.has(Status::True));

@@ -49,8 +49,11 @@ impl Operator {
         for condition in &new.conditions {
             let Some(kind) = Kind::parse(&condition.kind) else { continue };
             let is_known = group.status.get(kind).is_some_and(|known| known.reason == condition.reason);
-            if REPORTED.contains(&kind) && !is_known {
-                let is_stalled = kind == Kind::Ready && new.get(Kind::Stalled).is_some()
+            // Each step has its own Event.
+            let cannot_grow = kind == Kind::CanGrow && condition.has(Status::False);
+            if (REPORTED.contains(&kind) || cannot_grow) && !is_known {
+                let is_stalled = cannot_grow
+                    || kind == Kind::Ready && new.get(Kind::Stalled).is_some()
                     || [Kind::BackedUp, Kind::PodsPublished, Kind::Following].contains(&kind)
                         && condition.has(Status::False);
                 let is_warning =

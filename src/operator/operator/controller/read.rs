@@ -12,8 +12,8 @@ use super::servers::Connections;
 use super::{LIMIT, Operator};
 use crate::kubernetes::{Error, Failure, ObjectId};
 use crate::operator::plan::{
-    NewPasswords, Observed, add_own_source, adopted, further_ids, id, ids, inquiries, other_operator,
-    postpone, publication, survey,
+    NewPasswords, Observed, add_own_source, adopted, apply_size, further_ids, id, ids, inquiries,
+    other_operator, postpone, publication, survey,
 };
 use crate::operator::render::{fleet, selector};
 use crate::operator::types::RedisGroup;
@@ -82,6 +82,7 @@ impl Operator {
                 found => found?.map(|lease| id.typed(&lease)).transpose()?,
             };
         }
+        apply_size(&mut group, &mut seen);
         group.adopted = adopted(&group, &seen);
         self.read_lists(&group, &mut seen).await?;
         seen.extend(&group, self.get_all(further_ids(&group, &seen), source).await?)?;
@@ -99,6 +100,7 @@ impl Operator {
             super::hangs::read(&mut seen).await;
         }
         survey(&group, &mut seen);
+        seen.load = self.loads.history(&group);
         seen.published = publication(&group, &seen).and_then(|own| self.publishers.outcome(&group, &own));
         Ok(Some((group, seen)))
     }

@@ -10,11 +10,12 @@ use super::servers::Connections;
 use super::{LIMIT, Operator, group_id};
 use crate::kubernetes::{Error, FIELD_MANAGER, Failure, Leases, ObjectId};
 use crate::operator::plan::{
-    FOR_SWITCHOVER, GENERATED_FOR, KILL_SECONDS, MOVED_FOR, Observed, Plan, Step, TRIED, commands, contact,
-    has_two_budgets, is_certificate, plan, publication, refused,
+    FOR_SWITCHOVER, GENERATED_FOR, KILL_SECONDS, MOVED_FOR, Observed, Plan, Step, TRIED,
+    after_refused_growth, commands, contact, has_two_budgets, is_certificate, plan, publication, refused,
 };
 use crate::operator::render::backups::RECORDED;
 use crate::operator::render::fleet::GROUP_KEY;
+use crate::operator::scaling::{Change, SIZE};
 use crate::operator::types::{GroupStatus, RedisGroup};
 use crate::types::action::Level;
 use crate::types::conditions::{Kind, Status};
@@ -38,12 +39,14 @@ impl Operator {
             servers = Connections::default();
             decided = self.decide(watched, Source::ApiServer, &mut servers).await?;
         }
-        let Some((group, seen, Plan { steps, backup_steps, cluster_commands, mut status, again })) = decided
+        let Some((group, seen, Plan { steps, backup_steps, cluster_commands, mut status, again, situation })) =
+            decided
         else {
             return Ok(None);
         };
         let contact = contact(&group, &seen);
         self.admin.usage().follow(&group, &contact);
+        self.loads.follow(&group, &contact, situation, &status);
         self.publishers.follow(&group, publication(&group, &seen), contact);
         let retry = self.write_backups(&group, &seen, &backup_steps, &mut status).await;
         self.export(&group, &seen, &mut servers).await;
@@ -51,6 +54,11 @@ impl Operator {
         let again = if is_done { again } else { Some(RETRY) };
         for step in &steps {
             if let Err(error) = self.carry_out(&group, step).await {
+                if is_refusal(&error)
+                    && let Some(back) = after_refused_growth(&group, &seen, step, &error.to_string())
+                {
+                    return self.carry_out(&group, &back).await.map(|()| Some(Duration::ZERO));
+                }
                 let (status, wait) = after_refusal(&group, &seen, status, step, error)?;
                 self.report(&group, &status).await?;
                 return Ok(Some(wait));
@@ -226,6 +234,17 @@ impl Operator {
                 let deletion = self.documents.delete(id, uid, PropagationPolicy::Background, LIMIT);
                 self.watched.copies.renew(id, async { deletion.await.map(|()| None) }).await?;
                 format!("deleted the {}", described(id))
+            }
+            Step::RecordSize { map, version, record, change } => {
+                let metadata =
+                    json!({"resourceVersion": version, "annotations": {SIZE: json!(record).to_string()}});
+                self.write(map, self.documents.patch(map, &json!({"metadata": metadata}), LIMIT)).await?;
+                let Some((change, (sentence, _))) = change.zip(record.last_step.clone()) else {
+                    return Ok(());
+                };
+                self.publish(group, &format!("{change:?}"), &sentence, change == Change::GrowthTakenBack)
+                    .await;
+                sentence
             }
             Step::MarkRecorded(job) => {
                 self.documents

@@ -30,6 +30,7 @@ pub(super) use self::observed::start::add_own_source;
 use self::observed::{ids, shards};
 pub(super) use self::rules::access::certificates::Certificates;
 use self::rules::access::{certificates, fleet_login, outside};
+pub(super) use self::rules::autoscale::{after_refused_growth, apply_size};
 pub(super) use self::rules::backups::follower::{address as follower_address, ids as follower_ids};
 pub(crate) use self::rules::backups::rollback::refusal as rollback_refusal;
 pub(super) use self::rules::backups::schedule::cron_job_id;
@@ -53,12 +54,13 @@ use self::rules::shards::{survey, turns};
 pub(super) use self::rules::source::adoption::adopted;
 use self::rules::source::restore;
 pub(super) use self::rules::step::Step;
-use self::rules::{fleet, live, objects, requests, rivals};
+use self::rules::{autoscale, fleet, live, objects, requests, rivals};
 pub(super) use self::status::refusals::{
     backup_refused, has_two_budgets, is_certificate, out_of_memory, refused,
 };
-use self::status::{fields, following, ready};
+use self::status::{fields, following, ready, size};
 use super::render::{self, Inputs, Password};
+use super::scaling::{self, Situation};
 use super::settings::Settings;
 use super::types::{GroupStatus, RedisGroup};
 use crate::kubernetes::ObjectId;
@@ -81,6 +83,8 @@ pub(in crate::operator) struct Plan {
     pub(in crate::operator) status: GroupStatus,
     /// When the group must be reconciled again, even if nothing changes.
     pub(in crate::operator) again: Option<Duration>,
+    /// What the next samples of the load are judged by.
+    pub(in crate::operator) situation: Option<Situation>,
 }
 
 /// The objects that the plan of a group depends on. `groups` are those of its namespace.
@@ -195,11 +199,17 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
         sets.iter().zip(&instances).zip(&next).map(|((set, instances), next)| (set, instances, *next));
     let problem = ready::first_problem(group, seen, problem, &of_instances.collect::<Vec<_>>());
     let problem = ready::explain(group, &requests, problem);
-    let status = fields::status(group, seen, &all, problem, requests);
+    let situation = autoscale::situation(group, seen, sets, problem.is_none());
+    let decision = situation.as_ref().map(|own| scaling::decide(own, &seen.load, seen.now));
+    // The other steps may be meant for the old size.
+    let steps =
+        decision.as_ref().and_then(|own| autoscale::step(group, seen, own)).map_or(steps, |step| vec![step]);
+    let mut status = fields::status(group, seen, &all, problem, requests);
+    status.conditions.extend(size::condition(group, seen, decision));
     let mut backup_steps =
         [schedule::steps, follower::steps, tasks::steps].map(|steps| steps(group, seen, settings)).concat();
     backup_steps.extend(stream::step(group, seen, status.restorable.as_ref()));
-    Plan { steps, backup_steps, cluster_commands, status, again }
+    Plan { steps, backup_steps, cluster_commands, status, again, situation }
 }
 
 /// The writes for the fleet, and then those for the group's own objects.

@@ -160,6 +160,13 @@ impl GroupSpec {
         self.tls.as_ref().is_some_and(|tls| !tls.plain)
     }
 
+    /// The memory limit that `template` gives the server, in the place of that in `resources`.
+    pub(crate) fn memory_in_template(&self) -> Option<Quantity> {
+        let mut containers = self.template.as_ref()?["spec"]["containers"].as_array()?.iter();
+        let server = containers.find(|container| container["name"] == "redis")?;
+        Quantity::deserialize(&server["resources"]["limits"]["memory"]).ok()
+    }
+
     /// Whether `tls.clients` is Required.
     #[must_use]
     pub fn requires_client_certificates(&self) -> bool {

@@ -59,6 +59,8 @@ fn bad_input_is_refused_with_a_sentence_that_says_what_to_do() {
     refused("a.b", json!({}), "cannot contain a dot");
     refused(&"x".repeat(41), json!({}), "at most 40 characters");
 
+    bounds_that_cannot_work_are_refused(refused);
+
     let claim = json!({"claimName": "store"});
     for (backup, expected) in [
         (json!({"destination": {}}), "exactly one of url and claimName"),
@@ -125,4 +127,27 @@ fn bad_input_is_refused_with_a_sentence_that_says_what_to_do() {
     refused("kept", smaller, "storage.size can be increased, not reduced");
     let other = json!({"storage": {"size": "1024Mi", "storageClassName": "slow"}});
     refused("kept", other, "storage.storageClassName cannot be changed");
+}
+
+fn bounds_that_cannot_work_are_refused(refused: impl Fn(&str, Value, &str)) {
+    let limited = json!({"limits": {"memory": "1Gi"}});
+    for (autoscale, mut spec, expected) in [
+        (json!({"maxMemory": "2Gi"}), json!({}), "needs resources.limits.memory"),
+        (json!({"maxMemory": "2GB"}), json!({"resources": limited}), "must be a quantity"),
+        (json!({"maxMemory": 2}), json!({"resources": limited}), "is below resources.limits.memory"),
+        (
+            json!({"maxMemory": "2Gi"}),
+            json!({"resources": limited, "config": {"maxmemory": 9}}),
+            "remove that directive",
+        ),
+        (json!({"maxStorage": "2Gi"}), json!({}), "needs storage"),
+        (json!({"maxStorage": "2Gi"}), json!({"storage": {"size": "3Gi"}}), "is below storage.size"),
+        (json!({"maxShards": 4}), json!({}), "needs shards"),
+        (json!({"maxShards": 4}), json!({"shards": 5}), "is below shards"),
+        (json!({"maxShards": 256}), json!({"shards": 3, "replicas": 5}), "at most 1024"),
+        (json!({"shrinkAfter": "0h"}), json!({}), "from 1m to 744h"),
+    ] {
+        spec["autoscale"] = autoscale;
+        refused("bad", spec, expected);
+    }
 }

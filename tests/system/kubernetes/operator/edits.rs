@@ -23,6 +23,8 @@ enum Edit {
     ReplaceAllPods,
     DeletePrimary,
     TooLittleMemory,
+    /// Whether the group has bounds.
+    Autoscale(bool),
 }
 
 struct Session<'s> {
@@ -102,8 +104,16 @@ impl<'s> Session<'s> {
                 self.writers.wait_for_writes();
                 site.wait_until_ready("cache");
             }
+            Edit::Autoscale(is_on) => {
+                self.spec["resources"] = json!({"limits": {"memory": "128Mi"}});
+                self.spec["autoscale"] = json!({"maxMemory": "1Gi", "maxStorage": "4Gi", "shrink": true});
+                self.spec.as_object_mut().unwrap().retain(|field, _| is_on || field != "autoscale");
+                self.apply();
+                assert_eq!(site.status("cache")["size"]["memory"], json!(is_on.then_some("128Mi")));
+            }
             Edit::TooLittleMemory => {
                 let mut spec = self.spec.clone();
+                spec.as_object_mut().unwrap().remove("autoscale");
                 spec["resources"] = json!({"limits": {"memory": "512Ki"}});
                 spec["config"]["maxmemory-policy"] = "allkeys-lru".into();
                 site.apply("cache", spec).unwrap();
@@ -122,11 +132,13 @@ fn edits_that_once_lost_data_keep_every_acknowledged_write() {
     let site = Site::new(12);
     let mut session = Session::start(&site);
     for edit in [
+        Edit::Autoscale(true),
         Edit::MovePrimaryToLastPod,
         Edit::CreateAgain,
         Edit::TooLittleMemory,
         Edit::MovePrimaryToLastPod,
         Edit::StopAndStart(1),
+        Edit::Autoscale(false),
         Edit::AppendOnly(false),
         Edit::AppendOnly(true),
     ] {
@@ -155,6 +167,7 @@ fn random_edits_keep_every_acknowledged_write() {
                 Edit::ReplaceAllPods,
                 Edit::DeletePrimary,
                 Edit::TooLittleMemory,
+                Edit::Autoscale(is_on),
             ];
             session.carry_out(*all.choose(&mut random).unwrap());
         }

@@ -3,6 +3,7 @@
 
 mod access;
 mod adoption;
+mod autoscale;
 mod backups;
 mod changes;
 mod complete;

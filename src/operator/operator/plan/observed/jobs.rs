@@ -74,14 +74,18 @@ pub(super) fn message(container: &ContainerStatus) -> Option<&str> {
     end(container)?.message.as_deref()
 }
 
-pub(super) fn report(container: &ContainerStatus) -> Option<Report> {
+pub(in crate::operator) fn report(container: &ContainerStatus) -> Option<Report> {
     serde_json::from_str(message(container)?).ok()
+}
+
+pub(in crate::operator) fn is_out_of_memory(container: &ContainerStatus) -> bool {
+    end(container).is_some_and(|end| end.reason.as_deref() == Some("OOMKilled"))
 }
 
 /// Why the last run of a container has failed.
 pub(in crate::operator) fn failure(container: &ContainerStatus) -> Option<String> {
     let end = end(container).filter(|end| end.exit_code != 0)?;
-    if end.reason.as_deref() == Some("OOMKilled") {
+    if is_out_of_memory(container) {
         return Some(format!("the container '{}' ran out of memory; raise its limit", container.name));
     }
     // Without a report, the kubelet gives the end of the log.

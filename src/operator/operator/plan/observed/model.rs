@@ -18,6 +18,7 @@ use super::owners;
 use super::servers::Servers;
 use crate::kubernetes::{Error, ObjectId};
 use crate::operator::render::fleet;
+use crate::operator::scaling::{History, Range};
 use crate::operator::types::{RedisBackup, RedisGroup};
 use crate::redis_cluster::Decision;
 use crate::types::conditions::Reason;
@@ -65,6 +66,10 @@ pub(in crate::operator) struct Observed {
     pub(in crate::operator) servers: Servers,
     /// How the last writes for `spec.publishPods` have ended. `None` before the first.
     pub(in crate::operator) published: Option<Result<(), Obstacle>>,
+    /// The sizes that the user's spec allows.
+    pub(in crate::operator::plan) range: Range,
+    /// Empty without `spec.autoscale`.
+    pub(in crate::operator) load: History,
     /// The present time.
     pub(in crate::operator) now: Timestamp,
     /// Passwords for the users that have none yet.

@@ -1,6 +1,7 @@
 //! Rules: from facts to steps and problems.
 
 pub(super) mod access;
+pub(super) mod autoscale;
 pub(super) mod backups;
 pub(super) mod contact;
 pub(super) mod finding;

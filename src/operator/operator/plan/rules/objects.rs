@@ -18,18 +18,20 @@ use crate::operator::render::{self, APPLIED, Wanted};
 use crate::operator::types::{KIND, RedisGroup, ReplicaService, ServiceType};
 use crate::types::conditions::Reason;
 
+/// Whether only an earlier group of this name owns an object.
+pub(super) fn is_doomed(group: &RedisGroup, object: &Value) -> bool {
+    let is_earlier =
+        |owner: &Value| owner["kind"] == KIND && owner["uid"] != group.uid() && owner["controller"] == true;
+    owners::belongs_to(group, object)
+        && owners::owners(object).next().is_some()
+        && owners::owners(object).all(is_earlier)
+}
+
 /// Reports what is left of an earlier group of this name, while Kubernetes deletes it.
 ///
 /// Its primary must end first. It would otherwise wait for new replicas, and keep them from choosing among the volumes.
 pub(in crate::operator) fn predecessor(group: &RedisGroup, seen: &Observed) -> Option<Problem> {
-    let is_earlier =
-        |owner: &Value| owner["kind"] == KIND && owner["uid"] != group.uid() && owner["controller"] == true;
-    let is_doomed = |object: &Value| {
-        owners::belongs_to(group, object)
-            && owners::owners(object).next().is_some()
-            && owners::owners(object).all(is_earlier)
-    };
-    let object = seen.objects.iter().find(|(_, object)| is_doomed(object)).map(|(id, _)| id.clone());
+    let object = seen.objects.iter().find(|(_, object)| is_doomed(group, object)).map(|(id, _)| id.clone());
     let is_gone = seen.sets().next().is_none() && seen.service.is_none();
     let is_ending = |pod: &&Pod| {
         let has_owner = pod.metadata.owner_references.iter().flatten().next().is_some();

@@ -5,6 +5,7 @@ use serde_json::Value;
 
 use crate::kubernetes::ObjectId;
 use crate::operator::plan::observed::sizes::Attempt;
+use crate::operator::scaling::{Change, Record};
 use crate::operator::types::{BackupStatus, Quantity, Resources};
 
 /// One write.
@@ -50,6 +51,8 @@ pub(in crate::operator) enum Step {
     Replace(ObjectId, String),
     /// Delete the object with this id and uid, and all that it owns.
     Delete(ObjectId, String),
+    /// Record the group's size with its ConfigMap, if that still has this resourceVersion.
+    RecordSize { map: ObjectId, version: Option<String>, record: Box<Record>, change: Option<Change> },
     /// Note on this Job that it has got its RedisBackup.
     MarkRecorded(ObjectId),
     /// Set an annotation of the RedisBackup with this uid.

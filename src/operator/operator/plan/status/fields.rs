@@ -3,7 +3,7 @@
 use k8s_openapi::api::core::v1::Pod;
 
 use super::conditions::conditions;
-use super::{backups, cluster, following};
+use super::{backups, cluster, following, size};
 use crate::operator::plan::observed::ids::id;
 use crate::operator::plan::observed::model::Observed;
 use crate::operator::plan::observed::nodes::zone;
@@ -49,7 +49,7 @@ pub(in crate::operator) fn status(
             .as_ref()
             .and_then(|cluster| cluster.to_move.try_into().ok())
             .filter(|count| *count > 0),
-        size: None,
+        size: size::size(group, seen),
         last_backup: backups::last(group, seen),
         restorable: following::restorable(group, seen),
         requests,

@@ -10,4 +10,5 @@ pub(super) mod protected;
 pub(super) mod published;
 pub(super) mod ready;
 pub(super) mod refusals;
+pub(super) mod size;
 mod writes;

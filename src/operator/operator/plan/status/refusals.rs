@@ -56,8 +56,8 @@ pub(in crate::operator) fn out_of_memory(
 
 fn with_problem(group: &RedisGroup, seen: &Observed, status: GroupStatus, problem: Problem) -> GroupStatus {
     let mut conditions = conditions::conditions(group, seen, &Set::all(group, seen), Some(problem));
-    // A refusal for a backup stays.
-    for kind in [Kind::BackedUp, Kind::Following] {
+    // A refusal for a backup stays, and so does the decision about the size.
+    for kind in [Kind::BackedUp, Kind::Following, Kind::CanGrow] {
         conditions.retain(|condition| !condition.is(kind));
         conditions.extend(status.get(kind).cloned());
     }

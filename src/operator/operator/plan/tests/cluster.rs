@@ -16,10 +16,11 @@ use crate::kubernetes::ObjectId;
 use crate::operator::plan::observed::ids::lease_id;
 use crate::operator::plan::observed::owners::is_managed;
 use crate::operator::plan::{
-    Answer, FOR_SWITCHOVER, GENERATED_FOR, NewPasswords, Observed, Plan, Step, commands, further_ids, id,
-    ids, inquiries, plan, postpone,
+    Answer, FOR_SWITCHOVER, GENERATED_FOR, NewPasswords, Observed, Plan, Step, apply_size, commands,
+    further_ids, id, ids, inquiries, plan, postpone,
 };
 use crate::operator::render::{MANAGER, resources};
+use crate::operator::scaling::{History, Range, Record, SIZE as RECORDED_SIZE};
 use crate::operator::settings::Settings;
 use crate::operator::types::{Quantity, REPLACE, RedisGroup};
 use crate::types::objects::{LEAVING, POD_KEY};
@@ -89,6 +90,7 @@ pub(super) struct Cluster {
     plans: u64,
     /// Counts the Pods, so that each gets another uid.
     pub(super) created: u64,
+    pub(super) load: History,
     /// The number of writes that a primary has acknowledged.
     pub(super) acknowledged: u64,
     /// Whether no Pod fails. The fleet then has time to compare all servers before it chooses one.
@@ -124,6 +126,7 @@ impl Cluster {
             claims: BTreeMap::new(),
             plans: 0,
             created: 0,
+            load: History::default(),
             acknowledged: 0,
             is_calm: false,
             resizes: Resizes::Applied,
@@ -180,7 +183,8 @@ impl Cluster {
         let overwritten =
             self.objects.values().find(|object| object["metadata"]["managedFields"] == json!([]));
         assert_eq!(overwritten, None);
-        let spec = &self.group.spec;
+        let spec = &mut self.group.spec.clone();
+        Record::from_status(self.group.status.size.as_ref()).size(&Range::of(spec)).apply_to(spec);
         for (ordinal, pod) in &self.pods {
             let server = &pod.template["spec"]["containers"][0];
             assert_eq!(server["image"], spec.image.as_deref().unwrap_or("valkey"));
@@ -189,7 +193,10 @@ impl Cluster {
             let ports = server["ports"].as_array().unwrap().iter().map(|port| port["containerPort"].clone());
             assert!(ports.eq(spec.ports().into_iter().map(|(_, port)| json!(port))), "{self}");
             if let Some(storage) = &spec.storage {
-                assert_eq!(self.claims[ordinal].size, json!(storage.size), "{self}");
+                assert!(
+                    typed::<Quantity>(&self.claims[ordinal].size).units() >= storage.size.units(),
+                    "{self}"
+                );
             }
         }
     }
@@ -298,8 +305,10 @@ impl Cluster {
                 operator: random("operator"),
                 seed: random("seed"),
             },
+            load: self.load.clone(),
             ..Observed::of(&group, objects).unwrap()
         };
+        apply_size(&mut group, &mut seen);
         let further = further_ids(&group, &seen).into_iter().filter_map(read).collect();
         seen.extend(&group, further).unwrap();
         postpone(&mut group, &seen);
@@ -372,6 +381,10 @@ impl Cluster {
                     json!(ByteString(key.clone().into()));
             }
             Step::SetOwners(lease) => drop(self.objects.insert(lease_id(&self.group), json!(lease))),
+            Step::RecordSize { map, record, .. } => {
+                self.objects.get_mut(map).unwrap()["metadata"]["annotations"][RECORDED_SIZE] =
+                    json!(record).to_string().into();
+            }
             _ => panic!("the model has no cause for this step: {step:?}"),
         }
     }
@@ -389,8 +402,11 @@ impl Cluster {
                 object[parent][field] = known[parent][field].clone();
             }
         }
-        if let Some(trace) = known["metadata"]["annotations"].get(GENERATED_FOR) {
-            object["metadata"]["annotations"][GENERATED_FOR] = trace.clone();
+        for name in [GENERATED_FOR, RECORDED_SIZE]
+            .into_iter()
+            .filter(|name| known["metadata"]["annotations"][name].is_string())
+        {
+            object["metadata"]["annotations"][name] = known["metadata"]["annotations"][name].clone();
         }
         if object["kind"] == "StatefulSet" {
             object["status"] = known["status"].clone();

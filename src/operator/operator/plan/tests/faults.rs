@@ -31,7 +31,7 @@ fn status(is_ready: bool, since: i64, state: &Value) -> Value {
 /// Groups in minute 10 whose primary is ready since minute `ready`, with its name and that of a replica.
 fn groups(ready: i64) -> [(RedisGroup, Observed, [String; 2]); 2] {
     let namespace = Namespace::at_rest(2, true);
-    let (seen, mut names) = (namespace.read(), ["cache-1-0", "cache-1-1"].map(str::to_owned));
+    let (seen, mut names) = (namespace.read().1, ["cache-1-0", "cache-1-1"].map(str::to_owned));
     names.sort_by_key(|name| !seen.servers.report(name).unwrap().is_primary);
     [at_rest(), (namespace.group, seen, names)].map(|(group, mut seen, names)| {
         for pod in &mut seen.pods {
@@ -215,7 +215,7 @@ fn a_drain_never_takes_the_only_copy_of_a_shard() {
     };
     for has_volumes in [false, true] {
         let namespace = Namespace::at_rest(1, has_volumes);
-        let (group, mut seen) = (&namespace.group, namespace.read());
+        let (group, mut seen) = (&namespace.group, namespace.read().1);
         assert_eq!(spec_of(group, &mut seen, budget)["minAvailable"].is_null(), has_volumes);
         seen.nodes = vec![node("node-0", true), node("node-1", false)];
         assert_eq!(spec_of(group, &mut seen, set)["replicas"], if has_volumes { 1 } else { 2 });
@@ -226,7 +226,7 @@ fn a_drain_never_takes_the_only_copy_of_a_shard() {
         );
     }
     let namespace = Namespace::at_rest(2, false);
-    let (group, mut seen) = (&namespace.group, namespace.read());
+    let (group, mut seen) = (&namespace.group, namespace.read().1);
     assert_eq!(spec_of(group, &mut seen, budget)["maxUnavailable"], 1);
     seen.servers.answers.remove("cache-1-0");
     assert_eq!(spec_of(group, &mut seen, budget)["maxUnavailable"], 0, "Kubernetes hasn't noticed the loss");

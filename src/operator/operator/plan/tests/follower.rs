@@ -348,7 +348,7 @@ fn without_a_point_the_other_shards_get_that_of_the_first() {
     {
         let mut namespace = restoring(&json!({}));
         namespace.run(1);
-        let mut seen = namespace.read();
+        let mut seen = namespace.read().1;
         assert_eq!([0, 1].map(|shard| point_of(&namespace, shard)), [Some(String::new()), None]);
         end_restore(&mut seen, 0, &point);
         let mut loading = seen.clone();
@@ -365,7 +365,7 @@ fn without_a_point_the_other_shards_get_that_of_the_first() {
         namespace.run(1);
         assert_eq!([1, 2].map(|shard| point_of(&namespace, shard).unwrap()), [option; 2]);
 
-        let mut seen = namespace.read();
+        let mut seen = namespace.read().1;
         (0..3).for_each(|shard| end_restore(&mut seen, shard, &point));
         assert_ne!(outcome(&namespace.group, &seen).cluster_commands, []);
         end_restore(&mut seen, 2, &time(2000));

@@ -3,6 +3,7 @@
 //!
 //! In the model the operator reaches all instances, and they accept all settings. The system tests cover the rest.
 
+mod autoscale;
 mod backups;
 mod cluster;
 mod data;
@@ -53,6 +54,8 @@ enum Event {
     Resize(&'static str, &'static str, Resizes),
     /// The user doubles the size of the volumes.
     GrowVolumes,
+    /// The primary reports so many MiB.
+    Load(u64),
     /// The user deletes an object of the operator.
     DeleteObject(Index),
     /// Another program overwrites the operator's fields of an object.
@@ -78,6 +81,11 @@ fn edit() -> impl Strategy<Value = Event> {
         field("config", vec![json!({}), json!({"maxmemory-policy": "allkeys-lru"})]),
         field("users", vec![json!([]), json!([{"name": "reports"}])]),
         field("tls", vec![Value::Null, tls(true), tls(false)]),
+        field(
+            "autoscale",
+            vec![Value::Null, json!({"maxMemory": "2Gi"}), json!({"maxMemory": "4Gi", "maxStorage": "64Gi"})]
+        ),
+        (100..2000_u64).prop_map(Event::Load),
         Just(Event::GrowVolumes),
     ]
 }
@@ -117,6 +125,7 @@ fn happen(cluster: &mut Cluster, event: Event) {
             cluster.edit("resources", json!({"requests": {"cpu": cpu}, "limits": {"memory": memory}}));
             cluster.resizes = resizes;
         }
+        Event::Load(mib) => cluster.load = autoscale::load(1, mib),
         Event::GrowVolumes => cluster.grow_volumes(),
         Event::DeleteObject(object) => cluster.delete_object(object),
         Event::OverwriteObject(object) => cluster.overwrite_object(object),

@@ -17,10 +17,11 @@ use super::kubelet::{Resizes, Size, revisions};
 use super::typed;
 use crate::kubernetes::ObjectId;
 use crate::operator::plan::{
-    Answer, Command, FOR_SWITCHOVER, MOVED_FOR, NewPasswords, Observed, Plan, Report, Step, commands,
-    further_ids, ids, inquiries, plan, survey,
+    Answer, Command, FOR_SWITCHOVER, MOVED_FOR, NewPasswords, Observed, Plan, Report, Step, apply_size,
+    commands, further_ids, ids, inquiries, plan, survey,
 };
 use crate::operator::render::{MANAGER, digest};
+use crate::operator::scaling::{History, SIZE as RECORDED_SIZE};
 use crate::operator::types::{BUS_PORT, PLAIN_PORT, RedisGroup};
 use crate::redis_cluster::sim::commands::{STAGES, carry_out};
 use crate::redis_cluster::sim::model::{self, Model, State};
@@ -62,6 +63,7 @@ pub(super) struct Namespace {
     pub(super) next_node: Option<&'static str>,
     /// Counts the Pods, so that each gets another uid.
     pub(super) created: u64,
+    pub(super) load: History,
 }
 
 pub(super) fn any_index() -> Index {
@@ -102,6 +104,7 @@ impl Namespace {
             nodes: 0,
             next_node: None,
             created: 0,
+            load: History::default(),
         }
     }
 
@@ -127,7 +130,7 @@ impl Namespace {
     }
 
     /// Reads the objects and asks the servers, as the controller does.
-    pub(super) fn read(&self) -> Observed {
+    pub(super) fn read(&self) -> (RedisGroup, Observed) {
         let read = |ids: Vec<ObjectId>| {
             ids.into_iter().filter_map(|id| Some((id.clone(), self.objects.get(&id)?.clone()))).collect()
         };
@@ -145,9 +148,12 @@ impl Namespace {
             claims: self.claims.iter().map(claim).collect(),
             for_resize: revisions(self.pods.values().map(|pod| &pod.template)),
             new_passwords: NewPasswords { default_user, fleet, operator, seed },
+            load: self.load.clone(),
             ..Observed::of(&self.group, read(ids(&self.group, &[]))).unwrap()
         };
-        seen.extend(&self.group, read(further_ids(&self.group, &seen))).unwrap();
+        let mut group = self.group.clone();
+        apply_size(&mut group, &mut seen);
+        seen.extend(&group, read(further_ids(&group, &seen))).unwrap();
         seen.servers.are_asked = inquiries(&self.group, &seen).is_some();
         for instance in self.servers.observe().instances.into_iter().filter(|_| seen.servers.are_asked) {
             let Presence::Answers(own) = instance.presence else { continue };
@@ -161,21 +167,21 @@ impl Namespace {
             };
             seen.servers.answers.insert(instance.name, Answer { report: Some(report), ..Answer::default() });
         }
-        survey(&self.group, &mut seen);
-        seen
+        survey(&group, &mut seen);
+        (group, seen)
     }
 
     /// Makes a plan, and carries out at most `writes` of its commands and as many of its steps.
     pub(super) fn reconcile(&mut self, writes: usize, stages: usize) -> Plan {
-        let seen = self.read();
-        for (pod, commands) in commands(&self.group, &seen) {
+        let (group, seen) = self.read();
+        for (pod, commands) in commands(&group, &seen) {
             let settings = commands.into_iter().filter_map(|command| match command {
                 Command::Set(name, value) => Some((name, value)),
                 _ => None,
             });
             self.pods.get_mut(&pod).unwrap().settings.extend(settings);
         }
-        let plan = plan(&self.group, &seen, &settings());
+        let plan = plan(&group, &seen, &settings());
         plan.cluster_commands
             .iter()
             .take(writes)
@@ -192,6 +198,9 @@ impl Namespace {
                 let known = self.objects.remove(&id).unwrap_or_default();
                 if !known["data"]["password"].is_null() {
                     object["data"]["password"] = known["data"]["password"].clone();
+                }
+                if let Some(size) = known["metadata"]["annotations"].get(RECORDED_SIZE) {
+                    object["metadata"]["annotations"][RECORDED_SIZE] = size.clone();
                 }
                 let generation = known["metadata"]["generation"].as_u64().unwrap_or_default();
                 object["metadata"]["generation"] =
@@ -225,6 +234,10 @@ impl Namespace {
                 all.extend(note.iter().map(|note| (MOVED_FOR.to_owned(), json!(note))));
             }
             Step::Delete(id, _) => drop(self.objects.remove(id).unwrap()),
+            Step::RecordSize { map, record, .. } => {
+                self.objects.get_mut(map).unwrap()["metadata"]["annotations"][RECORDED_SIZE] =
+                    json!(record).to_string().into();
+            }
             _ => panic!("the model has no cause for this step: {step:?}"),
         }
     }

@@ -214,9 +214,9 @@ fn a_shard_switches_over_and_another_replaces_its_primary() {
     let shards = &namespace.group.status.shards;
     assert!(shards[0].slot_ranges.as_ref().unwrap().starts_with("0-546"), "{shards:?}");
 
-    assert!(contact(&namespace.group, &namespace.read()).is_complete);
+    assert!(contact(&namespace.group, &namespace.read().1).is_complete);
     namespace.servers.pods.retain(|pod| pod.shard != 1);
-    assert!(!contact(&namespace.group, &namespace.read()).is_complete);
+    assert!(!contact(&namespace.group, &namespace.read().1).is_complete);
 }
 
 #[test]

@@ -230,7 +230,7 @@ fn all_shards_grow_at_once_while_slots_move() {
     namespace.settle(&[any_index()]);
     namespace.edit("shards", json!(4));
     let is_moving =
-        |namespace: &Namespace| namespace.read().cluster.unwrap().commands.iter().any(moves_slots);
+        |namespace: &Namespace| namespace.read().1.cluster.unwrap().commands.iter().any(moves_slots);
     assert!((0..50).any(|_| {
         namespace.run(1);
         is_moving(&namespace)
@@ -244,7 +244,7 @@ fn all_shards_grow_at_once_while_slots_move() {
         while namespace.advance(any_index()) {}
     }
     assert!(is_moving(&namespace));
-    assert!(namespace.read().servers.reports().all(|(_, own)| own.setting("maxmemory") == Some("300000000")));
+    assert!(namespace.read().1.servers.reports().all(|(_, own)| own.setting("maxmemory") == Some("300000000")));
     namespace.settle(&[any_index()]);
     assert_eq!(namespace.created, 8);
 }

@@ -20,6 +20,8 @@ enum Event {
     /// The user deletes a group with volumes, and applies it again.
     CreateAgain(Index),
     Write(u16),
+    /// The present shards report that they are full.
+    Fill,
     /// The user makes a request for a Pod.
     Request(&'static str, Index),
     /// So many whole turns, and one in which the operator is killed after so many writes and requests of a move.
@@ -31,14 +33,16 @@ fn event() -> impl Strategy<Value = Event> {
         proptest::sample::select(values).prop_map(move |value| Event::Edit(name, value))
     };
     prop_oneof![
-        3 => field("shards", (3..6).map(Value::from).collect()),
-        3 => field("replicas", (0..4).map(Value::from).collect()),
-        2 => field("image", vec![json!("valkey:8"), json!("valkey:9")]),
-        1 => any::<Index>().prop_map(Event::CreateAgain),
-        2 => (0..SLOTS).prop_map(Event::Write),
-        3 => (proptest::sample::select(vec![SWITCHOVER, REPLACE]), any::<Index>()).prop_map(|(name, pod)| Event::Request(name, pod)),
-        9 => (0..12_usize, 0..4_usize, 1..=STAGES, any::<Index>()).prop_map(|(turns, writes, stages, task)| Event::Turns(turns, writes, stages, task)),
-    ]
+           3 => field("shards", (3..6).map(Value::from).collect()),
+           3 => field("replicas", (0..4).map(Value::from).collect()),
+           2 => field("image", vec![json!("valkey:8"), json!("valkey:9")]),
+           1 => field("autoscale", vec![Value::Null, json!({"maxShards": 6})]),
+    2 => Just(Event::Fill),
+           1 => any::<Index>().prop_map(Event::CreateAgain),
+           2 => (0..SLOTS).prop_map(Event::Write),
+           3 => (proptest::sample::select(vec![SWITCHOVER, REPLACE]), any::<Index>()).prop_map(|(name, pod)| Event::Request(name, pod)),
+           9 => (0..12_usize, 0..4_usize, 1..=STAGES, any::<Index>()).prop_map(|(turns, writes, stages, task)| Event::Turns(turns, writes, stages, task)),
+       ]
 }
 
 fn happen(namespace: &mut Namespace, event: Event) {
@@ -57,6 +61,7 @@ fn happen(namespace: &mut Namespace, event: Event) {
             let value = choose(pod, &namespace.pods).map(|(name, pod)| format!("{name}/{}", pod.uid));
             annotate(&mut namespace.group, annotation, &value.unwrap_or_default());
         }
+        Event::Fill => namespace.load = super::autoscale::load(namespace.group.status.shards.len(), 190),
         Event::Write(slot) => namespace.servers.write(slot),
         Event::Turns(turns, writes, stages, task) => {
             for _ in 0..turns {
@@ -83,6 +88,8 @@ proptest! {
         order in proptest::collection::vec(any::<Index>(), 1..8),
     ) {
         let mut namespace = Namespace::new(replicas, has_volumes);
+        namespace.edit("resources", json!({"limits": {"memory": "256Mi"}}));
+        namespace.edit("autoscale", json!({"maxShards": 5}));
         namespace.settle(&order);
         (0..SLOTS).step_by(700).for_each(|slot| namespace.servers.write(slot));
         namespace.servers.replicate();
@@ -94,7 +101,7 @@ proptest! {
         namespace.settle(&order);
 
         let spec = &namespace.group.spec;
-        prop_assert_eq!(namespace.pods.len(), namespace.group.wanted_shards() * usize::try_from(spec.replicas).unwrap());
+        prop_assert_eq!(namespace.pods.len(), namespace.read().0.wanted_shards() * usize::try_from(spec.replicas).unwrap());
         let image = spec.image.as_deref().unwrap_or("valkey");
         prop_assert!(namespace.pods.values().all(|pod| pod.template["spec"]["containers"][0]["image"] == image));
         for key in namespace.servers.required.keys() {
@@ -196,7 +203,7 @@ fn a_paused_cluster_is_observed_and_not_repaired() {
 #[test]
 fn a_move_into_a_full_shard_is_stalled() {
     let namespace = Namespace::at_rest(1, false);
-    let after = |error| out_of_memory(&namespace.group, &namespace.read(), &namespace.group.status, error);
+    let after = |error| out_of_memory(&namespace.group, &namespace.read().1, &namespace.group.status, error);
     let stalled = after("ERR Target instance replied with error: OOM command not allowed").unwrap();
     assert_eq!(stalled.condition("Stalled").unwrap().reason, "NotEnoughMemory");
     assert_eq!(after("IOERR error or timeout"), None);

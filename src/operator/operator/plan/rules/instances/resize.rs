@@ -26,7 +26,7 @@ const RETRY: SignedDuration = SignedDuration::from_secs(20);
 /// How long slots wait for the resize of a Pod.
 const PRIORITY: SignedDuration = SignedDuration::from_secs(4);
 /// How long a cluster autoscaler may need for a new node.
-const NEW_NODE: SignedDuration = SignedDuration::from_mins(3);
+pub(in crate::operator) const NEW_NODE: SignedDuration = SignedDuration::from_mins(3);
 
 /// Why the instances can't get their size.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,7 +38,6 @@ pub(in crate::operator) enum NoRoom {
 }
 
 /// Why a group can't get the memory of its spec. `None` while it may still get it.
-#[allow(dead_code)]
 pub(in crate::operator) fn no_room(group: &RedisGroup, seen: &Observed) -> Option<NoRoom> {
     Set::all(group, seen).iter().find_map(|set| {
         let (group, seen) = (&*set.group, &*set.seen);

@@ -17,7 +17,7 @@ use crate::operator::plan::observed::model::Observed;
 use crate::operator::plan::observed::{pods, sizes};
 use crate::operator::plan::rules::problem::Problem;
 use crate::operator::render::{self, APPENDONLY, MAX_LAG, MAXMEMORY, MIN_REPLICAS};
-use crate::operator::types::{ALLOW_EVICTION, Quantity, RedisGroup};
+use crate::operator::types::{ALLOW_EVICTION, RedisGroup};
 use crate::protocol::copy::Excess;
 use crate::types::conditions::Reason;
 
@@ -60,15 +60,8 @@ pub(in crate::operator) fn too_few_databases(group: &RedisGroup, seen: &Observed
 
 /// The memory limit of new servers in bytes, and its field.
 pub(super) fn memory_limit(group: &RedisGroup) -> Option<(&'static str, u64)> {
-    let in_template = || {
-        let mut containers = group.spec.template.as_ref()?["spec"]["containers"].as_array()?.iter();
-        let limit =
-            &containers.find(|container| container["name"] == pods::SERVER)?["resources"]["limits"]["memory"];
-        Some((
-            "the memory limit in spec.template",
-            serde_json::from_value::<Quantity>(limit.clone()).ok()?.units()?,
-        ))
-    };
+    let in_template =
+        || Some(("the memory limit in spec.template", group.spec.memory_in_template()?.units()?));
     in_template().or_else(|| {
         Some(("spec.resources.limits.memory", group.spec.resources.limits.get("memory")?.units()?))
     })
