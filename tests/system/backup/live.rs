@@ -196,3 +196,18 @@ fn the_copy_continues_after_a_failover() {
     assert_equal(&group.nodes[new], &node);
     wait_until_equal(&group.nodes[3 - new], &group.nodes[new]);
 }
+
+#[test]
+fn a_copy_is_not_confirmed_while_the_replicas_are_unknown() {
+    let (site, node) = (Site::new(), filled());
+    let head = vec!["user limited on >secret +@all -sentinel|replicas".to_owned()];
+    let group =
+        Spec { replicas: 0, programs: vec![Program::subject()], quorum: 1, head, ..Spec::default() }.start();
+    site.take(&node, "");
+    site.write("password", "secret");
+    let (port, program) = (group.sentinels[0].port(), server_of_this_test());
+    let login = format!("--at 127.0.0.1:{port} --sentinel-user limited --sentinel-pass-file password");
+    site.run(&format!("restore {NAME} --into-group {NAME} {login} --yes --server {program}"))
+        .exits(1)
+        .says("its replicas are unknown");
+}
