@@ -1,8 +1,11 @@
 //! The arguments of the commands.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use bytes::Bytes;
 use clap::builder::ArgPredicate;
 use clap::{Args, ValueEnum};
 
@@ -211,9 +214,20 @@ impl ConnectArgs {
     }
 
     pub(super) fn login(&self) -> Result<Login, Failure> {
+        /// A pipe can be read only once, and a command may log in at several places.
+        static PIPED: Mutex<BTreeMap<PathBuf, Vec<Bytes>>> = Mutex::new(BTreeMap::new());
         let tls = self.cacert.as_ref().map(|_| certificates(&self.cacert, &self.cert, &self.key));
         let tls = tls.transpose().map_err(|error| Failure::Usage(error.to_string()))?;
-        Login::read(self.sentinel_user.as_deref(), self.sentinel_pass_file.as_deref(), tls)
-            .map_err(|error| Failure::Usage(error.to_string()))
+        let (user, file) = (self.sentinel_user.clone(), self.sentinel_pass_file.as_deref());
+        let mut piped = PIPED.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(passwords) = file.and_then(|path| piped.get(path)).cloned() {
+            return Ok(Login { user, passwords, tls });
+        }
+        let login =
+            Login::read(user.as_deref(), file, tls).map_err(|error| Failure::Usage(error.to_string()))?;
+        piped.extend(
+            file.filter(|path| !path.is_file()).map(|path| (path.to_owned(), login.passwords.clone())),
+        );
+        Ok(login)
     }
 }

@@ -110,6 +110,15 @@ fn a_password_comes_from_a_file_or_from_the_environment() {
 
     site.write("changing", format!("next-password\r\n{PASSWORD}\r\n"));
     site.take(&node, "--node-pass-file changing");
+    let target = protected();
+    let nodes = format!(
+        "--node {} --into-node {} --server {}",
+        address(&node),
+        address(&target),
+        server_of_this_test()
+    );
+    site.shell(&format!("$VEDETTE restore {NAME} --live --yes {nodes} --node-pass-file <(cat changing)"))
+        .ok();
     site.variables.push(("REDISCLI_AUTH", PASSWORD.to_owned()));
     site.take(&node, "");
 }
