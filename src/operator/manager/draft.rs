@@ -29,17 +29,11 @@ pub(super) struct Draft {
 
 /// The data of a group that has grown don't fit the size in its spec.
 fn at_present_size(group: &Group) -> Option<Map<String, Value>> {
-    let (mut spec, size) = (group.object["spec"].clone(), group.size());
-    let all = [
-        ("/resources/limits/memory", json!(size.memory)),
-        ("/storage/size", json!(size.storage)),
-        ("/shards", json!(size.shards)),
-    ];
-    for (path, now) in all {
-        if let Some(own) =
-            spec.pointer_mut(path).filter(|_| group.typed.status.size.is_some() && !now.is_null())
-        {
-            *own = now;
+    let (mut spec, own) = (group.object["spec"].clone(), &group.typed.spec);
+    let (old, new) = (json!(own), json!(crate::operator::sized(&group.typed, own)));
+    for path in ["/resources/limits/memory", "/resources/requests/memory", "/storage/size", "/shards"] {
+        if let Some(now) = new.pointer(path).filter(|now| old.pointer(path) != Some(now)) {
+            spec.pointer_mut(path)?.clone_from(now);
         }
     }
     spec.as_object().cloned()

@@ -12,6 +12,7 @@ use serde::Serialize;
 pub(crate) use self::continuous::of_rollback;
 use super::plan::saves;
 use super::render::{self, MAXMEMORY, directives};
+use super::scaling::sized;
 use super::types::{ALLOW_EVICTION, Delete, GroupSpec, Instance, PrimaryUpdate, RedisGroup};
 use crate::files::value::memory;
 use crate::types::conditions::{Kind, Reason, Status};
@@ -114,8 +115,8 @@ pub(crate) fn of_edit(group: &RedisGroup, new: &GroupSpec) -> Vec<Effect> {
     if group.spec == *new {
         return vec![plain("Nothing changes.")];
     }
-    let new = &sizes::sized(group, new);
-    let group = &RedisGroup { spec: sizes::sized(group, &group.spec), ..group.clone() };
+    let new = &sized(group, new);
+    let group = &RedisGroup { spec: sized(group, &group.spec), ..group.clone() };
     let old = &group.spec;
     let mut all = Vec::new();
     match (old.paused, new.paused) {

@@ -35,6 +35,7 @@ use self::controller::{Admin, Candidate};
 pub(crate) use self::plan::{password_refusal, rollback_refusal, switchover_refusal};
 pub(crate) use self::render::GROUP_LABEL;
 pub(crate) use self::render::backups::OF_JOB;
+pub(crate) use self::scaling::sized;
 use self::settings::{Receivers, Settings};
 use crate::kubernetes::{self, Access, Objects, SetupError, Source};
 use crate::random;

@@ -1,25 +1,7 @@
 //! The consequences of other resources and of `spec.autoscale`.
 
 use super::{Effect, counted, plain, warning};
-use crate::operator::types::{GroupSpec, Quantity, RedisGroup};
-
-/// The spec with the size that the group gets under it: its present size, as far as the bounds allow.
-pub(super) fn sized(group: &RedisGroup, spec: &GroupSpec) -> GroupSpec {
-    let mut spec = spec.clone();
-    let Some(size) = &group.status.size else { return spec };
-    let bounds = spec.autoscale.clone().unwrap_or_default();
-    let raise = |own: Option<&mut Quantity>, to: Option<&Quantity>| {
-        if let Some((own, to)) = own.zip(to).filter(|(own, to)| own.units() < to.units()) {
-            own.clone_from(to);
-        }
-    };
-    let memory = size.memory.as_ref().zip(bounds.max_memory.as_ref());
-    let memory = memory.map(|(now, most)| std::cmp::min_by_key(now, most, |amount| amount.units()));
-    raise(spec.resources.limits.get_mut("memory"), memory);
-    raise(spec.storage.as_mut().map(|storage| &mut storage.size), size.storage.as_ref());
-    spec.shards = spec.shards.max(size.shards.min(bounds.max_shards));
-    spec
-}
+use crate::operator::types::GroupSpec;
 
 /// The policy by which keys are evicted, if they are.
 fn eviction(spec: &GroupSpec) -> Option<&String> {

@@ -13,4 +13,5 @@ mod tests;
 pub(super) use self::decision::{Decision, Situation, decide, take_back};
 pub(super) use self::history::{History, Primary};
 pub(super) use self::record::{Change, Record, SIZE};
+pub(crate) use self::size::sized;
 pub(super) use self::size::{Parts, Range, Resource, quantity};

@@ -6,7 +6,7 @@ use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 
 use crate::operator::render;
-use crate::operator::types::{GroupSpec, Quantity};
+use crate::operator::types::{GroupSpec, Quantity, RedisGroup};
 
 pub(super) const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
@@ -144,6 +144,16 @@ impl Range {
             (*last < largest).then(|| (last + last.div_ceil(2)).next_multiple_of(unit).min(largest))
         })
     }
+}
+
+/// A spec with the size that the group gets under it, as far as the status shows that.
+pub(crate) fn sized(group: &RedisGroup, spec: &GroupSpec) -> GroupSpec {
+    let (mut spec, status) = (spec.clone(), group.status.size.clone().unwrap_or_default());
+    let present = Parts::read(status.memory.as_ref(), status.storage.as_ref(), status.shards);
+    let (smallest, range) = (Parts::of(&group.spec), Range::of(&spec));
+    Parts::from_fn(|one| range.clamp(one, if present[one] > smallest[one] { present[one] } else { 0 }))
+        .apply_to(&mut spec);
+    spec
 }
 
 /// The size of a volume for so many bytes of data.

@@ -244,7 +244,9 @@ fn all_shards_grow_at_once_while_slots_move() {
         while namespace.advance(any_index()) {}
     }
     assert!(is_moving(&namespace));
-    assert!(namespace.read().1.servers.reports().all(|(_, own)| own.setting("maxmemory") == Some("300000000")));
+    assert!(
+        namespace.read().1.servers.reports().all(|(_, own)| own.setting("maxmemory") == Some("300000000"))
+    );
     namespace.settle(&[any_index()]);
     assert_eq!(namespace.created, 8);
 }
