@@ -1384,9 +1384,7 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               size:
-                description: >-
-                  The size that the group has or is getting. Missing if spec.autoscale has no
-                  effect on the group.
+                description: The size that the group has or is getting. Missing without spec.autoscale.
                 properties:
                   lastStep:
                     description: The last automatic step and its cause, in a sentence.
