@@ -154,7 +154,10 @@ fn reconcile(cluster: &mut Cluster, mut writes: usize) -> bool {
 
 fn assert_safe(cluster: &Cluster, step: &Step) {
     let others_are_in_sync = |count: usize, except: usize| {
-        (0..count).all(|other| other == except || cluster.state(other) == Some(State::InSync))
+        // A primary that serves needs no link.
+        let serves = |other| cluster.has_ready_primary() && cluster.serving() == Some(other);
+        (0..count)
+            .all(|other| other == except || serves(other) || cluster.state(other) == Some(State::InSync))
     };
     let assert_ready_primary =
         || assert!(cluster.has_ready_primary(), "the only copy may be lost: {cluster}");
