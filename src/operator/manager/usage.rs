@@ -226,7 +226,7 @@ impl Operators {
                     why = "you may not get pods/proxy in the operator's namespace";
                 }
                 Err(kube::Error::Api(status)) if status.code == StatusCode::UNAUTHORIZED => {
-                    is_refused = signer.is_some()
+                    is_refused = signer.is_some();
                 }
                 Err(_) => {}
             }

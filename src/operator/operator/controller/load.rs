@@ -13,12 +13,11 @@ use tokio::sync::mpsc;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
 use super::servers::connect;
+use super::usage::reading::Reading;
 use super::watches::GroupKey;
 use crate::operator::plan::{Contact, Inquiry};
 use crate::operator::scaling::{History, Primary, Situation, decide};
 use crate::operator::types::{Condition, GroupStatus, RedisGroup};
-use crate::protocol::info::{Details, Info};
-use crate::protocol::role::Role;
 use crate::types::conditions::{Kind, Reason};
 
 const INTERVAL: Duration = Duration::from_secs(5);
@@ -107,11 +106,7 @@ impl Loads {
 /// `None` unless it answers as a primary that has loaded its data.
 async fn read(primary: &Inquiry) -> Option<Primary> {
     let reply = connect(primary).await.ok()?.ask(&["INFO"]).await.ok()?;
-    let (details, info) = (Details::parse(reply.text()?), Info::parse(reply.text()?)?);
-    (info.role == Some(Role::Primary) && !info.loading).then_some(Primary {
-        run_id: info.run_id.to_owned(),
-        data: details.steady_bytes()?,
-        maxmemory: details.memory_limit?,
-        cpu_seconds: details.main_thread_seconds(),
-    })
+    let Reading { run_id, is_primary, data, maxmemory, main_thread_seconds, is_cache, .. } =
+        Reading::parse(reply.text()?)?;
+    is_primary.then_some(Primary { run_id, data, maxmemory, cpu_seconds: main_thread_seconds, is_cache })
 }

@@ -44,8 +44,6 @@ pub(in crate::operator) struct Situation {
     pub(in crate::operator) is_volume_full: bool,
     /// Thousandths of a core that a main thread can get.
     pub(in crate::operator) cpu: u64,
-    /// A full server evicts keys, and goes on accepting writes.
-    pub(in crate::operator) evicts: bool,
     /// The bytes of data and the shards for which a restore has found no room. Otherwise 0.
     pub(in crate::operator) restored_data: u64,
     pub(in crate::operator) restored_shards: u64,
@@ -263,7 +261,7 @@ impl Decider<'_> {
     }
 
     fn as_cache(&self, obstacle: Obstacle) -> Obstacle {
-        if obstacle.0 != Reason::AtBound || !self.own.evicts {
+        if obstacle.0 != Reason::AtBound || !self.recent.iter().all(|sample| sample.is_cache) {
             return obstacle;
         }
         (Reason::CacheAtBound, "The group has its largest size. When it is full, it evicts keys".to_owned())

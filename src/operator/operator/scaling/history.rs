@@ -24,6 +24,8 @@ pub(in crate::operator) struct Primary {
     pub(in crate::operator) maxmemory: u64,
     /// CPU time of its main thread since its start.
     pub(in crate::operator) cpu_seconds: Option<f64>,
+    /// When it is full, it evicts keys and goes on accepting writes.
+    pub(in crate::operator) is_cache: bool,
 }
 
 /// A value of all primaries.
@@ -45,6 +47,7 @@ pub(super) struct Sample {
     pub(super) at: Timestamp,
     pub(super) primaries: u64,
     pub(super) data: Spread,
+    pub(super) is_cache: bool,
     /// The lowest of all primaries.
     pub(super) maxmemory: u64,
     /// Thousandths of a core since the sample before. `None` if a primary is new.
@@ -91,6 +94,7 @@ impl History {
         };
         let sample = Sample {
             at,
+            is_cache: all.iter().all(|one| one.is_cache),
             primaries: all.len() as u64,
             data: Spread::of(&Vec::from_iter(all.iter().map(|one| one.data))),
             maxmemory: all.iter().map(|one| one.maxmemory).min().unwrap_or(0),

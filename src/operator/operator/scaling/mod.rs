@@ -14,4 +14,4 @@ pub(super) use self::decision::{Decision, Situation, decide, take_back};
 pub(super) use self::history::{History, Primary};
 pub(super) use self::record::{Change, Record, SIZE};
 pub(crate) use self::size::sized;
-pub(super) use self::size::{Parts, Range, Resource, quantity};
+pub(super) use self::size::{Parts, Range, Resource, memory_for, quantity};

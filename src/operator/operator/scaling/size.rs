@@ -162,7 +162,7 @@ pub(super) const fn volume_for(data: u64) -> u64 {
 }
 
 /// The largest memory limit whose data fit into a volume.
-pub(super) const fn memory_for(volume: u64) -> u64 {
+pub(in crate::operator) const fn memory_for(volume: u64) -> u64 {
     volume / volume_for(render::maxmemory(100)) * 100 / MIB * MIB
 }
 

@@ -22,6 +22,7 @@ struct Group {
     cpu_seconds: f64,
     /// MiB that the first shard has beyond its share.
     large_key: u64,
+    is_cache: bool,
     volumes_grow: bool,
     steps: Vec<String>,
     reason: Reason,
@@ -51,6 +52,7 @@ impl Group {
             cores: 0.0,
             cpu_seconds: 0.0,
             large_key: 0,
+            is_cache: false,
             volumes_grow: true,
             steps: Vec::new(),
             reason: Reason::LoadUnknown,
@@ -77,6 +79,7 @@ impl Group {
                 data: mib * MIB / shards + if number == 0 { self.large_key * MIB } else { 0 },
                 maxmemory: maxmemory(size.memory),
                 cpu_seconds: Some(self.cpu_seconds),
+                is_cache: self.is_cache,
             };
             self.history.add(self.now, (0..shards).map(primary).collect(), self.own.range.shrink_after);
         }
@@ -107,8 +110,8 @@ fn memory_rises_by_half_after_two_full_samples() {
         ["Memory of 'cache' raised from 128Mi to 192Mi: its data used 83 % of maxmemory."]
     );
     assert_eq!((group.hold(180, 5), group.size().memory), (Reason::AtBound, 256 * MIB));
-    group.own.evicts = true;
-    assert_eq!(group.hold(180, 1), Reason::CacheAtBound);
+    group.is_cache = true;
+    assert_eq!(group.hold(180, 3), Reason::CacheAtBound);
     (0..MINUTE).for_each(|_| group.tick(None));
     assert_eq!(group.reason, Reason::LoadUnknown);
 }

@@ -9,6 +9,7 @@ use super::reading::Reading;
 use crate::operator::insight::Forecast;
 use crate::operator::plan::saves;
 use crate::operator::render;
+use crate::operator::scaling::{Range, memory_for};
 use crate::operator::types::GroupSpec;
 
 const MINUTE: i64 = 60_000;
@@ -96,15 +97,13 @@ pub(super) struct Ceiling {
 
 impl Ceiling {
     pub(super) fn of(spec: &GroupSpec) -> Self {
-        let Some(bounds) = &spec.autoscale else { return Self::default() };
-        let memory =
-            bounds.max_memory.as_ref().and_then(|memory| memory.units()).map_or(0, render::maxmemory);
-        let volume = bounds.max_storage.as_ref().or(spec.storage.as_ref().map(|own| &own.size));
-        let held = volume
-            .filter(|_| saves(spec, None))
-            .and_then(|size| size.units())
-            .map_or(u64::MAX, |bytes| bytes / 5);
-        Self { maxmemory: memory.min(held), shards: bounds.max_shards.unwrap_or(0) as usize }
+        if spec.autoscale.is_none() {
+            return Self::default();
+        }
+        let largest = Range::of(spec).largest;
+        let held = if saves(spec, None) { memory_for(largest.storage) } else { u64::MAX };
+        let memory = if spec.config.contains_key(render::MAXMEMORY) { 0 } else { largest.memory.min(held) };
+        Self { maxmemory: render::maxmemory(memory), shards: largest.shards as usize }
     }
 }
 

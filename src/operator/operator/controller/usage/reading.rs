@@ -26,7 +26,7 @@ pub(crate) struct Reading {
     pub(super) misses: Option<u64>,
     pub(super) evicted: Option<u64>,
     /// Whether its policy lets it evict most of its data.
-    pub(super) is_cache: bool,
+    pub(crate) is_cache: bool,
     /// Only a reconcile reads the settings that decide it.
     pub(super) may_refuse_writes: bool,
 }

@@ -16,9 +16,10 @@ use crate::types::conditions::Reason;
 use crate::types::objects::LEAVING;
 
 /// The reasons of `Ready` that only say that the operator is at work. That of an open request takes their place.
-const AT_WORK: [Reason; 7] = [
+const AT_WORK: [Reason; 8] = [
     Reason::Applying,
     Reason::HandingOver,
+    Reason::Resizing,
     Reason::Scaling,
     Reason::UpdatingPrimary,
     Reason::UpdatingReplicas,

@@ -12,7 +12,13 @@ use crate::operator::scaling::{History, Primary};
 /// Two samples in which each primary has so many MiB.
 pub(super) fn load(primaries: usize, mib: u64) -> History {
     let mut history = History::default();
-    let primary = Primary { run_id: String::new(), data: mib << 20, maxmemory: u64::MAX, cpu_seconds: None };
+    let primary = Primary {
+        run_id: String::new(),
+        data: mib << 20,
+        maxmemory: u64::MAX,
+        cpu_seconds: None,
+        is_cache: false,
+    };
     for age in [5, 0] {
         history.add(
             Timestamp::UNIX_EPOCH - SignedDuration::from_secs(age),

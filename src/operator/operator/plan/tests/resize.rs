@@ -73,7 +73,7 @@ fn maxmemory_rises_when_the_kubelet_has_applied_the_limit_and_on_the_primary_las
         by_role(&cluster).into_iter().rev().zip([[150; 3], [150, 150, 300], [150, 300, 300]])
     {
         (0..2).for_each(|_| _ = reconcile(&mut cluster, usize::MAX));
-        assert_eq!((maxmemory(&cluster), reason(&mut cluster)), (expected.into(), "Applying".into()));
+        assert_eq!((maxmemory(&cluster), reason(&mut cluster)), (expected.into(), "Resizing".into()));
         let primary = cluster.primary().unwrap();
         assert_eq!(cluster.pods[&primary].size.attempt.is_some(), ordinal == primary);
         cluster.run(Task::Resize(ordinal));

@@ -126,7 +126,7 @@ pub(in crate::operator) fn problem(group: &RedisGroup, seen: &Observed) -> Optio
         let message = format!(
             "Pod '{name}' is resized while it runs. If this takes long, see 'kubectl describe pod {name}'"
         );
-        Some(Problem::passing(Reason::Applying, message))
+        Some(Problem::passing(Reason::Resizing, message))
     };
     seen.pods.iter().find_map(|pod| in_place(group, seen, pod)).map(Problem::from).or_else(under_way)
 }
