@@ -165,7 +165,7 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
             steps.extend(Placement::of(sets).iter().flat_map(Placement::steps));
         }
     }
-    if resize::has_priority(seen, &steps) {
+    if resize::has_priority(seen, &steps) || turns::keeps_shards(group, seen, problem.as_ref()) {
         cluster_commands.retain(|command| !turns::moves_slots(command));
     }
     if !steps.is_empty() && next.iter().all(|next| *next == Next::Rest) {

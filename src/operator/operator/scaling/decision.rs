@@ -34,6 +34,8 @@ pub(in crate::operator) struct Situation {
     pub(in crate::operator) generation: i64,
     pub(in crate::operator) range: Range,
     pub(in crate::operator) record: Record,
+    /// `config.maxmemory` in bytes, if it is set.
+    pub(in crate::operator) own_maxmemory: Option<u64>,
     /// The instances have the recorded size, and nothing else changes.
     pub(in crate::operator) is_settled: bool,
     pub(in crate::operator) has_slots_to_move: bool,
@@ -77,7 +79,10 @@ struct Decider<'a> {
 pub(in crate::operator) fn decide(own: &Situation, history: &History, now: Timestamp) -> Decision {
     let decider = Decider { own, size: own.record.size(&own.range), now, recent: history.recent(now) };
     let growth = || decider.growth(history);
-    match decider.reversal().or_else(growth).or_else(|| decider.shrinking(history).map(Ok)) {
+    // A step that can neither end nor be taken back stops no other growth.
+    let reversal =
+        decider.reversal().map(|own| own.or_else(|obstacle| growth().and_then(Result::ok).ok_or(obstacle)));
+    match reversal.or_else(growth).or_else(|| decider.shrinking(history).map(Ok)) {
         Some(Ok(step)) => step,
         Some(Err(obstacle)) => decider.no_step(obstacle),
         None if decider.recent.len() < 2 => {
@@ -132,6 +137,11 @@ impl Decider<'_> {
         Some(self.own.range.clamp(resource, self.own.record.before[resource]?))
     }
 
+    /// `maxmemory` with this memory limit. 0 means no limit.
+    fn room(&self, limit: u64) -> u64 {
+        self.own.own_maxmemory.unwrap_or(maxmemory(limit))
+    }
+
     fn is_unchanged_for(&self, time: SignedDuration) -> bool {
         self.own.record.changed_at.is_none_or(|at| self.now.duration_since(at) >= time)
     }
@@ -139,7 +149,7 @@ impl Decider<'_> {
     /// Whether the recorded amount is in effect.
     fn has(&self, resource: Resource) -> bool {
         match resource {
-            Memory => self.recent.first().is_some_and(|last| last.maxmemory >= maxmemory(self.size.memory)),
+            Memory => self.recent.first().is_some_and(|last| last.maxmemory >= self.room(self.size.memory)),
             Storage => self.own.volume.is_none_or(|volume| volume >= self.size.storage),
             Shards => self.own.is_settled,
         }
@@ -195,7 +205,7 @@ impl Decider<'_> {
 
     /// Says why these data need more than the recorded memory. So a step that is under way causes no second one.
     fn filling(&self, data: fn(&Sample) -> u64) -> Option<String> {
-        let limit = Some(maxmemory(self.size.memory)).filter(|limit| *limit > 0)?;
+        let limit = Some(self.room(self.size.memory)).filter(|limit| *limit > 0)?;
         let [last, before, ..] = &self.recent[..] else { return None };
         let used = percent(data(last), limit);
         if used >= FULL && percent(data(before), limit) >= FULL {
@@ -230,7 +240,7 @@ impl Decider<'_> {
             let step = || self.step(Change::Grown, Shards, shards, "its source has so many");
             return Some(self.allows(Shards, shards).map(|()| step()));
         }
-        (self.size.memory > 0 && data > maxmemory(self.size.memory))
+        (self.room(self.size.memory) > 0 && data > self.room(self.size.memory))
             .then(|| self.more_memory(data, "the data of its source didn't fit"))
     }
 
@@ -270,8 +280,9 @@ impl Decider<'_> {
     fn for_files(&self) -> Option<Result<Decision, Obstacle>> {
         let volume =
             self.own.volume.filter(|_| self.own.range.largest.storage > self.own.range.smallest.storage)?;
-        // A server keeps its error for a while after its volume has grown.
-        if self.own.is_volume_full && self.is_unchanged_for(PATIENCE) {
+        // A server keeps its error for a while after its volume has grown. On a very large volume the error has another cause.
+        let data = self.recent.first().map_or(0, |last| last.data.highest).max(self.room(self.size.memory));
+        if self.own.is_volume_full && volume / 2 < volume_for(data) && self.is_unchanged_for(PATIENCE) {
             return Some(self.larger_volumes(0, "a server couldn't write its files"));
         }
         let needed = volume_for(self.recent.get(..2)?.iter().map(|sample| sample.data.highest).min()?);
@@ -307,6 +318,9 @@ impl Decider<'_> {
                 Shards => format!("more than {largest} shards. Set a higher autoscale.maxShards"),
             };
             return Err((Reason::AtBound, format!("The group needs {need}")));
+        }
+        if let Some(why) = &self.own.no_room[resource] {
+            return Err((Reason::NoRoom, why.clone()));
         }
         let holds =
             |refusal: &&Refusal| self.now < refusal.until && refusal.generation == self.own.generation;
@@ -370,7 +384,7 @@ impl Decider<'_> {
             size[resource] =
                 self.own.range.steps(resource).take_while(|amount| *amount < self.size[resource]).last()?;
             let data = peak.data / size.shards.max(1);
-            let fits = size.memory == 0 || percent(data, maxmemory(size.memory)) < LOW;
+            let fits = self.room(size.memory) == 0 || percent(data, self.room(size.memory)) < LOW;
             let is_enough = resource == Memory
                 || percent(peak.cpu? / size.shards, self.own.cpu) < LOW
                     && self.own.volume.is_none_or(|volume| volume_for(data) <= volume);

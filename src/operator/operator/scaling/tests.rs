@@ -142,11 +142,11 @@ fn memory_stops_at_what_the_volumes_hold() {
 }
 
 #[test]
-fn a_full_volume_doubles_once_while_its_server_recovers() {
-    let mut group = Group::new(json!({"maxStorage": "8Gi"}), json!({"storage": {"size": "1Gi"}}));
+fn a_full_volume_grows_only_as_far_as_its_data_explain() {
+    let mut group = Group::new(json!({"maxStorage": "8Gi"}), json!({"storage": {"size": "512Mi"}}));
     (group.own.is_volume_full, group.own.is_settled) = (true, false);
-    (0..4 * MINUTE).for_each(|_| group.tick(None));
-    assert_eq!(group.size().storage, 2 << 30);
+    (0..HOUR).for_each(|_| group.tick(None));
+    assert_eq!(group.size().storage, 1 << 30);
 }
 
 #[test]
@@ -196,6 +196,27 @@ fn a_step_down_needs_a_whole_quiet_time_and_ends_if_the_data_return() {
     (group.own.is_settled, group.own.is_move_too_large) = (false, true);
     group.hold(10, 1);
     assert_eq!(group.size().shards, 5);
+}
+
+#[test]
+fn a_step_that_is_stuck_stops_no_other_growth() {
+    let mut group =
+        Group::new(json!({"maxMemory": "1Gi", "maxStorage": "8Gi"}), json!({"storage": {"size": "1Gi"}}));
+    group.own.is_settled = false;
+    group.hold(80, 2);
+    (group.own.no_room.memory, group.own.is_in_use.memory) = (Some("no node".into()), true);
+    group.own.is_volume_full = true;
+    assert_eq!(group.hold(140, HOUR), Reason::NoRoom);
+    assert_eq!((group.size().memory, group.size().storage), (192 * MIB, 2 << 30));
+}
+
+#[test]
+fn shards_follow_the_maxmemory_of_the_user() {
+    let mut group =
+        Group::new(json!({"maxShards": 5, "shrink": true, "shrinkAfter": "1m"}), json!({"shards": 3}));
+    group.own.own_maxmemory = Some(20 * MIB);
+    group.hold(57, HOUR);
+    assert_eq!((group.size().shards, group.steps.len()), (5, 1));
 }
 
 #[test]

@@ -10,6 +10,7 @@ use super::servers::Report;
 use super::set::{self, Set};
 use super::{data, pods};
 use crate::operator::render::resources::{self, MEMORY, RESIZABLE, amounts, memory_limit};
+use crate::operator::scaling::{Record, SIZE};
 use crate::operator::types::{RedisGroup, Resources};
 
 /// The annotation of a Pod with its [`Attempt`].
@@ -54,7 +55,7 @@ pub(in crate::operator) enum Progress {
     Resized,
     /// A ResourceQuota or a LimitRange refuses these resources with this message. It would refuse a new Pod too.
     OverQuota(Resources, String),
-    /// Its node has no room, as this message says. No other instance could serve while a new Pod waits for a node.
+    /// Its node has no room, as this message says. The group can't spare it while a new Pod waits for a node.
     NodeFull(String),
 }
 
@@ -63,6 +64,11 @@ pub(in crate::operator) fn is_about_quota(message: &str) -> bool {
     ["exceeded quota", "unknown for quota", " usage per ", "limit to request ratio"]
         .iter()
         .any(|words| message.contains(words))
+}
+
+/// What the ConfigMap records about `spec.autoscale`.
+pub(in crate::operator) fn recorded_size(group: &RedisGroup, seen: &Observed) -> Option<Record> {
+    serde_json::from_str(seen.recorded(group, SIZE)?).ok()
 }
 
 pub(in crate::operator) fn attempt(pod: &Pod) -> Option<Attempt> {
@@ -179,8 +185,12 @@ fn at_kubelet(group: &RedisGroup, seen: &Observed, pod: &Pod, time: Timestamp) -
         return Progress::Pending;
     }
     // An only instance without a file gets a replica for its update.
-    let is_alone = group.spec.replicas == 1 && data::can_restart(group, seen) && pods::may_run(pod);
-    pending.filter(|_| is_alone).map_or(Progress::Outdated, |one| {
+    let is_alone = group.spec.replicas == 1 && data::can_restart(group, seen);
+    // The new Pod may never find a node. Only a person may risk the last spare replica for that.
+    let needed = group.spec.failover.min_replicas.max(group.spec.failover.strict_replicas);
+    let is_automatic = recorded_size(group, seen).is_some_and(|record| record.before.memory.is_some());
+    let is_needed = is_alone || is_automatic && group.spec.replicas <= needed + 2;
+    pending.filter(|_| is_needed && pods::may_run(pod)).map_or(Progress::Outdated, |one| {
         Progress::NodeFull(one.message.clone().unwrap_or_else(|| "no reason is given".to_owned()))
     })
 }

@@ -9,23 +9,20 @@ use super::{objects, rivals};
 use crate::operator::plan::observed::ids::id;
 use crate::operator::plan::observed::model::Observed;
 use crate::operator::plan::observed::set::{self, Set};
+use crate::operator::plan::observed::sizes::recorded_size;
 use crate::operator::plan::observed::{data, jobs, owners, pods, source, volumes};
-use crate::operator::render::{RESTORE, resources};
-use crate::operator::scaling::{self, Decision, Parts, Range, Record, Resource, SIZE, Situation};
+use crate::operator::render::{MAXMEMORY, RESTORE, resources};
+use crate::operator::scaling::{self, Decision, Parts, Range, Record, Resource, Situation};
 use crate::operator::types::RedisGroup;
 use crate::types::conditions::Reason;
 
 /// In thousandths.
 const CORE: u64 = 1000;
 
-fn stored(group: &RedisGroup, seen: &Observed) -> Option<Record> {
-    serde_json::from_str(seen.recorded(group, SIZE)?).ok()
-}
-
 /// The status replaces a ConfigMap that was deleted. That of an earlier group counts only if volumes keep it.
 pub(in crate::operator) fn record(group: &RedisGroup, seen: &Observed) -> Record {
     let is_doomed = seen.record(group).is_some_and(|record| objects::is_doomed(group, record));
-    stored(group, seen)
+    recorded_size(group, seen)
         .filter(|_| !is_doomed)
         .unwrap_or_else(|| Record::from_status(group.status.size.as_ref()))
 }
@@ -58,24 +55,33 @@ pub(in crate::operator) fn situation(
     let size = record.size(&seen.range);
     let added =
         record.before.shards.and_then(|before| sets.get(usize::try_from(before).ok()?..)).unwrap_or_default();
+    let is_loading = source::is_loading(group, seen);
     let needs_memory = |before: u64| {
         sets.iter().any(|set| {
             let mut smaller = set.group.clone().into_owned();
             Parts { memory: before, ..size }.apply_to(&mut smaller.spec);
             // No permission to evict keys is meant for an automatic step.
             smaller.metadata.annotations = None;
-            safety::too_little_memory(&smaller, &set.seen).is_some()
+            let may_use =
+                |pod: &Pod| pods::server_status(pod).is_some() && pods::memory_limit(pod) > Some(before);
+            let is_unknown =
+                !is_loading && data::primary(&set.seen).is_none() && set.seen.pods.iter().any(may_use);
+            is_unknown || safety::too_little_memory(&smaller, &set.seen).is_some()
         })
     };
     let cluster = seen.cluster.as_deref();
-    let is_loading = source::is_loading(group, seen);
     let restoring = || seen.pods.iter().filter(|_| is_loading);
+    let received = seen.servers.reports().filter(|_| is_loading).map(|(_, report)| report.data_bytes);
     let [_, cpu_limit] = resources::amounts(&spec.resources, resources::CPU);
     let lack = record.before.memory.and_then(|_| resize::no_room(group, seen));
     Some(Situation {
         name: group.name().to_owned(),
         generation: group.metadata.generation.unwrap_or_default(),
         range: seen.range,
+        own_maxmemory: spec
+            .config
+            .contains_key(MAXMEMORY)
+            .then(|| safety::bytes(data::wanted(spec, MAXMEMORY).as_deref()).unwrap_or(0)),
         is_settled,
         has_slots_to_move: cluster.is_some_and(|cluster| cluster.to_move > 0),
         is_move_too_large: cluster
@@ -84,7 +90,7 @@ pub(in crate::operator) fn situation(
         volume: data::saves(spec, None).then(|| smallest_volume(seen).unwrap_or(size.storage)),
         is_volume_full: safety::full_volume(seen).is_some(),
         cpu: cpu_limit.filter(|limit| (1..CORE).contains(limit)).unwrap_or(CORE),
-        restored_data: restoring().filter_map(needed_memory).max().unwrap_or(0),
+        restored_data: restoring().filter_map(needed_memory).chain(received).max().unwrap_or(0),
         restored_shards: restoring().filter_map(needed_shards).max().unwrap_or(0),
         no_room: Parts {
             memory: lack.map(|(NoRoom::Quota(why) | NoRoom::Node(why))| why),
@@ -125,7 +131,7 @@ fn no_room_for_shard(set: &Set<'_>) -> Option<String> {
 /// The write that stores a decision. `None` if it is stored.
 pub(in crate::operator) fn step(group: &RedisGroup, seen: &Observed, decision: &Decision) -> Option<Step> {
     let known = seen.record(group).filter(|known| !objects::is_doomed(group, known))?;
-    (stored(group, seen).unwrap_or_default() != decision.record).then(|| Step::RecordSize {
+    (recorded_size(group, seen).unwrap_or_default() != decision.record).then(|| Step::RecordSize {
         map: id(group, "v1", "ConfigMap", group.name()),
         version: known["metadata"]["resourceVersion"].as_str().map(str::to_owned),
         record: Box::new(decision.record.clone()),

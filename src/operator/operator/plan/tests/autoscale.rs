@@ -4,10 +4,12 @@ use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
 use super::cluster::{Cluster, settings};
+use super::kubelet::Resizes;
 use super::namespace::{Namespace, any_index};
 use super::{reconcile, settle, typed};
-use crate::operator::plan::{Step, after_refused_growth, plan};
-use crate::operator::scaling::{History, Primary};
+use crate::operator::plan::rules::shards::turns::moves_slots;
+use crate::operator::plan::{Command, Step, after_refused_growth, commands, plan};
+use crate::operator::scaling::{History, Primary, SIZE};
 
 /// Two samples in which each primary has so many MiB.
 pub(super) fn load(primaries: usize, mib: u64) -> History {
@@ -103,4 +105,64 @@ fn shards_that_a_quota_refuses_are_taken_back() {
     (namespace.group.metadata.generation, namespace.first_refused) = (Some(2), usize::MAX);
     namespace.settle(&[any_index()]);
     assert_eq!(namespace.group.status.ready, "5/5");
+}
+
+#[test]
+fn a_step_without_room_costs_neither_the_last_replica_nor_a_restart() {
+    for resizes in [Resizes::Infeasible, Resizes::OverQuota] {
+        let mut cluster = growing();
+        cluster.edit("replicas", 2.into());
+        state(&mut cluster);
+        let created = cluster.created;
+        (cluster.load, cluster.resizes) = (load(1, 190), resizes);
+        assert_eq!((state(&mut cluster), cluster.created), ("256Mi 2Gi NoRoom".to_owned(), created));
+    }
+}
+
+#[test]
+fn new_memory_counts_as_used_while_the_primary_is_silent() {
+    let mut cluster = growing();
+    cluster.load = load(1, 190);
+    state(&mut cluster);
+    let (_, map) =
+        cluster.objects.iter_mut().find(|(id, _)| id.kind == "ConfigMap" && id.name == "cache").unwrap();
+    let note = &mut map["metadata"]["annotations"][SIZE];
+    let mut record: Value = serde_json::from_str(note.as_str().unwrap()).unwrap();
+    record["before"]["memory"] = (256 << 20).into();
+    *note = record.to_string().into();
+    let (group, mut seen) = cluster.read();
+    for is_in_use in [false, true] {
+        assert_eq!(plan(&group, &seen, &settings()).situation.unwrap().is_in_use.memory, is_in_use);
+        seen.servers.answers.clear();
+    }
+}
+
+#[test]
+fn a_server_with_the_file_of_a_larger_pod_keeps_its_data_but_gets_no_more() {
+    let mut cluster = growing();
+    cluster.edit("resources", json!({"limits": {"memory": "1Gi"}}));
+    let (group, mut seen) = cluster.read();
+    for report in seen.servers.answers.values_mut().filter_map(|answer| answer.report.as_mut()) {
+        report.data_bytes = 210_000_000;
+        report.settings.insert("maxmemory".into(), "805306350".into());
+    }
+    let capped = Command::Set("maxmemory".into(), "210000000".into());
+    assert!(commands(&group, &seen)["cache-0"].contains(&capped));
+}
+
+#[test]
+fn no_shard_is_removed_by_an_edit_that_leaves_too_little_memory() {
+    let mut namespace = Namespace::new(1, false);
+    namespace.edit("shards", 4.into());
+    namespace.settle(&[any_index()]);
+    namespace.edit("shards", 3.into());
+    namespace.edit("resources", json!({"limits": {"memory": "256Mi"}}));
+    let (group, mut seen) = namespace.read();
+    for (data, moves) in [(1, true), (1 << 30, false)] {
+        seen.servers
+            .answers
+            .values_mut()
+            .for_each(|answer| answer.report.as_mut().unwrap().data_bytes = data);
+        assert_eq!(plan(&group, &seen, &settings()).cluster_commands.iter().any(moves_slots), moves);
+    }
 }

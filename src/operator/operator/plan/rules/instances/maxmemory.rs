@@ -56,6 +56,11 @@ pub(in crate::operator) fn adjust(
     let may_fall = settings.remove(MAXMEMORY).is_some() && (is_edit || fits);
     if may_fall || value > present {
         settings.insert(MAXMEMORY.to_owned(), value.to_string());
+    } else if let Some(primary) = data::primary(seen)
+        && pods::memory_limit(pod).is_some_and(|limit| (primary.data_bytes..present).contains(&limit))
+    {
+        // It has restarted with the file for a larger Pod. The data stay, but must not grow until the kernel kills it.
+        settings.insert(MAXMEMORY.to_owned(), value.max(primary.data_bytes).to_string());
     }
 }
 

@@ -64,7 +64,7 @@ fn in_place(group: &RedisGroup, seen: &Observed, pod: &Pod) -> Option<NoRoom> {
             Some(NoRoom::Quota(format!("Kubernetes refuses to resize Pod '{name}': {why}")))
         }
         Progress::NodeFull(why) => Some(NoRoom::Node(format!(
-            "The node '{}' has no room to resize Pod '{name}', which has no replica: {why}",
+            "The node '{}' has no room to resize Pod '{name}', which the group can't spare: {why}",
             pods::node(pod)
         ))),
         Progress::Current | Progress::Outdated | Progress::Due(_) | Progress::Pending | Progress::Resized => {

@@ -26,7 +26,7 @@ const ALLOW_FEWER_DATABASES: &str = "vedette.dev/allow-fewer-databases";
 const DEFAULT_DATABASES: u64 = 16;
 
 /// A value of `maxmemory` in bytes. `None` means no limit.
-pub(super) fn bytes(value: Option<&str>) -> Option<u64> {
+pub(in crate::operator) fn bytes(value: Option<&str>) -> Option<u64> {
     u64::try_from(memory(value?)?).ok().filter(|bytes| *bytes > 0)
 }
 

@@ -10,12 +10,14 @@ use crate::operator::plan::observed::set::Set;
 use crate::operator::plan::observed::{shards, source};
 use crate::operator::plan::rules::instances::order::{Instances, Next, Waiting};
 use crate::operator::plan::rules::objects;
+use crate::operator::plan::rules::problem::Problem;
 use crate::operator::plan::rules::source::restore;
 use crate::operator::plan::rules::step::Step;
 use crate::operator::render::cluster::{FORMED, SHARDS};
 use crate::operator::types::RedisGroup;
 use crate::protocol::cluster::SLOTS;
 use crate::redis_cluster::{self, Action, Command, Decision};
+use crate::types::conditions::Reason;
 
 /// How often the instances of a cluster at rest are asked. No watch reports a failover.
 const REST_INTERVAL: Duration = Duration::from_secs(10);
@@ -50,6 +52,17 @@ pub(in crate::operator) fn commands(group: &RedisGroup, seen: &Observed) -> Vec<
 
 pub(in crate::operator) const fn moves_slots(command: &Command) -> bool {
     matches!(command.action, Action::Move { .. } | Action::Migrate { .. })
+}
+
+/// Whether an edit to fewer shards is refused as a whole, because it also leaves too little memory. An open move must end.
+pub(in crate::operator) fn keeps_shards(
+    group: &RedisGroup,
+    seen: &Observed,
+    problem: Option<&Problem>,
+) -> bool {
+    problem.is_some_and(|problem| problem.reason == Reason::MemoryTooSmall)
+        && shards::kept(group, seen) > group.wanted_shards()
+        && seen.cluster.as_ref().is_some_and(|cluster| !cluster.is_moving)
 }
 
 /// The next step of each shard that must exist. One shard at a time loses an instance, and none while slots move.
