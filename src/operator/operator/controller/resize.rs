@@ -22,6 +22,8 @@ const MOST_REQUESTS: usize = 16;
 const LONGEST_REFUSAL: usize = 512;
 /// The HTTP statuses of a resize that would fail again. Kubernetes without the subresource replies 404.
 const REFUSALS: [u16; 5] = [400, 403, 404, 405, 422];
+/// An admission plugin refuses all requests with these words while it starts.
+const STARTING: &str = "not yet ready";
 
 /// An operator with the role of an earlier version replaces the Pods, as that version did.
 fn if_allowed<T: Default>(result: Result<T, Error>) -> Result<T, Error> {
@@ -124,7 +126,9 @@ impl Operator {
         let (failure, message) =
             match timeout(LIMIT, api.patch_subresource("resize", &pod.name, &params, &patch)).await {
                 Ok(Ok(_)) => return Ok(ResizeReply::Accepted),
-                Ok(Err(kube::Error::Api(status))) if REFUSALS.contains(&status.code) => {
+                Ok(Err(kube::Error::Api(status)))
+                    if REFUSALS.contains(&status.code) && !status.message.contains(STARTING) =>
+                {
                     return Ok(ResizeReply::Refused(cut(&status.message, LONGEST_REFUSAL).to_owned()));
                 }
                 Ok(Err(error)) => (Failure::Failing, error.to_string()),

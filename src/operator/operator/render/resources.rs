@@ -17,9 +17,7 @@ pub(in crate::operator) fn read(field: &impl Serialize) -> Resources {
 
 /// A quantity in thousandths of its unit. The API server changes the notation, so texts can't be compared.
 pub(in crate::operator) fn thousandths(text: &str) -> Option<u64> {
-    let (number, factor) = text.strip_suffix('m').map_or((text, 1000.0), |number| (number, 1.0));
-    let plain = number.parse::<f64>().ok().map(|number| (number * factor).round() as u64);
-    plain.or_else(|| Quantity(text.to_owned()).units()?.checked_mul(1000))
+    Some((Quantity(text.to_owned()).amount()? * 1000.0).round() as u64)
 }
 
 /// A Pod without a request gets its limit as one.
@@ -29,7 +27,10 @@ pub(in crate::operator) fn request<'r>(all: &'r Resources, name: &str) -> Option
 
 /// The request and the limit, in thousandths.
 pub(in crate::operator) fn amounts(all: &Resources, name: &str) -> [Option<u64>; 2] {
-    [request(all, name), all.limits.get(name)].map(|amount| thousandths(&amount?.0))
+    // The kubelet reports whole bytes, also for 1.1Gi.
+    let unit = if name == MEMORY { 1000 } else { 1 };
+    [request(all, name), all.limits.get(name)]
+        .map(|amount| thousandths(&amount?.0)?.checked_next_multiple_of(unit))
 }
 
 /// In bytes.
@@ -68,6 +69,13 @@ pub(in crate::operator) fn fit_in_place(old: &Resources, new: &Resources) -> boo
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_fraction_of_a_byte_is_rounded_as_by_the_kubelet() {
+        let [spec, stored, status] =
+            ["1.1Gi", "1181116006400m", "1181116007"].map(|text| read(&json!({"limits": {"memory": text}})));
+        assert!(are_equal(&spec, &stored) && are_equal(&stored, &status));
+    }
 
     #[test]
     fn only_other_cpu_or_more_memory_fits_in_place() {

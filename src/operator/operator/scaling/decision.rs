@@ -46,6 +46,8 @@ pub(in crate::operator) struct Situation {
     pub(in crate::operator) is_volume_full: bool,
     /// Thousandths of a core that a main thread can get.
     pub(in crate::operator) cpu: u64,
+    /// The main thread then uses its core also while it waits for the others.
+    pub(in crate::operator) has_io_threads: bool,
     /// The bytes of data and the shards for which a restore has found no room. Otherwise 0.
     pub(in crate::operator) restored_data: u64,
     pub(in crate::operator) restored_shards: u64,
@@ -292,8 +294,11 @@ impl Decider<'_> {
 
     fn for_cpu(&self, history: &History) -> Option<Result<Decision, Obstacle>> {
         let has_bound = self.own.range.largest.shards > self.own.range.smallest.shards;
-        let counts =
-            has_bound && !self.recent.is_empty() && self.own.is_settled && self.is_unchanged_for(BUSY_TIME);
+        let counts = has_bound
+            && !self.own.has_io_threads
+            && !self.recent.is_empty()
+            && self.own.is_settled
+            && self.is_unchanged_for(BUSY_TIME);
         let cpu =
             history.lasting_cpu(self.now).filter(|_| counts && self.own.record.before.shards.is_none())?;
         let used = percent(cpu.mean, self.own.cpu);

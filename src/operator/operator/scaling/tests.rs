@@ -177,6 +177,8 @@ fn shards_are_added_for_even_load_while_the_group_is_ready() {
         group.hold(240, ticks);
         assert_eq!(group.size().shards, shards);
     }
+    (group.cores, group.own.has_io_threads) = (4.0, true);
+    assert_eq!((group.hold(240, HOUR), group.size().shards), (Reason::WithinBounds, 8));
 }
 
 #[test]

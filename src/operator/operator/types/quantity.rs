@@ -27,10 +27,14 @@ impl Quantity {
     /// The amount in whole units (bytes, for memory). `None` if the text isn't a quantity.
     #[must_use]
     pub fn units(&self) -> Option<u64> {
+        self.amount().map(|amount| amount as u64)
+    }
+
+    pub(crate) fn amount(&self) -> Option<f64> {
         let (number, factor) =
             SUFFIXES.iter().find_map(|(suffix, factor)| Some((self.0.strip_suffix(suffix)?, factor)))?;
         let amount = number.parse::<f64>().ok()? * factor;
-        (0.0..9e18).contains(&amount).then_some(amount as u64)
+        (0.0..9e18).contains(&amount).then_some(amount)
     }
 }
 

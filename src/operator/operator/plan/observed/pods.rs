@@ -86,9 +86,14 @@ pub(in crate::operator) fn desired_resources(pod: &Pod) -> Resources {
 }
 
 /// The resources that the kubelet has applied. One that reports none can't resize.
-fn actual_resources(pod: &Pod) -> Resources {
+pub(super) fn actual_resources(pod: &Pod) -> Resources {
     let reported = server_status(pod).and_then(|status| status.resources.as_ref());
     reported.map_or_else(|| desired_resources(pod), resources::read)
+}
+
+pub(super) fn is_resize_infeasible(pod: &Pod) -> bool {
+    condition(pod, "PodResizePending")
+        .is_some_and(|one| one.status == "True" && one.reason.as_deref() == Some("Infeasible"))
 }
 
 /// Whether the kubelet has applied the last resize.

@@ -9,7 +9,12 @@ use crate::operator::types::Resources;
 
 /// Why a Pod whose server has the `new` resources can't take the place of this one.
 pub(in crate::operator) fn refusal(seen: &Observed, pod: &Pod, new: &Resources) -> Option<String> {
-    let old = pods::desired_resources(pod);
+    // A quota doesn't count an infeasible resize.
+    let old = if pods::is_resize_infeasible(pod) {
+        pods::actual_resources(pod)
+    } else {
+        pods::desired_resources(pod)
+    };
     RESIZABLE.into_iter().find_map(|name| {
         let ([old_request, old_limit], [request, limit]) = (amounts(&old, name), amounts(new, name));
         let more = |new: Option<u64>, old: Option<u64>| new.unwrap_or(0).saturating_sub(old.unwrap_or(0));

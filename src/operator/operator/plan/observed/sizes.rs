@@ -61,9 +61,16 @@ pub(in crate::operator) enum Progress {
 
 /// Whether a message of the API server is that of a ResourceQuota or a LimitRange. Their status is that of a missing right.
 pub(in crate::operator) fn is_about_quota(message: &str) -> bool {
-    ["exceeded quota", "unknown for quota", " usage per ", "limit to request ratio"]
-        .iter()
-        .any(|words| message.contains(words))
+    [
+        "exceeded quota",
+        "unknown for quota",
+        "failed quota",
+        "insufficient quota",
+        " usage per ",
+        "limit to request ratio",
+    ]
+    .iter()
+    .any(|words| message.contains(words))
 }
 
 /// What the ConfigMap records about `spec.autoscale`.
@@ -172,6 +179,10 @@ pub(in crate::operator) fn progress(group: &RedisGroup, seen: &Observed, pod: &P
         Some((ResizeReply::Accepted, _)) if is_applied => Progress::Resized,
         Some((ResizeReply::Accepted, time)) => at_kubelet(group, seen, pod, time),
         Some((ResizeReply::Refused(why), _)) if is_about_quota(&why) => Progress::OverQuota(target, why),
+        // From Kubernetes 1.36, the API server compares the size with the node.
+        Some((ResizeReply::Refused(why), _)) if why.contains("enough allocatable") => {
+            without_room(group, seen, pod, why)
+        }
         None if pods::may_run(pod) => Progress::Due(target),
         Some((ResizeReply::Refused(_), _)) | None => Progress::Outdated,
     }
@@ -180,19 +191,24 @@ pub(in crate::operator) fn progress(group: &RedisGroup, seen: &Observed, pod: &P
 /// The state of a resize that the API server accepted at this time, and that isn't applied.
 fn at_kubelet(group: &RedisGroup, seen: &Observed, pod: &Pod, time: Timestamp) -> Progress {
     let pending = pods::condition(pod, "PodResizePending").filter(|one| one.status == "True");
-    let is_infeasible = pending.is_some_and(|one| one.reason.as_deref() == Some("Infeasible"));
-    if seen.now.duration_since(time) < if is_infeasible { REPORT_DELAY } else { TIMEOUT } {
+    if seen.now.duration_since(time) < if pods::is_resize_infeasible(pod) { REPORT_DELAY } else { TIMEOUT } {
         return Progress::Pending;
     }
+    let why = pending.map(|one| one.message.as_deref().unwrap_or("no reason is given"));
+    // Such a node resizes no Pod, but may have room for a new one.
+    let why = why.filter(|why| !why.contains("for Guaranteed Pods") && !why.contains("with swap"));
+    why.map_or(Progress::Outdated, |why| without_room(group, seen, pod, why.to_owned()))
+}
+
+/// The state of a Pod whose node has no room for its resize.
+fn without_room(group: &RedisGroup, seen: &Observed, pod: &Pod, why: String) -> Progress {
     // An only instance without a file gets a replica for its update.
     let is_alone = group.spec.replicas == 1 && data::can_restart(group, seen);
     // The new Pod may never find a node. Only a person may risk the last spare replica for that.
     let needed = group.spec.failover.min_replicas.max(group.spec.failover.strict_replicas);
     let is_automatic = recorded_size(group, seen).is_some_and(|record| record.before.memory.is_some());
     let is_needed = is_alone || is_automatic && group.spec.replicas <= needed + 2;
-    pending.filter(|_| is_needed && pods::may_run(pod)).map_or(Progress::Outdated, |one| {
-        Progress::NodeFull(one.message.clone().unwrap_or_else(|| "no reason is given".to_owned()))
-    })
+    if is_needed && pods::may_run(pod) { Progress::NodeFull(why) } else { Progress::Outdated }
 }
 
 /// The replicas that a primary waits for before it grows. One that is lost or doesn't answer must not cost it writes.

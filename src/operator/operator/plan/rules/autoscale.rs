@@ -90,6 +90,7 @@ pub(in crate::operator) fn situation(
         volume: data::saves(spec, None).then(|| smallest_volume(seen).unwrap_or(size.storage)),
         is_volume_full: safety::full_volume(seen).is_some(),
         cpu: cpu_limit.filter(|limit| (1..CORE).contains(limit)).unwrap_or(CORE),
+        has_io_threads: data::wanted(spec, "io-threads").is_some_and(|count| count != "1"),
         restored_data: restoring().filter_map(needed_memory).chain(received).max().unwrap_or(0),
         restored_shards: restoring().filter_map(needed_shards).max().unwrap_or(0),
         no_room: Parts {

@@ -109,7 +109,7 @@ fn shards_that_a_quota_refuses_are_taken_back() {
 
 #[test]
 fn a_step_without_room_costs_neither_the_last_replica_nor_a_restart() {
-    for resizes in [Resizes::Infeasible, Resizes::OverQuota] {
+    for resizes in [Resizes::Infeasible, Resizes::OverNode, Resizes::OverQuota] {
         let mut cluster = growing();
         cluster.edit("replicas", 2.into());
         state(&mut cluster);

@@ -20,6 +20,8 @@ pub(super) enum Resizes {
     /// Kubernetes lacks the subresource.
     Refused,
     OverQuota,
+    /// The API server finds the node too small.
+    OverNode,
 }
 
 /// The resources of a Pod's server.
@@ -51,6 +53,9 @@ impl Size {
                 ResizeReply::Refused("the server could not find the requested resource".to_owned())
             }
             Resizes::OverQuota if is_change => ResizeReply::Refused("exceeded quota: team".to_owned()),
+            Resizes::OverNode if is_change => {
+                ResizeReply::Refused("node didn't have enough allocatable resources".to_owned())
+            }
             _ => {
                 (self.desired, self.pending) = (new.clone(), None);
                 ResizeReply::Accepted
