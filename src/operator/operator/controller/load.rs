@@ -83,7 +83,7 @@ impl Loads {
                     let _ = due.try_send(key.reference());
                 }
             };
-            stream::iter(keys).for_each_concurrent(MOST_GROUPS, |key| sample(key)).await;
+            stream::iter(keys).for_each_concurrent(MOST_GROUPS, sample).await;
         }
     }
 

@@ -57,6 +57,7 @@ pub(in crate::operator) fn adjust(
     if may_fall || value > present {
         settings.insert(MAXMEMORY.to_owned(), value.to_string());
     } else if let Some(primary) = data::primary(seen)
+        && Some(present) == of_spec(group)
         && pods::memory_limit(pod).is_some_and(|limit| (primary.data_bytes..present).contains(&limit))
     {
         // It has restarted with the file for a larger Pod. The data stay, but must not grow until the kernel kills it.
