@@ -82,9 +82,9 @@ impl Operator {
                 found => found?.map(|lease| id.typed(&lease)).transpose()?,
             };
         }
-        apply_size(&mut group, &mut seen);
         group.adopted = adopted(&group, &seen);
         self.read_lists(&group, &mut seen).await?;
+        apply_size(&mut group, &mut seen);
         seen.extend(&group, self.get_all(further_ids(&group, &seen), source).await?)?;
         seen.for_resize = Arc::new(self.read_for_resize(&group, &seen).await?);
         for uid in seen.lacking_pods().iter().take(MOST_EXPLAINED) {

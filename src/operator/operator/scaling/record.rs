@@ -13,7 +13,7 @@ pub(in crate::operator) const SIZE: &str = "vedette.dev/size";
 #[serde(rename_all = "camelCase", default)]
 pub(in crate::operator) struct Record {
     /// The chosen amounts. 0 where that of the spec counts.
-    pub(super) chosen: Parts<u64>,
+    pub(in crate::operator) chosen: Parts<u64>,
     /// The amounts before the steps that haven't ended.
     pub(in crate::operator) before: Parts<Option<u64>>,
     pub(super) refusals: Parts<Option<Refusal>>,

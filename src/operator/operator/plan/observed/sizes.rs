@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::model::Observed;
 use super::servers::Report;
 use super::set::{self, Set};
-use super::{data, pods};
+use super::{data, jobs, pods};
 use crate::operator::render::resources::{self, MEMORY, RESIZABLE, amounts, memory_limit};
 use crate::operator::scaling::{Record, SIZE};
 use crate::operator::types::{RedisGroup, Resources};
@@ -183,9 +183,14 @@ pub(in crate::operator) fn progress(group: &RedisGroup, seen: &Observed, pod: &P
         Some((ResizeReply::Refused(why), _)) if why.contains("enough allocatable") => {
             without_room(group, seen, pod, why)
         }
-        None if pods::may_run(pod) => Progress::Due(target),
+        None if pods::may_run(pod) && !is_crashing(pod) => Progress::Due(target),
         Some((ResizeReply::Refused(_), _)) | None => Progress::Outdated,
     }
+}
+
+/// If a container restarts during its resize, the kubelet can leave the old limit on the cgroup of the Pod.
+fn is_crashing(pod: &Pod) -> bool {
+    !pods::is_ready(pod) && pods::server_status(pod).is_some_and(jobs::is_out_of_memory)
 }
 
 /// The state of a resize that the API server accepted at this time, and that isn't applied.

@@ -1,5 +1,7 @@
 //! Connects `scaling` with the plan: what it must know of the objects, and the write for its decision.
 
+use std::collections::BTreeSet;
+
 use k8s_openapi::api::core::v1::Pod;
 
 use super::instances::resize::{self, NEW_NODE, NoRoom};
@@ -11,9 +13,9 @@ use crate::operator::plan::observed::model::Observed;
 use crate::operator::plan::observed::set::{self, Set};
 use crate::operator::plan::observed::sizes::recorded_size;
 use crate::operator::plan::observed::{data, jobs, owners, pods, source, volumes};
-use crate::operator::render::{MAXMEMORY, RESTORE, resources};
+use crate::operator::render::{self, MAXMEMORY, RESTORE, resources};
 use crate::operator::scaling::{self, Decision, Parts, Range, Record, Resource, Situation};
-use crate::operator::types::RedisGroup;
+use crate::operator::types::{ALLOW_EVICTION, RedisGroup};
 use crate::types::conditions::Reason;
 
 /// In thousandths.
@@ -27,10 +29,34 @@ pub(in crate::operator) fn record(group: &RedisGroup, seen: &Observed) -> Record
         .unwrap_or_else(|| Record::from_status(group.status.size.as_ref()))
 }
 
-/// Replaces the size in the spec by the recorded one. It must come before all other rules.
+/// Replaces the size in the spec by the recorded one. It needs the Pods, and comes before all other rules.
 pub(in crate::operator) fn apply_size(group: &mut RedisGroup, seen: &mut Observed) {
     seen.range = Range::of(&group.spec);
-    record(group, seen).size(&seen.range).apply_to(&mut group.spec);
+    let record = record(group, seen);
+    if seen.range.smallest.memory > 0 && may_need(group, seen, record.chosen.memory) {
+        seen.range.largest.memory = seen.range.largest.memory.max(record.chosen.memory);
+    }
+    record.size(&seen.range).apply_to(&mut group.spec);
+}
+
+/// Whether the volumes may have data for this memory limit, while no server can say if less is enough.
+fn may_need(group: &RedisGroup, seen: &Observed, limit: u64) -> bool {
+    let ready: BTreeSet<_> = seen
+        .pods
+        .iter()
+        .filter(|pod| pods::is_ready(pod))
+        .map(|pod| owners::shard_of(&pod.metadata))
+        .collect();
+    let is_up = if group.is_cluster() {
+        (0..group.wanted_shards()).all(|shard| ready.contains(&Some(shard)))
+    } else {
+        seen.primary_pod().is_some_and(pods::is_ready)
+    };
+    let in_file = safety::bytes(seen.record(group).and_then(|record| render::recorded(record, MAXMEMORY)));
+    !is_up
+        && group.spec.storage.is_some()
+        && !group.says_yes(ALLOW_EVICTION)
+        && in_file >= Some(render::maxmemory(limit))
 }
 
 /// The bytes of the smallest volume that a Pod uses.

@@ -166,3 +166,31 @@ fn no_shard_is_removed_by_an_edit_that_leaves_too_little_memory() {
         assert_eq!(plan(&group, &seen, &settings()).cluster_commands.iter().any(moves_slots), moves);
     }
 }
+
+#[test]
+fn a_lower_bound_waits_until_a_server_has_loaded_the_data() {
+    let mut cluster = growing();
+    cluster.load = load(1, 190);
+    state(&mut cluster);
+    cluster.edit("replicas", 0.into());
+    state(&mut cluster);
+    cluster.edit("autoscale", Value::Null);
+    assert_eq!(state(&mut cluster), "384Mi 2Gi -");
+    cluster.edit("replicas", 2.into());
+    assert_eq!(state(&mut cluster), "256Mi 2Gi -");
+}
+
+#[test]
+fn a_pod_that_runs_out_of_memory_is_not_resized() {
+    let mut cluster = growing();
+    cluster.edit("resources", json!({"limits": {"memory": "1Gi"}}));
+    reconcile(&mut cluster, usize::MAX);
+    while cluster.advance(any_index()) {}
+    let (group, mut seen) = cluster.read();
+    let server = json!({"name": "redis", "state": {"running": {}}, "lastState": {"terminated": {"reason": "OOMKilled"}}});
+    for resizes in [true, false] {
+        let steps = plan(&group, &seen, &settings()).steps;
+        assert_eq!(steps.iter().any(|step| matches!(step, Step::Resize { .. })), resizes);
+        seen.pods.iter_mut().for_each(|pod| pod.status = typed(&json!({"containerStatuses": [server]})));
+    }
+}

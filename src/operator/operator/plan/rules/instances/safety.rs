@@ -92,6 +92,9 @@ pub(super) fn too_small_for_new_pods(group: &RedisGroup, seen: &Observed) -> Opt
         shrinks(bytes(wanted(&group.spec, MAXMEMORY).as_deref()), bytes(report.setting(MAXMEMORY)));
     let (what, size) = match (by_directive, shrinks(limit, pods::memory_limit(pod))) {
         (Some(size), _) if group.spec.config.contains_key(MAXMEMORY) => ("maxmemory of spec.config", size),
+        (Some(size), _) if group.spec.autoscale.as_ref().is_some_and(|own| own.max_memory.is_some()) => {
+            ("maxmemory, which is at most 75 % of spec.autoscale.maxMemory,", size)
+        }
         (Some(size), _) => ("maxmemory, which is 75 % of spec.resources.limits.memory,", size),
         (None, size) => (field?, size?),
     };
