@@ -68,6 +68,10 @@ fn an_upgrade_separates_the_groups_and_restarts_no_instance() {
     for group in ["cache", "orders"] {
         finish_change(&site, group, &shared);
     }
+    // Their status is ready since the last release, so it doesn't show that this operator has reached them.
+    eventually("the groups have their new policies", || {
+        ["cache-0", "parts-0-0"].iter().all(|pod| !access::reaching(&site, pod, 16380).is_empty())
+    });
     site.operator.stop_killing();
     the_old_hook_hands_over(&site);
     access::check(&site);
