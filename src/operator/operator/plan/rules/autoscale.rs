@@ -12,7 +12,7 @@ use crate::operator::plan::observed::ids::id;
 use crate::operator::plan::observed::model::Observed;
 use crate::operator::plan::observed::set::{self, Set};
 use crate::operator::plan::observed::sizes::recorded_size;
-use crate::operator::plan::observed::{data, jobs, owners, pods, source, volumes};
+use crate::operator::plan::observed::{data, jobs, owners, pods, shards, source, volumes};
 use crate::operator::render::{self, MAXMEMORY, RESTORE, resources};
 use crate::operator::scaling::{self, Decision, Parts, Range, Record, Resource, Situation};
 use crate::operator::types::{ALLOW_EVICTION, RedisGroup};
@@ -48,7 +48,7 @@ fn may_need(group: &RedisGroup, seen: &Observed, limit: u64) -> bool {
         .map(|pod| owners::shard_of(&pod.metadata))
         .collect();
     let is_up = if group.is_cluster() {
-        (0..group.wanted_shards()).all(|shard| ready.contains(&Some(shard)))
+        (0..shards::kept(group, seen)).all(|shard| ready.contains(&Some(shard)))
     } else {
         seen.primary_pod().is_some_and(pods::is_ready)
     };

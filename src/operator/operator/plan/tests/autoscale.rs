@@ -173,7 +173,10 @@ fn a_lower_bound_waits_until_a_server_has_loaded_the_data() {
     cluster.load = load(1, 190);
     state(&mut cluster);
     cluster.edit("replicas", 0.into());
+    // The first turn only stops the writes.
+    reconcile(&mut cluster, usize::MAX);
     state(&mut cluster);
+    assert!(cluster.pods.is_empty());
     cluster.edit("autoscale", Value::Null);
     assert_eq!(state(&mut cluster), "384Mi 2Gi -");
     cluster.edit("replicas", 2.into());
