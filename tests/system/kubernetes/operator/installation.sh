@@ -41,9 +41,9 @@ kubectl patch --local -f present/definition/redisgroups.yaml --type json -o yaml
 
 helm install operator ./released --set replicas=3
 helm upgrade operator ./present --reuse-values
-# These two have the same fields.
-helm rollback operator 1
 helm upgrade operator ./present
+# These two have the same fields.
+helm rollback operator 2
 # The released chart refuses this value.
 helm upgrade operator ./later --set userRoles=true
 
