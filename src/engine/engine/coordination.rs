@@ -9,7 +9,7 @@ use super::state::group::Group;
 use super::state::instance::InstanceRef;
 use super::state::links::{LinkId, Request};
 use super::state::{Groups, State};
-use super::switchover::Order;
+use super::switchover::{HandOver, Order};
 use crate::protocol::resp::Reply;
 use crate::protocol::role::Role;
 use crate::types::action::{Action, Actions};
@@ -54,6 +54,17 @@ pub(crate) trait Coordination: std::fmt::Debug {
 
     /// Called after all marked groups were evaluated.
     fn finish(&mut self, _state: &mut State, _now: Time, _out: &mut Actions) {}
+
+    // === Planned switchovers ===
+
+    /// Whether this daemon leads a failover of the group, or holds its Lease.
+    fn leads(&self, group: &Group) -> bool;
+
+    /// The steps of the planned switchover that this daemon leads.
+    fn hand_over<'a>(&'a mut self, group: &'a mut Group) -> Option<&'a mut HandOver>;
+
+    /// That switchover has passed its gate. An evaluation of the group follows.
+    fn continue_hand_over(&mut self, _group: &mut Group, _cx: &mut Context<'_>) {}
 
     // === Messages ===
 

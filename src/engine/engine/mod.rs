@@ -8,6 +8,7 @@ pub(crate) mod fence;
 #[cfg(feature = "fuzz")]
 #[doc(hidden)]
 pub mod fuzz;
+mod holds;
 pub mod leases;
 mod manual;
 mod monitor;
@@ -280,6 +281,7 @@ impl Engine {
         monitor::wishes::ask_peers(group, &mut cx);
         commands::maintenance::advance(group, &mut *self.coordination, &mut cx);
         self.coordination.evaluate(group, &mut cx);
+        holds::advance(group, &mut *self.coordination, &mut cx);
         monitor::rescue::report(group, &mut cx);
         monitor::losses::settle(group, &mut cx);
         cx.shared.timers.set(Key::Group(id), cx.wake);

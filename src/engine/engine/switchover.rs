@@ -83,6 +83,19 @@ pub(crate) enum Next {
     Undo,
 }
 
+/// The point before [`Next::BlockWrites`] at which a switchover waits for the forwarders.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Gate {
+    /// The group has no forwarder.
+    Open,
+    Closed,
+    /// Both nodes are ready. Clients are held no earlier, because that can take seconds.
+    Reached,
+    /// The hold is published.
+    Waiting,
+    Passed,
+}
+
 /// How far a planned switchover has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct HandOver {
@@ -92,6 +105,7 @@ pub(crate) struct HandOver {
     ready_until: Time,
     /// The end of the stream when the primary was first asked.
     seen: Option<u64>,
+    pub(crate) gate: Gate,
     /// When the primary was sent CLIENT PAUSE.
     pub(crate) blocked_at: Option<Time>,
     /// When the primary was sent SLAVEOF.
@@ -100,7 +114,12 @@ pub(crate) struct HandOver {
 
 impl HandOver {
     pub(crate) const fn new(pause: Duration, ready_until: Time) -> Self {
-        Self { pause, ready_until, seen: None, blocked_at: None, demoted_at: None }
+        Self { pause, ready_until, seen: None, gate: Gate::Open, blocked_at: None, demoted_at: None }
+    }
+
+    /// The wait for the forwarders doesn't count as time that the nodes need to be ready.
+    pub(crate) fn wait_at_gate(&mut self, now: Time, limit: Duration) {
+        (self.gate, self.ready_until) = (Gate::Waiting, self.ready_until.max(now) + limit);
     }
 
     /// Until when to wait for the next step.
@@ -121,6 +140,12 @@ impl HandOver {
             return Next::Undo;
         }
         if next == Next::BlockWrites {
+            if self.gate == Gate::Closed {
+                self.gate = Gate::Reached;
+            }
+            if matches!(self.gate, Gate::Reached | Gate::Waiting) {
+                return Next::Wait;
+            }
             self.blocked_at = Some(now);
         } else if next == Next::Demote {
             self.demoted_at = Some(now);

@@ -77,6 +77,8 @@ fn allows(
         ("sentinel", "backup-report") => {
             relations.is_backup(ip, fingerprint, group) || relations.is_node(ip, group)
         }
+        // No switchover waits for this id.
+        ("sentinel", "forwarder") => args.get(3).is_some_and(|id| id == "*"),
         ("sentinel", "info-cache") => args.len() == 3 && relations.is_node(ip, group),
         ("sentinel", "failover" | "check-failover" | "pause" | "resume" | "set" | "reset") => {
             relations.is_node(ip, group)

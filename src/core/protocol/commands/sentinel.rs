@@ -15,7 +15,7 @@ const fn sentinel(full_name: &'static str, arity: i8) -> CommandSpec {
     row("sentinel", full_name, arity, Flags::ADMIN, Categories::SLOW_ADMIN)
 }
 
-const SUBCOMMANDS: [CommandSpec; 37] = [
+const SUBCOMMANDS: [CommandSpec; 38] = [
     // It has a right of its own, so that the user of a backup needs none that changes a group.
     sentinel("sentinel|backup-report", 4)
         .doc("8.0.0", "O(N), N groups", "Receive the result of a backup command")
@@ -122,6 +122,15 @@ const SUBCOMMANDS: [CommandSpec; 37] = [
             "    must be down, because otherwise it would be discovered again.",
         ])
         .listed_by(Listing::Own, "sentinel|reset"),
+    sentinel("sentinel|forwarder", 5)
+        .doc("8.0.0", "O(N), N forwarders", "Register a forwarder, which switchovers then wait for")
+        .arguments(&[text("master-name"), text("id"), integer("confirmed-hold")])
+        .help(&[
+            "FORWARDER <master-name> <id> <confirmed-hold>",
+            "    Used by 'vedette forward'. A switchover waits up to 250 ms until each",
+            "    forwarder holds its clients.",
+        ])
+        .listed_by(Listing::Own, "sentinel|forwarder"),
     sentinel("sentinel|get-master-addr-by-name", 3)
         .doc("2.8.4", "O(1)", "Return the address of a group's primary")
         .arguments(&[text("master-name")])

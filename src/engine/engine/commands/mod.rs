@@ -10,6 +10,7 @@ mod config;
 mod debug;
 mod detach;
 mod forget;
+mod forwarder;
 pub(crate) mod maintenance;
 mod monitor;
 mod outcome;
@@ -70,6 +71,7 @@ pub(crate) fn command(
         "sentinel|reset" => monitor::reset_matching(state, coordination, words, now, out).into(),
         "sentinel|detach" => detach::detach(state, client, words, now, out),
         "sentinel|forget" => forget::forget(state, client, words, now, out),
+        "sentinel|forwarder" => forwarder::forwarder(state, words, now).into(),
         "sentinel|failover" => monitor::failover_named(state, coordination, words, now, out).into(),
         "sentinel|flushconfig" => {
             let (mut cx, _) = state.split(now, out);

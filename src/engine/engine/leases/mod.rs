@@ -57,7 +57,7 @@ use super::state::group::Group;
 use super::state::instance::{DataNode, Instance, InstanceRef};
 use super::state::links::LinkId;
 use super::state::{Groups, State, registry};
-use super::switchover::Order;
+use super::switchover::{HandOver, Order};
 use crate::protocol::resp::Reply;
 use crate::protocol::role::Role;
 use crate::types::action::{Action, Actions, Level};
@@ -95,6 +95,18 @@ impl Coordination for Leases {
 
     fn finish(&mut self, state: &mut State, now: Time, out: &mut Actions) {
         fleet::keep_membership(self, state, now, out);
+    }
+
+    fn leads(&self, group: &Group) -> bool {
+        self.groups.get(&group.id).is_some_and(|leased| leased.machine.acts_until().is_some())
+    }
+
+    fn hand_over<'a>(&'a mut self, group: &'a mut Group) -> Option<&'a mut HandOver> {
+        self.groups.get_mut(&group.id)?.machine.planned()
+    }
+
+    fn continue_hand_over(&mut self, group: &mut Group, cx: &mut Context<'_>) {
+        self.on_group(group, cx, |leased, cx| actions::process_input(leased, Input::Tick, cx));
     }
 
     fn on_hello(
@@ -299,6 +311,10 @@ fn apply_committed_primary(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_
     let has_restarted = !group.primary.run_id.is_empty() && group.primary.run_id != run_id;
     let was_absent = std::mem::replace(&mut group.primary_is_absent, absent);
     let gone = absent && !was_absent;
+    if news && leased.machine.successor.as_ref().is_some_and(|(at, id)| (*at, id.as_str()) == (epoch, run_id))
+    {
+        group.forwarders.handed_over = Some((group.config_epoch, epoch));
+    }
     group.config_epoch = epoch;
     let base = &mut *cx.base;
     if epoch > base.shared.current_epoch {

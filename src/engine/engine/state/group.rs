@@ -11,6 +11,7 @@ use super::demotions::Demotions;
 use super::duties::Duties;
 use super::failover::{Adoption, Failover, FailoverState};
 use super::fast_down::FastDown;
+use super::forwarders::Forwarders;
 use super::instance::{DataNode, Instance, InstanceRef, Kind};
 use super::instances::Instances;
 use super::maintenance::{Pause, Rounds};
@@ -125,6 +126,7 @@ pub(crate) struct Group {
     pub(crate) syncs: Syncs,
     pub(crate) refusals: Refusals,
     pub(crate) demotions: Demotions,
+    pub(crate) forwarders: Forwarders,
     pub(crate) strict: Strict,
     pub(crate) adoption: Option<Adoption>,
     /// Hellos name a newer configuration, which is being verified.

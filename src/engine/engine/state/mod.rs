@@ -13,6 +13,7 @@ pub(crate) mod epoch;
 pub(crate) mod failover;
 pub(crate) mod fast_down;
 pub mod faults;
+pub(crate) mod forwarders;
 pub(crate) mod freshness;
 pub(crate) mod group;
 pub(crate) mod groups;

@@ -22,6 +22,9 @@ const ROWS: [Row; 13] = [
     ("SCRIPT-RETRY-DELAY", |p| &mut p.script_retry_delay),
 ];
 
+/// It is not shown, because the list must equal that of redis-sentinel.
+const HOLD_WAIT: Row = ("HOLD-WAIT", |p| &mut p.hold_wait);
+
 /// Periods in milliseconds, each above 0.
 #[derive(Clone, Debug)]
 pub(crate) struct Periods {
@@ -38,6 +41,8 @@ pub(crate) struct Periods {
     election_timeout: u64,
     script_max_runtime: u64,
     script_retry_delay: u64,
+    /// How long a switchover waits for the forwarders.
+    hold_wait: u64,
 }
 
 impl Default for Periods {
@@ -56,6 +61,7 @@ impl Default for Periods {
             election_timeout: 10_000,
             script_max_runtime: 60_000,
             script_retry_delay: 30_000,
+            hold_wait: 250,
         }
     }
 }
@@ -82,6 +88,7 @@ periods!(
     election_timeout,
     script_max_runtime,
     script_retry_delay,
+    hold_wait,
 );
 
 impl Periods {
@@ -98,7 +105,8 @@ impl Periods {
 
     /// The period of that name (any case), to be read or changed.
     pub(crate) fn named(&mut self, name: &str) -> Option<&mut u64> {
-        let (_, field) = ROWS.into_iter().find(|(known, _)| known.eq_ignore_ascii_case(name))?;
+        let (_, field) =
+            ROWS.into_iter().chain([HOLD_WAIT]).find(|(known, _)| known.eq_ignore_ascii_case(name))?;
         Some(field(self))
     }
 }

@@ -10,6 +10,7 @@ use super::copies::Copies;
 use super::decisions::Decisions;
 use super::fast_down::FastDown;
 use super::faults::Mistake;
+use super::forwarders::Forwarders;
 use super::group::{Group, Options};
 use super::instance::{DataNode, Displaced, Instance, InstanceRef, Kind};
 use super::instances::Instances;
@@ -108,6 +109,7 @@ pub(crate) fn add_group(state: &mut State, settings: GroupSettings, now: Time) -
         rounds: Rounds::default(),
         syncs: super::syncs::Syncs::default(),
         refusals: Refusals::default(),
+        forwarders: Forwarders::default(),
         demotions: BTreeMap::new(),
         strict: Strict {
             record: settings.share.stored.record.clone(),

@@ -72,6 +72,8 @@ pub(crate) struct Run {
     /// The last chosen node may lack confirmed writes.
     is_void: bool,
     has_committed: bool,
+    /// The process that a planned switchover has given all data, unless another one was committed.
+    successor: Option<RunId>,
     /// The node whose writes a switchover has paused.
     paused: Option<String>,
     /// The command that ends this pause is due.
@@ -93,6 +95,7 @@ impl Run {
             promotions: 0,
             is_void: false,
             has_committed: false,
+            successor: None,
             paused: None,
             release: None,
             notes: Vec::new(),
@@ -102,6 +105,15 @@ impl Run {
     /// Whether this claim has promoted a node, and has asked for its commit.
     pub(crate) const fn has_committed(&self) -> bool {
         self.has_committed
+    }
+
+    /// Whether that node has all writes of the old primary, also the unconfirmed ones.
+    pub(crate) const fn has_handed_over(&self) -> bool {
+        self.has_committed && self.successor.is_some()
+    }
+
+    pub(crate) fn planned(&mut self) -> Option<&mut HandOver> {
+        self.request.as_mut()?.hand_over.as_mut()
     }
 
     pub(crate) const fn is_void(&self) -> bool {
@@ -249,6 +261,8 @@ impl Run {
         match outcome {
             Outcome::Step(step) => return Some(step),
             Outcome::Stopped(name) => {
+                let status = node::find(view.nodes, &name).and_then(|node| node.status.as_ref());
+                self.successor = status.map(|status| status.run_id.clone());
                 let accepted = target.take().filter(|it| it.insistence == Insistence::AcceptsLoss);
                 *target = accepted.or(Some(Target { name, insistence: Insistence::Prefers }));
                 return self.enter(Stage::Park, now);
@@ -390,6 +404,7 @@ impl Run {
             ..record.clone()
         };
         next.nodes.insert(name, run_id.to_string());
+        self.successor.take_if(|successor| *successor != run_id);
         (self.has_committed, self.release) = (true, Some(Command::DisconnectClients));
         self.enter(Stage::Follow(BTreeSet::new()), now);
         Some(Step::Commit(Some(next)))

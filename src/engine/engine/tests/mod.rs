@@ -28,6 +28,7 @@ mod fastdown;
 mod forged;
 mod forgetting;
 mod holdings;
+mod holds;
 mod hostile;
 mod lineage;
 mod monitor;

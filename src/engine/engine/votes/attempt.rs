@@ -70,6 +70,9 @@ pub(crate) fn committed(group: &mut Group, epoch: u64, cx: &mut Context<'_>) {
     if is_adopting(group, cx) {
         return;
     }
+    if is_planned(group) {
+        group.forwarders.handed_over = Some((group.config_epoch, epoch));
+    }
     group.config_epoch = epoch;
     enter(group, FailoverState::ReconfReplicas, cx);
     let which = InstanceRef::Replica(name);

@@ -33,7 +33,7 @@ use super::state::group::Group;
 use super::state::instance::InstanceRef;
 use super::state::links::{LinkId, Request};
 use super::state::{Groups, State};
-use super::switchover::Order;
+use super::switchover::{HandOver, Order};
 use crate::protocol::resp::Reply;
 use crate::protocol::role::Role;
 use crate::types::action::{Actions, FailoverResult};
@@ -80,6 +80,17 @@ impl Coordination for Votes {
         }
         opinions::ask_peers(group, None, cx);
         former::resume_discovery(group, cx);
+    }
+
+    fn leads(&self, group: &Group) -> bool {
+        group.failover.is_some()
+    }
+
+    fn hand_over<'a>(&'a mut self, group: &'a mut Group) -> Option<&'a mut HandOver> {
+        match &mut group.failover.as_mut()?.switchover {
+            Some(switchover) => Some(&mut switchover.hand_over),
+            None => self.claims.hand_over(group.id),
+        }
     }
 
     fn on_role(&mut self, group: &mut Group, which: &InstanceRef, role: Role, cx: &mut Context<'_>) {

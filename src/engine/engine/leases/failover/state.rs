@@ -68,6 +68,7 @@ impl FailoverMachine {
             awaits_last_primary: false,
             is_paused: false,
             is_coordinated: false,
+            successor: None,
             strict: StrictFacts::default(),
             roles_differ: false,
             request: None,
@@ -187,6 +188,12 @@ impl FailoverMachine {
     #[must_use]
     pub fn service_seen(&self) -> Option<&Version> {
         self.router.version()
+    }
+
+    /// The steps of the planned switchover under this member's claim.
+    pub(crate) fn planned(&mut self) -> Option<&mut HandOver> {
+        let hold = self.hold.as_mut()?;
+        hold.run.as_mut().map_or(hold.planned.as_mut(), |run| run.planned())
     }
 
     /// When [`super::messages::Input::Tick`] is due if no other input comes first.
@@ -379,6 +386,8 @@ pub struct FailoverMachine {
     pub(crate) is_paused: bool,
     /// The last request has COORDINATED, so its switchover is never forced.
     pub(crate) is_coordinated: bool,
+    /// The epoch of this member's last planned switchover, and the process that has got all data in it.
+    pub(crate) successor: Option<(u64, RunId)>,
     pub(crate) strict: StrictFacts,
     pub(crate) roles_differ: bool,
     /// A requested failover or switchover that hasn't begun yet.

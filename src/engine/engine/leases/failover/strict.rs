@@ -116,6 +116,10 @@ pub(super) fn step(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Outpu
         Step::Wait | Step::Send(_) | Step::End => None,
     };
     let is_promotion = lease.as_ref().is_some_and(|lease| lease.epoch() > primary.epoch);
+    if is_promotion && run.has_handed_over() {
+        let next = lease.as_ref().and_then(|lease| lease.primary.as_ref());
+        machine.successor = next.map(|next| (next.epoch, next.instance.run_id.clone()));
+    }
     machine.strict.notes.extend(run.take_notes());
     machine.change_hold(|hold| {
         (hold.next_check, hold.planned, hold.run) = (Some(run.deadline(now)), None, Some(run));

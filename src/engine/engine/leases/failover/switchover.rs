@@ -80,6 +80,7 @@ pub(crate) fn hand_over(machine: &mut FailoverMachine, now: Time, out: &mut Vec<
         Next::Demote => (from, Command::Demote(node.address.clone())),
         Next::Promote => {
             (hold.stage, hold.planned) = (Stage::Promote, None);
+            machine.successor = hold.failover().map(|failover| (failover.epoch, candidate.run_id));
             return;
         }
         Next::Undo => return stop_switchover(machine, now, out),

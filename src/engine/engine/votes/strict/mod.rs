@@ -71,6 +71,10 @@ impl Claims {
         group.is_strict()
     }
 
+    pub(super) fn hand_over(&mut self, group: GroupId) -> Option<&mut HandOver> {
+        self.claims.get_mut(&group)?.run.planned()
+    }
+
     /// Ends this daemon's claim, if it has one.
     pub(super) fn end(&mut self, group: &mut Group, result: FailoverResult, cx: &mut Context<'_>) {
         let Some(claim) = self.claims.remove(&group.id) else { return };
@@ -235,6 +239,9 @@ fn accepted(claim: &mut Claim, turn: &mut Turn, group: &mut Group, cx: &mut Cont
     (claim.round, claim.accepted_at) = (None, cx.now);
     if claim.serial > 0 {
         if let Some(record) = &claim.record {
+            if claim.run.has_handed_over() && record.epoch > group.config_epoch {
+                group.forwarders.handed_over = Some((group.config_epoch, record.epoch));
+            }
             progress::switch(group, record, claim.run.has_committed(), cx);
         }
         return;

@@ -1,0 +1,60 @@
+//! SENTINEL FORWARDER: a forwarder registers, confirms a hold, and gets the state of the switchover.
+
+use std::time::Duration;
+
+use super::outcome;
+use super::words::Words;
+use crate::engine::state::State;
+use crate::protocol::resp::Reply;
+use crate::types::time::Time;
+
+/// A forwarder asks once a second. It is no longer awaited after this time.
+const REGISTRATION: Duration = Duration::from_secs(3);
+/// For each group.
+const MAX_FORWARDERS: usize = 4096;
+const MAX_ID: usize = 128;
+/// With this id the command is only a query.
+const UNREGISTERED: &str = "*";
+
+pub(super) fn forwarder(state: &mut State, words: &Words<'_>, now: Time) -> Reply {
+    let group = outcome::named_id(state, words, 2).and_then(|id| state.groups.get_mut(&id));
+    let Some(group) = group else { return Reply::NO_SUCH_GROUP };
+    let is_valid =
+        |id: &&str| (1..=MAX_ID).contains(&id.len()) && id.bytes().all(|byte| byte.is_ascii_graphic());
+    let Some(id) = words.text(3).filter(is_valid) else {
+        return Reply::error(format!(
+            "ERR The id of a forwarder must have 1 to {MAX_ID} visible ASCII characters"
+        ));
+    };
+    let Some(confirmed) = words.integer(4).and_then(|number| u64::try_from(number).ok()) else {
+        return Reply::error(format!("ERR Invalid number of a hold '{}'", words.shown(4)));
+    };
+    let (forwarders, wait) = (&mut group.forwarders, state.shared.periods.hold_wait());
+    if id != UNREGISTERED && !forwarders.registered.contains_key(id) {
+        forwarders.forget_expired(now);
+        if forwarders.registered.len() >= MAX_FORWARDERS {
+            return Reply::error(format!("ERR A group can have at most {MAX_FORWARDERS} forwarders"));
+        }
+    }
+    if id != UNREGISTERED {
+        forwarders.registered.insert(id.to_owned(), now + REGISTRATION.max(wait));
+    }
+    let mut fields = vec![
+        ("strict", Reply::number(group.strict.record.as_ref().map_or(0, |record| record.replicas))),
+        ("strict-wanted", Reply::number(group.options.strict)),
+    ];
+    if let Some(hold) = forwarders.hold.as_mut().filter(|hold| hold.epoch == group.config_epoch) {
+        if confirmed == forwarders.holds && hold.awaited.remove(id) && hold.awaited.is_empty() {
+            state.shared.marked.insert(group.id);
+        }
+        fields.extend([
+            ("hold", Reply::number(forwarders.holds)),
+            ("hold-wait", Reply::number(wait.as_millis())),
+            ("hold-left", Reply::number(hold.ends_at.since(now).as_millis())),
+        ]);
+    }
+    if let Some((from, _)) = forwarders.handed_over.filter(|(_, to)| *to == group.config_epoch) {
+        fields.push(("handed-over-from", Reply::number(from)));
+    }
+    Reply::Map(fields.into_iter().map(|(name, value)| (Reply::bulk(name), value)).collect())
+}
