@@ -1,9 +1,11 @@
-//! The admin port: `/metrics`, `/live`, `/ready` and `/state` for monitoring, and for people a web page and its API.
+//! The admin port: `/metrics`, `/live`, `/ready` and `/state` for monitoring, `/primary` and `/replica` for load
+//! balancers, and for people a web page and its API.
 //!
 //! A thread of its own serves the port and sends queries to the event loop, with a timeout. So if the loop
 //! hangs, clients get an error response instead of no response.
 
 mod api;
+mod roles;
 mod routes;
 mod ui;
 

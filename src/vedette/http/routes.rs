@@ -12,7 +12,7 @@ use axum::routing::get;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use super::api::{self, Access, Hub};
-use super::{Exposition, Query, Snapshot, ui};
+use super::{Exposition, Query, Snapshot, roles, ui};
 use crate::daemon::PER_TURN;
 use crate::types::explanation::ProtectionState;
 
@@ -129,6 +129,7 @@ pub(super) fn router(state: State) -> Router {
         .layer(axum::middleware::from_fn_with_state(state.clone(), api::protect));
     Router::new()
         .merge(console)
+        .merge(roles::router())
         .route("/metrics", get(metrics))
         .route("/live", get(live))
         .route("/ready", get(ready))

@@ -127,7 +127,9 @@ fn each_path_has_its_response() {
 #[test]
 fn requests_fail_while_the_event_loop_hangs() {
     let port = open();
-    let all: Vec<_> = ["/live", "/ready", "/metrics", "/state"].map(|target| port.get(target)).into();
+    let all: Vec<_> = ["/live", "/ready", "/metrics", "/state", "/primary?group=a&node=b:1"]
+        .map(|target| port.get(target))
+        .into();
     for getting in all {
         assert_eq!(
             getting.join().unwrap(),
