@@ -1,9 +1,11 @@
-# Three Redis servers and three daemons on one Docker host. docs/machines/install.md explains how to use them.
+# Three Redis servers, three daemons and a forwarder on one Docker host. docs/machines/install.md explains how to use them.
 #
 #   docker build -f deploy/Containerfile -t vedette .
 #   docker compose -f deploy/compose.yaml up -d
 #
-# The page is at http://localhost:9355/. The containers have fixed addresses, because a stopped container has no name
+# The primary is at localhost:6379, and the page at http://localhost:9355/.
+#
+# The containers have fixed addresses, because a stopped container has no name
 # in Docker's DNS. If this subnet is in use, replace 172.28.79 everywhere in this file.
 
 name: vedette
@@ -72,6 +74,13 @@ services:
     ports: ["127.0.0.1:9357:9355"]
     volumes: ["vedette-3:/data"]
     networks: {default: {ipv4_address: 172.28.79.23}}
+  # One address for clients without Sentinel support. It needs --allow-anyone, because the servers have no password.
+  forwarder:
+    <<: *daemon
+    command: ["exec vedette forward mymaster --listen 0.0.0.0:6379 --allow-anyone"]
+    environment: {VEDETTE_AT: "172.28.79.21:26379,172.28.79.22:26379,172.28.79.23:26379"}
+    ports: ["127.0.0.1:6379:6379"]
+    networks: {default: {ipv4_address: 172.28.79.31}}
 
 networks:
   default:

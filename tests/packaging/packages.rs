@@ -69,8 +69,12 @@ fn check_service(debian: &Debian) {
         format!("{FILES} | diff files -; diff passwd /etc/passwd; diff group /etc/group"),
         // A purge keeps the backups.
         printed("docs/machines/install.md", "apt install ./"),
-        "ls /usr/lib/systemd/system/vedette-{backup@.service,backup@.timer,follow@.service}".to_owned(),
+        "ls /usr/lib/systemd/system/vedette-{backup@.service,backup@.timer,follow@.service,forward@.service}"
+            .to_owned(),
+        "enabled=/etc/systemd/system/multi-user.target.wants/vedette-forward@a.service".to_owned(),
+        "install -D /dev/null $enabled".to_owned(),
         "install -D /dev/null /var/lib/vedette/backups/kept; apt purge vedette".to_owned(),
+        "[ ! -e $enabled ]".to_owned(),
         "rm /var/lib/vedette/backups/kept; rmdir /var/lib/vedette{/backups,}; userdel vedette".to_owned(),
     ];
     let output = debian.run(&script.join("\n"));

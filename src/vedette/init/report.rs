@@ -16,6 +16,8 @@ const WIDTH: usize = 80;
 const ENOUGH: usize = 3;
 /// The file that deploy/vedette.service names.
 const SERVICE_FILE: &str = "/etc/vedette/sentinel.conf";
+/// Not the forwarder's default, because a data node of this machine may have that port.
+const FORWARDER: &str = "127.0.0.1:7379";
 
 struct Report<'a> {
     args: &'a InitArgs,
@@ -29,6 +31,7 @@ pub(super) fn text(args: &InitArgs, survey: &Survey, tokens: &Path) -> String {
     report.daemons();
     report.data_nodes();
     report.strict();
+    report.forwarder();
     report.checks(tokens);
     report.text
 }
@@ -263,13 +266,34 @@ impl Report<'_> {
         self.command(&format!("{client} config set {words}"));
     }
 
-    fn checks(&mut self, tokens: &Path) {
-        let InitArgs { port, admin, sentinel_pass_file, .. } = self.args;
+    /// The options with which a command reaches the new daemon.
+    fn daemon_options(&self) -> String {
+        let InitArgs { port, sentinel_pass_file, .. } = self.args;
         let at = (*port != DEFAULT_PORT).then(|| format!("127.0.0.1:{port}"));
-        let options =
-            option("at", at.as_deref()) + &option("sentinel-pass-file", sentinel_pass_file.as_deref());
+        let password = option("sentinel-pass-file", sentinel_pass_file.as_deref());
+        [option("at", at.as_deref()), password, self.tls_options()].concat()
+    }
+
+    fn forwarder(&mut self) {
+        let name = &self.survey.fleet.name;
+        let options = [
+            self.daemon_options(),
+            option("node-user", self.args.user.as_deref()),
+            option("node-pass-file", self.args.pass_file.as_deref().filter(|_| self.has_password())),
+            if name.starts_with('-') { " --" } else { "" }.to_owned(),
+        ];
+        self.paragraph("Give applications without Sentinel support one address for the primary:");
+        self.command(&format!(
+            "vedette forward --listen {FORWARDER}{} {}",
+            options.concat(),
+            shell_word(name)
+        ));
+    }
+
+    fn checks(&mut self, tokens: &Path) {
+        let admin = &self.args.admin;
         self.paragraph("Check that a failover would work:");
-        self.command(&format!("vedette doctor{options}{}", self.tls_options()));
+        self.command(&format!("vedette doctor{}", self.daemon_options()));
         let page = if admin.ip().is_unspecified() {
             SocketAddr::from(([127, 0, 0, 1], admin.port()))
         } else {

@@ -17,7 +17,7 @@ fn the_unit_is_valid_and_its_command_takes_a_backup() {
     let mut verify = Command::new("systemd-analyze");
     verify.args(["verify", "--man=no"]);
     verify.args(["service", "timer"].map(|kind| units.join(format!("vedette-backup@{NAME}.{kind}"))));
-    verify.arg(units.join(format!("vedette-follow@{NAME}.service")));
+    verify.args(["follow", "forward"].map(|name| units.join(format!("vedette-{name}@{NAME}.service"))));
     let verified = verify.output().unwrap();
     // Unknown settings are only warnings. Those about other units of this machine don't matter.
     let warnings = String::from_utf8_lossy(&verified.stderr);

@@ -21,8 +21,9 @@ impl Container {
 
     fn start(&mut self) {
         assert_eq!(self.service["entrypoint"], serde_json::json!(["sh", "-ec"]));
-        assert!(self.service["volumes"][0].as_str().unwrap().ends_with(":/data"));
         let script = self.service["command"][0].as_str().unwrap();
+        let has_volume = self.service["volumes"][0].as_str().is_some_and(|volume| volume.ends_with(":/data"));
+        assert_eq!(has_volume, script.contains(".conf"), "{script}");
         assert!(!script.replace("$$", "").contains('$'), "Compose would replace a variable in {script}");
         let mut command = self.machine.shell(&script.replace("$$", "$"));
         let variables = self.service["environment"].as_object().into_iter().flatten();
@@ -85,6 +86,8 @@ fn the_group_fails_over_and_its_page_acts_through_the_mapped_port() {
         assert!(docker.ok(&format!("{curl} http://localhost:{port}/")).contains("<title>vedette</title>"));
     }
 
+    assert_eq!(docker.ok("redis-cli set key first"), "OK\n");
+
     let tokens = containers["vedette-1"].machine.read("sentinel.conf.tokens");
     let token = tokens.split_whitespace().nth(1).unwrap();
     let post = |token: &str, at: &str, path: &str| {
@@ -124,4 +127,5 @@ fn the_group_fails_over_and_its_page_acts_through_the_mapped_port() {
         let mut servers = containers.iter().filter(|(name, _)| name.starts_with("redis"));
         servers.any(|(_, server)| server.machine.run("redis-cli set key other").1 == "OK\n")
     });
+    eventually("the published port leads to it", || docker.run("redis-cli getset key last").1 == "other\n");
 }

@@ -150,6 +150,7 @@ fn sets_up_three_machines(certs: Option<Rc<Certs>>) {
     assert!(status == 1 && text.contains("'sentinel.conf' exists"), "{text}");
     assert_eq!(machines[0].read("sentinel.conf"), before);
 
+    let _forwarder = machines[0].start(commands(&report, "Give applications")[0]);
     nodes[0].write_replicated("key", "value", 2);
     nodes[0].kill();
     let new = poll("a replica is promoted", || {
@@ -158,6 +159,11 @@ fn sets_up_three_machines(certs: Option<Rc<Certs>>) {
     nodes[0].restart();
     eventually("the old primary replicates", || nodes[0].follows(new));
     assert_eq!(nodes[0].call(&["GET", "key"]).text(), "value");
+    let login = if certs.is_some() { "REDISCLI_AUTH=$(cat 'the password')" } else { "" };
+    poll("the forwarder leads to the new primary", || {
+        let (_, reply) = machines[0].run(&format!("{login} redis-cli -p 7379 getset key other"));
+        (reply == "value\n").then_some(()).ok_or(reply)
+    });
 }
 
 #[test]

@@ -22,6 +22,7 @@ mod outside;
 mod published;
 mod requests;
 mod shards;
+mod sidecar;
 mod strict;
 mod surroundings;
 mod upgrade;

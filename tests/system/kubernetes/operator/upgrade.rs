@@ -6,7 +6,7 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use super::changes::{begin_change, finish_change, log_in};
-use super::{access, requests};
+use super::{access, requests, sidecar};
 use crate::k8s::site::Site;
 use crate::support::{eventually, poll};
 
@@ -75,6 +75,7 @@ fn an_upgrade_separates_the_groups_and_restarts_no_instance() {
     site.operator.stop_killing();
     the_old_hook_hands_over(&site);
     access::check(&site);
+    sidecar::start(&site);
     writers.check(&site, "cache");
     assert_eq!(instances(&site), before);
     an_old_pod_is_resized_in_place(&site);
@@ -83,6 +84,7 @@ fn an_upgrade_separates_the_groups_and_restarts_no_instance() {
     site.operator.set_variables(vec![("VEDETTE_FLEET_OPEN_PORT".to_owned(), "true".to_owned())]);
     wait_for_fleet(&site, r#""anonymous-read-only","no""#);
     assert_eq!(access::ask(&site, &site.client(), "CLIENT KILL ID 99999"), "0");
+    sidecar::is_awaited_by_the_fleet(&site);
 
     site.run_operator("last-release");
     wait_for_fleet(&site, "last-release");
