@@ -8,6 +8,7 @@ pub(crate) mod discovery;
 pub(crate) mod document;
 pub(crate) mod events;
 pub(crate) mod fleet;
+pub(crate) mod forwarder;
 pub(crate) mod kind;
 pub(crate) mod probe;
 pub(crate) mod run;

@@ -25,8 +25,10 @@ const WAIT_MS: &str = "500";
 pub(crate) struct Write {
     pub(crate) number: u64,
     pub(crate) at: Timestamp,
-    /// The site of the node that acknowledged it.
-    pub(crate) site: usize,
+    /// The site of the node that acknowledged it. A forwarder hides it.
+    pub(crate) site: Option<usize>,
+    /// The index of its writer.
+    writer: usize,
     pub(crate) is_confirmed: bool,
 }
 
@@ -44,6 +46,9 @@ pub(crate) struct Clients {
 }
 
 struct Writer {
+    index: usize,
+    /// If set, the writer connects to nothing else, and each reply is a confirmation.
+    forwarder: Option<SocketAddr>,
     /// That of its own site comes first.
     daemons: Vec<SocketAddr>,
     nodes: Vec<SocketAddr>,
@@ -56,18 +61,24 @@ struct Writer {
 
 impl Clients {
     /// Starts two clients at each site, of which one sends `WAIT replicas`. Returns when a write is confirmed.
+    ///
+    /// With forwarders, that client sends no WAIT. It is patient instead, so that it receives a reply that comes late.
     pub(crate) fn start(lab: &Lab, scenario: &Scenario, replicas: usize) -> Self {
         let address = |host: &str, port| SocketAddr::new(host.parse().unwrap(), port);
         let mut clients = Self { shared: Arc::default(), threads: Vec::new() };
         // Outages of milliseconds need a short pause. Then one site makes enough load.
         let (sites, pause) = if scenario.rounds > 1 { (1, 2) } else { (lab.sites, 50) };
         for (site, replicas) in (0..sites).flat_map(|site| [(site, 0), (site, replicas)]) {
+            let forwarder = lab.forwarders.get(site).map(|one| address("127.0.0.1", one.port()));
+            let is_patient = (scenario.is_patient && site == 0) || (forwarder.is_some() && replicas > 0);
             let mut writer = Writer {
+                index: clients.threads.len(),
+                forwarder,
                 daemons: lab.group.sentinels.iter().map(|one| address(one.host(), one.port())).collect(),
                 nodes: lab.group.nodes.iter().map(|one| address(one.host(), one.port())).collect(),
-                replicas,
+                replicas: if forwarder.is_some() { 0 } else { replicas },
                 pause: Duration::from_millis(pause),
-                timeout: if scenario.is_patient && site == 0 { PATIENT_TIMEOUT } else { WRITE_TIMEOUT },
+                timeout: if is_patient { PATIENT_TIMEOUT } else { WRITE_TIMEOUT },
                 shared: clients.shared.clone(),
             };
             writer.daemons.rotate_left(site);
@@ -81,6 +92,15 @@ impl Clients {
             clients.shared.writes.lock().unwrap().iter().any(|one| one.is_confirmed)
         });
         clients
+    }
+
+    pub(crate) fn wait_until_all_write(&self) {
+        let known = self.shared.writes.lock().unwrap().len();
+        for index in 0..self.threads.len() {
+            eventually(&format!("client {index} writes again"), || {
+                self.shared.writes.lock().unwrap()[known..].iter().any(|write| write.writer == index)
+            });
+        }
     }
 
     /// Ends the clients. Returns their writes, the earliest first.
@@ -105,10 +125,21 @@ impl Writer {
         let mut primary = None;
         while !self.shared.stop.load(Ordering::Relaxed) {
             thread::sleep(self.pause);
-            primary = primary.or_else(|| self.daemons.iter().find_map(|daemon| self.primary_of(daemon)));
+            primary = primary.or_else(|| self.open());
             primary = primary
                 .and_then(|(mut client, site)| self.write(&mut client, site).then_some((client, site)));
         }
+    }
+
+    /// A connection for writes, and the site of its node if that is known.
+    fn open(&self) -> Option<(Client, Option<usize>)> {
+        let Some(forwarder) = &self.forwarder else {
+            let (client, site) = self.daemons.iter().find_map(|daemon| self.primary_of(daemon))?;
+            return Some((client, Some(site)));
+        };
+        let (client, socket) = connect(forwarder)?;
+        socket.set_read_timeout(Some(self.timeout)).ok()?;
+        Some((client, None))
     }
 
     /// The node that this daemon names, and its site, if the node reports that it is a primary.
@@ -123,7 +154,7 @@ impl Writer {
     }
 
     /// Returns whether the connection can be used again.
-    fn write(&self, client: &mut Client, site: usize) -> bool {
+    fn write(&self, client: &mut Client, site: Option<usize>) -> bool {
         let number = self.shared.next.fetch_add(1, Ordering::Relaxed);
         let Ok(Value::Int(1)) = client.command(&["SADD", KEY, &number.to_string()]) else { return false };
         let at = Timestamp::now();
@@ -134,8 +165,8 @@ impl Writer {
             Some(Ok(Value::Int(count))) => usize::try_from(count).ok(),
             Some(_) => None,
         };
-        let is_confirmed = reached >= Some(self.replicas.max(1));
-        self.shared.writes.lock().unwrap().push(Write { number, at, site, is_confirmed });
+        let is_confirmed = self.forwarder.is_some() || reached >= Some(self.replicas.max(1));
+        self.shared.writes.lock().unwrap().push(Write { number, at, site, writer: self.index, is_confirmed });
         reached.is_some()
     }
 }

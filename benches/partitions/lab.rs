@@ -8,7 +8,9 @@ use std::time::Duration;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, civil};
 
+use crate::common::forwarder;
 use crate::scenarios::Scenario;
+use crate::support::forwarder::Forwarder;
 use crate::support::group::NAME;
 use crate::support::node::{NodeSpec, newest_redis};
 use crate::support::{Group, Network, Node, Program, Sentinel, Spec, eventually};
@@ -56,6 +58,8 @@ pub(crate) fn hosts(sites: impl IntoIterator<Item = usize>) -> Vec<usize> {
 
 /// The processes end before their hosts.
 pub(crate) struct Lab {
+    /// One for each site, or none.
+    pub(crate) forwarders: Vec<Forwarder>,
     pub(crate) group: Group,
     pub(crate) network: Network,
     pub(crate) sites: usize,
@@ -90,7 +94,16 @@ impl Lab {
             spec.node_lines.extend(["min-replicas-max-lag 2", "repl-backlog-ttl 0"].map(str::to_owned));
         }
         let group = Group { sentinels: Vec::new(), nodes: Vec::new(), spec };
-        let mut lab = Self { group, network, sites, subject, frozen: Vec::new(), diary: String::new(), logs };
+        let mut lab = Self {
+            forwarders: Vec::new(),
+            group,
+            network,
+            sites,
+            subject,
+            frozen: Vec::new(),
+            diary: String::new(),
+            logs,
+        };
         (0..sites).for_each(|site| lab.add_node(site, scenario));
         let port = lab.group.nodes[0].port();
         lab.group.wait_for_replicas(port);
@@ -106,6 +119,14 @@ impl Lab {
         }
         lab.wait_until_ready();
         lab
+    }
+
+    /// Starts `vedette forward --confirm` on the host of each site's clients.
+    pub(crate) fn add_forwarders(&mut self, vedette: &Path) {
+        for site in 0..self.sites {
+            let place = Some(self.network.host(client(site)));
+            self.forwarders.push(forwarder::start(vedette, &self.group, place, &["--confirm"]));
+        }
     }
 
     fn add_node(&mut self, site: usize, scenario: &Scenario) {
@@ -226,6 +247,9 @@ impl Drop for Lab {
             for (site, daemon) in self.group.sentinels.iter().enumerate() {
                 fs::write(folder.join(format!("daemon-{site}.log")), daemon.log())?;
                 fs::copy(daemon.conf(), folder.join(format!("daemon-{site}.conf")))?;
+            }
+            for (site, forwarder) in self.forwarders.iter().enumerate() {
+                fs::write(folder.join(format!("forwarder-{site}.log")), forwarder.log())?;
             }
             fs::write(folder.join("faults.log"), &self.diary)
         };

@@ -42,6 +42,9 @@ struct Options {
     /// Only these daemons, separated by commas
     #[arg(long, value_delimiter = ',')]
     subjects: Vec<Subject>,
+    /// Only strict vedette, with clients that use neither Sentinel nor WAIT: they write through `vedette forward --confirm`
+    #[arg(long, conflicts_with_all = ["sequences", "subjects"])]
+    forward: bool,
     /// Chooses the faults of the mix, and the moment of each scenario's first fault. The seed of the first sequence
     #[arg(long, default_value_t = 1)]
     seed: u64,
@@ -68,7 +71,10 @@ struct Job {
 }
 
 fn main() -> ExitCode {
-    let options = Options::parse();
+    let mut options = Options::parse();
+    if options.forward {
+        options.subjects = vec![Subject::Strict];
+    }
     let program =
         env::var("VEDETTE_BENCH_PROGRAM").unwrap_or_else(|_| env!("CARGO_BIN_EXE_vedette").to_owned());
     let program =
@@ -128,6 +134,7 @@ impl Job {
             || format!("not completed{}", " |".repeat(6)),
             |Counts { acknowledged, lost, late, confirmed, confirmed_lost, outage_ms, settled }| {
                 let settled = settled.map_or_else(|| "never".to_owned(), |time| format!("{:.1}", time.as_secs_f64()));
+                let late = late.map_or_else(|| "unknown".to_owned(), |count| count.to_string());
                 format!("{acknowledged} | {lost} | {late} | {confirmed} | {confirmed_lost} | {outage_ms:.0} | {settled}")
             },
         );

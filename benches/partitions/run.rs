@@ -28,7 +28,8 @@ const LOG_PRECISION: SignedDuration = SignedDuration::from_millis(1);
 pub(crate) struct Counts {
     pub(crate) acknowledged: usize,
     pub(crate) lost: usize,
-    pub(crate) late: usize,
+    /// Unknown if a lost write went through a forwarder.
+    pub(crate) late: Option<usize>,
     pub(crate) confirmed: usize,
     pub(crate) confirmed_lost: usize,
     /// The median of the rounds.
@@ -43,6 +44,9 @@ pub(crate) fn run(scenario: &Scenario, subject: Subject, vedette: &Path, options
         .as_ref()
         .map(|folder| folder.join(format!("{}-{}-{}", scenario.name, subject.name(), options.seed)));
     let mut lab = Lab::start(scenario, subject, vedette, logs);
+    if options.forward {
+        lab.add_forwarders(vedette);
+    }
     let clients = Clients::start(&lab, scenario, subject.replicas(scenario.sites));
     let (mut rounds, mut settled) = (Vec::new(), Some(Duration::ZERO));
     while rounds.len() < scenario.rounds && settled.is_some() {
@@ -56,6 +60,10 @@ pub(crate) fn run(scenario: &Scenario, subject: Subject, vedette: &Path, options
         settled = settle(&lab).zip(settled).map(|(this, before)| this.max(before));
         rounds.push((began, Timestamp::now()));
     }
+    if options.forward && settled.is_some() {
+        // A forwarder that never recovers would lose no write either.
+        clients.wait_until_all_write();
+    }
     let writes = clients.finish();
     let last = lab.agreed_primary().unwrap_or_else(|| lab.last_promoted());
     let (members, promotions) = (members(&lab.group.nodes[last]), lab.promotions());
@@ -63,7 +71,7 @@ pub(crate) fn run(scenario: &Scenario, subject: Subject, vedette: &Path, options
         writes.iter().partition(|write| members.contains(&write.number));
     let is_late = |write: &Write| {
         let newest = promotions.iter().rfind(|(at, _)| write.at.duration_since(*at) > LOG_PRECISION);
-        newest.is_some_and(|(_, site)| *site != write.site)
+        newest.zip(write.site).is_some_and(|((_, newest), site)| *newest != site)
     };
     for write in lost.iter().filter(|write| write.is_confirmed || is_late(write)) {
         lab.note(&format!("lost: {write:?}"));
@@ -73,7 +81,7 @@ pub(crate) fn run(scenario: &Scenario, subject: Subject, vedette: &Path, options
     Counts {
         acknowledged: writes.len(),
         lost: lost.len(),
-        late: lost.iter().filter(|write| is_late(write)).count(),
+        late: lost.iter().map(|write| write.site.map(|_| usize::from(is_late(write)))).sum(),
         confirmed: writes.iter().filter(|write| write.is_confirmed).count(),
         confirmed_lost: lost.iter().filter(|write| write.is_confirmed).count(),
         outage_ms: median(&outages),
