@@ -53,6 +53,8 @@ use vedette_core::redis_cluster;
 pub use vedette_core::{protocol, types};
 pub use vedette_engine::engine;
 #[cfg(feature = "daemon")]
+use vedette_forward as forward;
+#[cfg(feature = "daemon")]
 use vedette_io::{dns, files, sql, web};
 #[cfg(feature = "daemon")]
 pub use vedette_io::{kubernetes, link, metrics, telemetry};

@@ -22,7 +22,7 @@ const FOLDERS: &[&[&str]] = &[
     &["server"],
     &["daemon"],
     &["http", "agent"],
-    &["backup"],
+    &["backup", "forward"],
     &["operator"],
     &["manager"],
     &["app", "console", "demo", "init", "sim", "fuzz"],
@@ -37,7 +37,7 @@ const ENGINE: &[&[&str]] = &[
     &["monitor"],
     &["scripts", "snapshot", "manual"],
     &["coordination"],
-    &["explain"],
+    &["explain", "holds"],
     &["votes", "leases", "commands", "connections"],
     &["mod"],
     &["fuzz"],
@@ -214,12 +214,12 @@ fn sources_import_only_what_the_order_allows() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
     let mut files = BTreeMap::new();
     for folder in fs::read_dir(&root).unwrap().map(|entry| entry.unwrap().path()) {
-        // This crate has no layers, and the compiler checks which crates it uses.
-        if !folder.ends_with("backup") {
+        // These crates have no layers, and the compiler checks which crates they use.
+        if !folder.ends_with("backup") && !folder.ends_with("forward") {
             sources(&folder, &folder, &mut files);
         }
     }
-    files.insert(vec!["backup".to_owned()], String::new());
+    files.extend(["backup", "forward"].map(|name| (vec![name.to_owned()], String::new())));
     let imports = imports(&files);
     assert!(imports.values().map(BTreeSet::len).sum::<usize>() > 1000, "too few imports were found");
     let found = violations(&imports);

@@ -10,6 +10,7 @@ mod databases;
 mod drills;
 mod field;
 mod fleets;
+mod forward;
 mod guides;
 mod kubernetes;
 mod real;

@@ -216,6 +216,13 @@ impl Client {
         Ok(Wire::new(stream, input, limit))
     }
 
+    /// As [`Self::wire`], but to one address of the host.
+    #[doc(hidden)]
+    pub async fn wire_at(&self, addr: SocketAddr, limit: Duration) -> Result<Wire, Error> {
+        let Connection { stream, input, .. } = within(self.limit, self.connect_to(vec![addr])).await?;
+        Ok(Wire::new(stream, input, limit))
+    }
+
     /// The certificate that the server has presented, as DER. `None` without a connection or without TLS.
     pub fn certificate(&self) -> Option<&[u8]> {
         self.connection.as_ref()?.stream.certificate()

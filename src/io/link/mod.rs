@@ -13,6 +13,8 @@ mod io;
 #[doc(hidden)]
 pub mod login;
 mod pace;
+#[doc(hidden)]
+pub mod raw;
 pub mod replies;
 #[doc(hidden)]
 pub mod snapshot;

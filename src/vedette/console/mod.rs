@@ -13,8 +13,10 @@ mod daemons;
 mod detach;
 mod doctor;
 mod explain;
+mod forward;
 mod history;
 mod kubectl;
+mod logins;
 mod node_args;
 mod nodes;
 mod pause;
@@ -172,6 +174,7 @@ pub(crate) fn run_on_node(command: &NodeCommand) -> (Exit, Option<String>) {
     let terminal = &mut Terminal::standard();
     match command {
         NodeCommand::Promote(args) => complete(promote::run(args, terminal)),
+        NodeCommand::Forward(args) => complete(forward::run(args)),
         NodeCommand::Detach(args) => complete(detach::run(args, terminal)),
     }
 }

@@ -3,6 +3,7 @@
 use clap::Args;
 
 use super::args::ConnectArgs;
+use super::forward::ForwardArgs;
 use crate::agent::options::seconds;
 
 /// The commands about one data node.
@@ -17,6 +18,11 @@ pub(crate) enum NodeCommand {
     ///
     /// All daemons forget the node, and it becomes a primary of its own. All daemons must be up.
     Detach(NodeArgs),
+    /// Give clients without Sentinel support one address that leads to the primary
+    ///
+    /// Clients log in with their own passwords. In a planned switchover their connections stay open, and one reply is
+    /// slow. After a failover they are closed. No command is sent twice. It runs until it is stopped.
+    Forward(Box<ForwardArgs>),
 }
 
 #[derive(Args, Clone, Debug)]

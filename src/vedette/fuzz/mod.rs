@@ -27,8 +27,16 @@ pub use segments::segments;
 pub type Target = fn(&[u8]);
 
 /// All targets by name.
-pub const ALL_TARGETS: &[(&str, Target)] =
-    &[TARGETS[0], TARGETS[1], TARGETS[2], TARGETS[3], TARGETS[4], ("nodes", nodes), ("segments", segments)];
+pub const ALL_TARGETS: &[(&str, Target)] = &[
+    TARGETS[0],
+    TARGETS[1],
+    TARGETS[2],
+    TARGETS[3],
+    TARGETS[4],
+    ("nodes", nodes),
+    ("segments", segments),
+    ("forward", crate::forward::fuzz),
+];
 
 /// The targets of the first release. It lacks the newer ones, because its length is part of its type.
 pub const TARGETS: [(&str, Target); 5] =

@@ -29,7 +29,7 @@ mod read_only;
 mod relations;
 mod slots;
 mod stats;
-mod tls;
+pub(crate) mod tls;
 mod tls_socket;
 mod votes;
 

@@ -25,7 +25,7 @@ const SUITES: [(&str, CipherSuite); 9] = [
 
 /// Why TLS can't be configured.
 #[derive(Debug, Error)]
-pub(super) enum Error {
+pub(crate) enum Error {
     #[error("No {0} configured!")]
     Missing(&'static str),
     #[error(
@@ -39,7 +39,7 @@ pub(super) enum Error {
 }
 
 /// Reads certificates and keys, and builds the configuration.
-pub(super) fn configure(options: &Tls) -> Result<Arc<ServerConfig>, Error> {
+pub(crate) fn configure(options: &Tls) -> Result<Arc<ServerConfig>, Error> {
     let cert = options.cert_file.as_deref().ok_or(Error::Missing("tls-cert-file"))?;
     let key = options.key_file.as_deref().ok_or(Error::Missing("tls-key-file"))?;
     let provider = Arc::new(provider(options));

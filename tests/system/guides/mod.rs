@@ -95,6 +95,7 @@ macro_rules! guides {
 guides! {
     alerts: "alerts",
     backups: "backups",
+    forward: "forward",
     incidents: "incidents",
     machines_docker: "machines/docker",
     machines_install: "machines/install",

@@ -6,6 +6,7 @@ mod api_faults;
 mod chart;
 mod controllers;
 mod failovers;
+mod forward;
 mod labels;
 mod leases;
 mod maintenance;

@@ -9,7 +9,7 @@ use clap::{ArgGroup, Args, Subcommand, ValueEnum};
 
 use super::copy_args::CopyArgs;
 use super::stream_args::{FindArgs, FollowArgs, PointArgs, positive};
-use crate::agent::options::{TlsWith, duration, seconds};
+use crate::agent::options::{duration, seconds};
 use crate::backup::endpoint::Endpoint;
 use crate::backup::fleet::{Fleet, Login, Nodes};
 use crate::backup::import::{Import, Input};
@@ -19,8 +19,8 @@ use crate::backup::scratch::Program;
 use crate::backup::source::Source;
 use crate::backup::store::{Allowed, Location, Store};
 use crate::console::addresses::{Secretive, data_node};
-use crate::console::{ConnectArgs, Failure, Output};
-use crate::link::tls::checking_names;
+use crate::console::logins::LoginArgs;
+use crate::console::{Failure, Output};
 
 const DEFAULT_STORE: &str = "/var/lib/vedette/backups";
 /// `prune` relies on this limit.
@@ -301,25 +301,6 @@ pub(super) struct Common {
     directives: Vec<OsString>,
 }
 
-/// How the daemons and the data nodes are reached.
-#[derive(Args, Clone, Debug)]
-pub(super) struct LoginArgs {
-    #[command(flatten)]
-    connect: ConnectArgs,
-    /// User on the data nodes.
-    #[arg(long, value_name = "NAME")]
-    node_user: Option<String>,
-    /// File with the data nodes' password. [default: the environment variable REDISCLI_AUTH]
-    #[arg(long, value_name = "FILE")]
-    node_pass_file: Option<PathBuf>,
-    /// Where --cacert turns TLS on. [default: both]
-    #[arg(long, value_name = "SERVER", num_args = 0..=1, default_missing_value = "both", requires = "cacert")]
-    tls: Option<TlsWith>,
-    /// Accept only a certificate for the host name or address that is dialed. Use it if --cacert has a public CA.
-    #[arg(long, requires = "cacert")]
-    check_names: bool,
-}
-
 impl StoreArgs {
     pub(super) fn origin(&self) -> Result<Option<String>, crate::backup::Error> {
         let given = self.origin.clone().or_else(|| std::env::var("VEDETTE_BACKUP_ORIGIN").ok());
@@ -350,49 +331,6 @@ impl Common {
 
     fn program(&self) -> Program {
         Program { given: self.server.clone(), arguments: self.directives.clone() }
-    }
-}
-
-impl LoginArgs {
-    /// Whether the user has named a daemon.
-    pub(super) fn names_daemon(&self) -> bool {
-        self.connect.at.is_some() || std::env::var_os("VEDETTE_AT").is_some_and(|at| !at.is_empty())
-    }
-
-    pub(super) fn fleet(&self) -> Result<Fleet, Failure> {
-        Ok(Fleet { at: self.connect.address()?, login: self.login(&self.connect, TlsWith::Vedettes, None)? })
-    }
-
-    pub(super) fn node_login(&self, node: Option<&Endpoint>) -> Result<Login, Failure> {
-        let (sentinel_user, sentinel_pass_file) = (self.node_user.clone(), self.node_pass_file.clone());
-        self.login(
-            &ConnectArgs { sentinel_user, sentinel_pass_file, ..self.connect.clone() },
-            TlsWith::Node,
-            node,
-        )
-    }
-
-    fn login(
-        &self,
-        connect: &ConnectArgs,
-        server: TlsWith,
-        node: Option<&Endpoint>,
-    ) -> Result<Login, Failure> {
-        let (mut login, by_url) = (connect.login()?, node.is_some_and(|node| node.needs_tls));
-        login.tls = login.tls.filter(|_| by_url || self.tls.is_none_or(|with| with.includes(server)));
-        if let Some((config, authority)) =
-            login.tls.as_mut().zip(connect.cacert.as_ref()).filter(|_| by_url || self.check_names)
-        {
-            *config = checking_names(config, authority).map_err(|error| Failure::Usage(error.to_string()))?;
-        }
-        if let Some(node) = node {
-            node.complete(&mut login)?;
-        }
-        // Without AUTH the connection would have the rights of the default user.
-        if login.user.is_some() && login.passwords.is_empty() {
-            login.passwords.push(bytes::Bytes::new());
-        }
-        Ok(login)
     }
 }
 

@@ -7,11 +7,12 @@ use std::time::Duration;
 
 use clap::Args;
 
-use super::args::{LoginArgs, SourceArgs, StoreArgs, owner};
+use super::args::{SourceArgs, StoreArgs, owner};
 use super::times::{is_latest, time};
 use crate::agent::options::duration;
 use crate::backup::stream::Position;
 use crate::backup::stream::point::Point;
+use crate::console::logins::LoginArgs;
 
 const LONGEST_INTERVAL: Duration = Duration::from_hours(1);
 const MOST_LISTED: usize = 100_000;

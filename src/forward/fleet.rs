@@ -1,0 +1,218 @@
+//! Collects the answers of all daemons, and sets the route by them.
+
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::{Rc, Weak};
+use std::time::Duration;
+
+use tokio::task::spawn_local;
+use tokio::time::{Instant, sleep_until};
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::choice::{Change, Choice, View};
+use crate::daemon::{Answer, Daemon};
+use crate::link::login::Address;
+use crate::metrics;
+use crate::probe::Probe;
+use crate::settings::shown;
+use crate::shared::{Route, Shared};
+
+/// At the start, the other daemons get this time after the first answer. That one may be outdated.
+const START_WAIT: Duration = Duration::from_secs(1);
+/// Daemons that are asked besides those in `--at`.
+const MAX_LISTED: usize = 32;
+
+/// An address, with the id that another daemon has listed for it.
+type Key = (Address, Option<String>);
+
+struct Member {
+    /// `None` until the first attempt has ended.
+    answer: Option<Answer>,
+    /// The daemons that it has last listed.
+    peers: Vec<(Address, String)>,
+    _task: AbortOnDropHandle<()>,
+}
+
+impl Member {
+    const fn view(&self) -> Option<&View> {
+        if let Some(Answer::Primary(view, _)) = &self.answer { Some(view) } else { None }
+    }
+}
+
+pub(crate) struct Fleet {
+    shared: Rc<Shared>,
+    this: Weak<RefCell<Self>>,
+    /// This forwarder's id at the daemons.
+    id: String,
+    members: BTreeMap<Key, Member>,
+    choice: Choice,
+    first_answer_at: Option<Instant>,
+    probe: Option<AbortOnDropHandle<()>>,
+    is_denied: Rc<Cell<bool>>,
+    timer: Option<AbortOnDropHandle<()>>,
+}
+
+impl Fleet {
+    /// Its tasks run until the result is dropped.
+    pub(crate) fn start(shared: Rc<Shared>) -> Rc<RefCell<Self>> {
+        let host = rustix::system::uname()
+            .nodename()
+            .to_string_lossy()
+            .replace(|c: char| !c.is_ascii_graphic(), "_");
+        let fleet = Rc::new_cyclic(|this| {
+            RefCell::new(Self {
+                shared,
+                this: this.clone(),
+                id: format!("{host}-{:016x}", vedette_io::random::seed()),
+                members: BTreeMap::new(),
+                choice: Choice::default(),
+                first_answer_at: None,
+                probe: None,
+                is_denied: Rc::default(),
+                timer: None,
+            })
+        });
+        fleet.borrow_mut().update_members();
+        fleet
+    }
+
+    fn take(&mut self, key: &Key, answer: Answer) {
+        let Some(member) = self.members.get_mut(key) else { return };
+        match &answer {
+            Answer::Primary(_, peers) => member.peers.clone_from(peers),
+            // Listed daemons that are gone would keep each other in the list.
+            Answer::Refusal(_) | Answer::None if key.1.is_some() => member.peers.clear(),
+            Answer::Refusal(_) | Answer::None => {}
+        }
+        member.answer = Some(answer);
+        self.update_members();
+        self.update_route();
+    }
+
+    /// Any daemon may lead a switchover, and those in `--at` may be cut off. So all are asked.
+    fn update_members(&mut self) {
+        let given = &self.shared.settings.daemons;
+        let mut wanted: BTreeSet<Key> = given.iter().map(|at| (at.clone(), None)).collect();
+        let listed =
+            self.members.values().flat_map(|member| &member.peers).filter(|(at, _)| !given.contains(at));
+        for key in listed.map(|(at, id)| (at.clone(), Some(id.clone()))) {
+            if wanted.len() < given.len() + MAX_LISTED {
+                wanted.insert(key);
+            }
+        }
+        self.members.retain(|key, _| wanted.remove(key));
+        for key in wanted {
+            let (this, own, (at, listed_id)) = (self.this.clone(), key.clone(), key.clone());
+            let report = Box::new(move |answer| {
+                if let Some(fleet) = this.upgrade() {
+                    fleet.borrow_mut().take(&own, answer);
+                }
+            });
+            let daemon =
+                Daemon { shared: Rc::clone(&self.shared), at, listed_id, me: self.id.clone(), report };
+            self.members.insert(key, Member { answer: None, peers: Vec::new(), _task: spawn(daemon.run()) });
+        }
+    }
+
+    fn update_route(&mut self) {
+        let (shared, now) = (Rc::clone(&self.shared), Instant::now());
+        let views: Vec<&View> = self.members.values().filter_map(Member::view).collect();
+        let ids = |is_counted: fn(&View) -> bool| {
+            views.iter().filter(|view| is_counted(view)).map(|view| &view.id).collect::<BTreeSet<_>>().len()
+        };
+        metrics::set(&shared.metrics.daemons, ids(|_| true));
+        metrics::set(&shared.metrics.holding_daemons, ids(|view| view.is_registered));
+        if self.choice.followed.is_none() {
+            let is_complete = self.members.values().all(|member| member.answer.is_some());
+            shared.refuse(self.refusal().filter(|_| is_complete && views.is_empty()));
+            if views.is_empty() {
+                return;
+            }
+            let end = *self.first_answer_at.get_or_insert(now) + START_WAIT;
+            if !is_complete && now < end {
+                return self.update_at(Some(end));
+            }
+        }
+        if !take_strict(&shared, &views) {
+            return;
+        }
+        let change = self.choice.update(&views, self.is_denied.get(), now);
+        let held_until = self.choice.held_until(&views, now);
+        self.follow(change);
+        if shared.route.borrow().is_held != held_until.is_some() {
+            shared.metrics.holds.inc_by(held_until.is_some().into());
+            shared.change_route(|route| route.is_held = held_until.is_some());
+        }
+        self.update_at(held_until);
+    }
+
+    fn refusal(&self) -> Option<String> {
+        let mut answers = self.members.values().map(|member| &member.answer);
+        answers
+            .find_map(|answer| if let Some(Answer::Refusal(why)) = answer { Some(why.clone()) } else { None })
+    }
+
+    fn follow(&mut self, change: Option<Change>) {
+        let (shared, Some(View { primary, epoch, .. })) = (&self.shared, &self.choice.followed) else {
+            return;
+        };
+        metrics::set(&shared.metrics.epoch, *epoch);
+        let result = match change {
+            None => return,
+            Some(Change::Name) => "",
+            Some(Change::Switchover) => {
+                shared.change_route(|route| route.primary = None);
+                ". The switchover has lost no write, so connections move"
+            }
+            Some(Change::Failover) => {
+                shared.change_route(Route::lose_primary);
+                ". Writes may be lost, so all connections are closed"
+            }
+        };
+        let group = &shared.settings.group;
+        shared.note(&format!("The primary of '{group}' in epoch {epoch} is '{}'{result}", shown(primary)));
+        shared.refuse(None);
+        self.is_denied.set(false);
+        self.probe =
+            Some(spawn(Probe::new(Rc::clone(shared), primary.clone(), Rc::clone(&self.is_denied)).run()));
+    }
+
+    fn update_at(&mut self, at: Option<Instant>) {
+        let this = self.this.clone();
+        self.timer = at.map(|at| {
+            spawn(async move {
+                sleep_until(at).await;
+                this.upgrade().inspect(|fleet| fleet.borrow_mut().update_route());
+            })
+        });
+    }
+}
+
+/// Takes the group's strict number. Returns false while `--confirm` has none.
+fn take_strict(shared: &Shared, views: &[&View]) -> bool {
+    let (group, known) = (&shared.settings.group, views.iter().filter_map(|view| view.strict));
+    let (replicas, before) = (known.clone().map(|strict| strict.replicas).max(), shared.strict.get());
+    match replicas {
+        Some(replicas) if replicas > 0 || shared.settings.confirm.is_none() => shared.strict.set(replicas),
+        None if before > 0 || shared.settings.confirm.is_none() => {}
+        Some(_) if before > 0 => shared.warn(&format!(
+            "Strict mode of '{group}' has ended. Writes still wait for {before} replicas, but a failover can lose them"
+        )),
+        Some(_) if known.clone().any(|strict| strict.is_wanted) => {
+            shared.warn(&format!("Clients wait until strict mode is in force. See 'vedette doctor {group}'"));
+        }
+        Some(_) => shared.fail(format!(
+            "--confirm needs strict mode, because a failover of '{group}' could still lose confirmed writes. Turn it on \
+             with 'vedette set {group} strict 1'"
+        )),
+        None => shared.fail(format!(
+            "--confirm needs strict mode, and no daemon says whether '{group}' has it. The daemons must be vedette, and \
+             the user there needs +sentinel|forwarder"
+        )),
+    }
+    shared.settings.confirm.is_none() || shared.strict.get() > 0
+}
+
+fn spawn(task: impl Future<Output = ()> + 'static) -> AbortOnDropHandle<()> {
+    AbortOnDropHandle::new(spawn_local(task))
+}

@@ -1,0 +1,31 @@
+//! A connection without a protocol, for a caller that passes other programs' bytes on.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rustls::ClientConfig;
+use tokio::io::{AsyncRead, AsyncWrite};
+
+use super::dial::dial_with;
+use super::io::Stream;
+
+/// A connection with or without TLS.
+pub trait Duplex: AsyncRead + AsyncWrite + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Unpin> Duplex for T {}
+
+/// `host` is the name that was resolved to `addr`.
+pub async fn connect(
+    addr: SocketAddr,
+    host: &str,
+    tls: Option<Arc<ClientConfig>>,
+    limit: Duration,
+) -> io::Result<Box<dyn Duplex>> {
+    Ok(match dial_with(addr, Some(host), None, tls, limit).await?.0 {
+        Stream::Plain(stream) => Box::new(stream),
+        Stream::Tls(stream) => stream,
+        Stream::Unix(stream) => Box::new(stream),
+    })
+}

@@ -1,0 +1,146 @@
+//! The options of `vedette forward`.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use clap::{ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
+
+use super::addresses::{daemon, without_login};
+use super::logins::LoginArgs;
+use super::{Exit, Failure};
+use crate::agent::options::seconds;
+use crate::config::general::{AuthClients, Tls};
+use crate::forward::{self, Credentials, Settings};
+use crate::link::login::Address;
+use crate::server::tls::configure;
+use crate::telemetry::{LogConfig, LogFormat, Telemetry};
+
+#[derive(Args, Clone, Debug)]
+#[command(mut_arg("at", |arg| arg.action(ArgAction::Append).value_delimiter(',').help(
+    "Address of a vedette, redis-sentinel or valkey-sentinel. Give it once for each daemon. [default: the environment \
+     variable VEDETTE_AT, or 127.0.0.1:26379]"
+)))]
+pub(crate) struct ForwardArgs {
+    /// The group.
+    group: String,
+    /// The address for the clients. May be given several times.
+    #[arg(long, value_name = "IP:PORT", default_value = "127.0.0.1:6379")]
+    listen: Vec<SocketAddr>,
+    /// Deliver the reply to a write only when the replicas have it. The group must be in strict mode.
+    #[arg(long)]
+    confirm: bool,
+    /// How long the replicas may take, in seconds or with a unit. Then the client's connection is closed.
+    #[arg(long, value_name = "TIME", default_value_t = 5, requires = "confirm")]
+    #[arg(value_parser = |text: &str| seconds(text, 1..=600))]
+    confirm_timeout: u64,
+    /// Listen beyond loopback although the servers need no password, or although clients get the identity of --cert.
+    #[arg(long)]
+    allow_anyone: bool,
+    /// Refuse further clients at this number.
+    #[arg(long, value_name = "NUMBER", default_value_t = 10_000, value_parser = value_parser!(u32).range(1..=1_000_000))]
+    max_clients: u32,
+    /// Serve /metrics, /live and /ready at this address.
+    #[arg(long, value_name = "IP:PORT")]
+    admin: Option<SocketAddr>,
+    /// Write the log as JSON.
+    #[arg(long)]
+    json: bool,
+    /// Certificate for the clients' connections. Turns TLS on for them.
+    #[arg(long, value_name = "FILE", requires = "listen_key")]
+    listen_cert: Option<PathBuf>,
+    /// Private key of that certificate.
+    #[arg(long, value_name = "FILE", requires = "listen_cert")]
+    listen_key: Option<PathBuf>,
+    /// Accept only clients with a certificate of these CAs.
+    #[arg(long, value_name = "FILE", requires = "listen_cert")]
+    listen_cacert: Option<PathBuf>,
+    // It must precede `logins`, which removes the values.
+    #[command(flatten)]
+    daemons: Daemons,
+    #[command(flatten)]
+    logins: LoginArgs,
+}
+
+/// All values of `--at`. The released `ConnectArgs` has room for one.
+#[derive(Clone, Debug)]
+struct Daemons(Vec<Address>);
+
+impl FromArgMatches for Daemons {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        Ok(Self(matches.get_many("at").into_iter().flatten().cloned().collect()))
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        Self::from_arg_matches(matches).map(|new| *self = new)
+    }
+}
+
+impl Args for Daemons {
+    fn augment_args(command: Command) -> Command {
+        command
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        command
+    }
+}
+
+impl ForwardArgs {
+    fn daemons(&self) -> Result<Vec<Address>, Failure> {
+        if !self.daemons.0.is_empty() {
+            return Ok(self.daemons.0.clone());
+        }
+        let text = std::env::var("VEDETTE_AT").unwrap_or_default();
+        let wrong = |error| Failure::Usage(format!("VEDETTE_AT is '{}': {error}", without_login(&text)));
+        let listed = text.split([',', ' ', '\r', '\n']).filter(|part| !part.is_empty()).map(daemon);
+        let listed: Vec<Address> = listed.collect::<Result<_, _>>().map_err(wrong)?;
+        Ok(if listed.is_empty() { vec![self.logins.connect.address()?] } else { listed })
+    }
+
+    fn credentials(&self) -> Result<Credentials, Failure> {
+        let tls = Tls {
+            cert_file: self.listen_cert.clone(),
+            key_file: self.listen_key.clone(),
+            ca_cert_file: self.listen_cacert.clone(),
+            auth_clients: if self.listen_cacert.is_some() { AuthClients::Yes } else { AuthClients::No },
+            ..Tls::default()
+        };
+        let listener = self.listen_cert.as_ref().map(|_| configure(&tls)).transpose();
+        Ok(Credentials {
+            daemons: self.logins.daemon_login()?,
+            nodes: self.logins.node_login(None)?,
+            listener: listener.map_err(|error| Failure::Usage(error.to_string()))?,
+        })
+    }
+}
+
+pub(super) async fn run(args: &ForwardArgs) -> Result<Exit, Failure> {
+    let files = args.clone();
+    let settings = Settings {
+        group: args.group.clone(),
+        listen: args.listen.clone(),
+        daemons: args.daemons()?,
+        admin: args.admin,
+        confirm: args.confirm.then(|| Duration::from_secs(args.confirm_timeout)),
+        allows_anyone: args.allow_anyone || args.listen_cacert.is_some(),
+        max_clients: args.max_clients as usize,
+        credentials: Arc::new(move || files.credentials().map_err(|error| error.to_string())),
+    };
+    if let Some(listen) = settings.exposed().filter(|_| args.logins.has_node_certificate()) {
+        return Err(Failure::Usage(format!(
+            "anyone who reaches {listen} would connect to the servers with the certificate in --cert. Listen on \
+             127.0.0.1, demand certificates with --listen-cacert, or add --allow-anyone"
+        )));
+    }
+    let format = if args.json { LogFormat::Json } else { LogFormat::Sentinel };
+    let log = Telemetry::init(LogConfig { format, ..LogConfig::default() })?;
+    let result = forward::run(settings, log.clone()).await;
+    log.flush();
+    match result {
+        Ok(()) => Ok(Exit::Done),
+        Err(forward::Error::Usage(why)) => Err(Failure::Usage(why)),
+        Err(error) => Err(Failure::Refused(error.to_string())),
+    }
+}

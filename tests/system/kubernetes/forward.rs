@@ -1,0 +1,52 @@
+//! A forwarder with daemons that coordinate by Leases.
+
+use std::process::Command;
+
+use crate::k8s::world::{GROUP, World};
+use crate::support::{Forwarder, Value, poll, vedette};
+
+/// A transaction is open when the hold begins, and the connection goes on at the next primary.
+fn switch_over(world: &World, options: &[&str]) {
+    let mut command = Command::new(vedette());
+    command.args(["forward", GROUP, &format!("--at={}:26379", world.members[0].address())]).args(options);
+    let (old, host) = (world.wait_for_primary(), world.client());
+    let forwarder = host.run(|| Forwarder::launch(command));
+    host.run(|| forwarder.wait_for("holding_daemons", 3));
+    let mut client = host.run(|| forwarder.connect());
+    for words in [&["SELECT", "3"][..], &["SET", "a", "0"], &["MULTI"], &["INCR", "a"]] {
+        assert!(!client.call(words).is_error());
+    }
+    poll("a member begins the switchover", || {
+        match world.members[2].command(&["SENTINEL", "FAILOVER", GROUP]) {
+            Ok(Value::Simple(_)) => Ok(()),
+            other => Err(other),
+        }
+    });
+    host.run(|| forwarder.wait_for("holds_total", 1));
+    assert_eq!(client.call(&["EXEC"]).items(), [Value::Int(1)]);
+    assert_eq!(client.call(&["INCR", "a"]), Value::Int(2));
+    assert_eq!(host.run(|| forwarder.metric("moved_total")), Some(1), "{}", forwarder.log());
+    world.wait_for_other_primary(&old);
+}
+
+#[test]
+fn a_connection_moves_in_the_default_mode_and_in_strict_mode() {
+    let pause = format!("vedette switchover-pause-milliseconds {GROUP} 10000");
+    let world = World::build(0, 0, |text| text, &[&pause]).start_members();
+    let on_all =
+        |words: &[&str]| world.running().for_each(|it| assert_eq!(it.command(words).unwrap().text(), "OK"));
+    on_all(&["SENTINEL", "SET", GROUP, "down-after-milliseconds", "20000"]);
+    on_all(&["SENTINEL", "DEBUG", "HOLD-WAIT", "10000"]);
+    switch_over(&world, &[]);
+
+    for (pod, ..) in world.pods() {
+        let settings = ["CONFIG", "SET", "min-replicas-to-write", "1", "repl-backlog-ttl", "0"];
+        assert_eq!(world.kubelet.connect(&pod).unwrap().call(&settings).text(), "OK");
+    }
+    on_all(&["SENTINEL", "SET", GROUP, "strict", "1"]);
+    poll("the group is protected", || match world.members[2].command(&["SENTINEL", "CKQUORUM", GROUP]) {
+        Ok(reply) if reply.text().contains("no failover loses") => Ok(()),
+        other => Err(other),
+    });
+    switch_over(&world, &["--confirm"]);
+}
