@@ -35,7 +35,7 @@ TEST_BUILD = test $(PACKAGES) --no-fail-fast
 export PROPTEST_RNG_SEED ?= 1
 REPEAT ?= 1
 FUZZ_SECONDS ?= 60
-FUZZ_TARGETS := requests replies info hello config nodes segments
+FUZZ_TARGETS := requests replies info hello config nodes segments forward
 
 # The tests' daemons and data nodes sync many small files. They use /dev/shm if it has 2 GB free, because a
 # slow disk would delay them.
@@ -65,7 +65,7 @@ STATIC = $(TARGET)/$(HOST)/release/vedette
 PREFIX ?= /usr/local
 DESTDIR ?=
 
-.PHONY: help build build-check external check retest stress documents record test soak fmt fmt-check lint lint-scripts doc deny advisories unit daemon simulation system system-servers system-kubernetes packaging conformance fuzz static-build static dynamic-build dist bench bench-table bench-backup bench-restore bench-continuous bench-partitions bench-console bench-static bench-kubernetes demo install clean
+.PHONY: help build build-check external check retest stress documents record test soak fmt fmt-check lint lint-scripts doc deny advisories unit daemon simulation system system-servers system-kubernetes packaging conformance conformance-forward fuzz static-build static dynamic-build dist bench bench-table bench-backup bench-restore bench-continuous bench-forward bench-partitions bench-console bench-static bench-kubernetes demo install clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -167,7 +167,10 @@ packaging: ## test the Debian package and the release workflow; needs root, part
 conformance: build ## run Redis's own Sentinel tests, without and with TLS; REPEAT=5 repeats them
 	REPEAT=$(REPEAT) tests/conformance
 
-fuzz: ## fuzz the parsers of requests, replies, INFO, hellos, configurations, nodes.conf and segments, FUZZ_SECONDS for each
+conformance-forward: build ## run Redis's own tests of commands through a forwarder; UNITS=all adds the slow ones
+	tests/conformance-forward $(UNITS)
+
+fuzz: ## fuzz the parsers of requests, replies, INFO, hellos, configurations, nodes.conf, segments and the forwarder, FUZZ_SECONDS for each
 	FUZZ_SECONDS=$(FUZZ_SECONDS) tests/fuzz/run $(FUZZ_TARGETS)
 
 soak: ## run the tests many times over, about eight hours: docs/internals/simulation.md; PARTS="fleets" runs one part
@@ -190,6 +193,10 @@ bench-restore: ## measure a restore into a running group, and the copy by comman
 bench-continuous: ## measure continuous backup: failovers, cost, replay, lost writes; OPTIONS=--help; VEDETTE_BENCH_PROGRAM=path measures that program
 	tests/needs bench-backup
 	$(CARGO) $(RUN) $(if $(VEDETTE_BENCH_PROGRAM),$(TEST_BUILD),bench) --bench continuous -- $(OPTIONS)
+
+bench-forward: ## compare `vedette forward` with HAProxy; ROWS=cpu,memory measures only these; OPTIONS=--help; VEDETTE_BENCH_PROGRAM=path measures that program
+	tests/needs test
+	$(MEMORY) $(CARGO) $(RUN) $(if $(VEDETTE_BENCH_PROGRAM),$(TEST_BUILD),bench) --bench forward -- $(if $(ROWS),--rows $(ROWS)) $(OPTIONS)
 
 bench-partitions: ## count the writes that partitions lose, also in strict mode; OPTIONS=--help; VEDETTE_BENCH_PROGRAM=path measures that program
 	tests/needs bench-partitions

@@ -207,8 +207,8 @@ pub fn fuzz(data: &[u8]) {
             _ => {}
         }
     }
-    // The repeated setup, the commands before a WAIT, its mark, and the rest.
-    for _ in 0..4 {
+    // The repeated setup, the mark and each WAIT may need a round trip of their own.
+    for _ in 0..steps.len() + 3 {
         world.send(world.input.len(), Admit::All);
         world.receive(usize::MAX);
     }

@@ -28,7 +28,6 @@ mod fastdown;
 mod forged;
 mod forgetting;
 mod holdings;
-mod holds;
 mod hostile;
 mod lineage;
 mod monitor;

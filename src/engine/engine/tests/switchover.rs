@@ -1,5 +1,7 @@
 //! Planned switchovers.
 
+mod holds;
+
 use super::*;
 
 fn ready() -> World {
