@@ -44,11 +44,7 @@ impl Confirmer {
                 let start = Instant::now();
                 match within(self.limit + MARGIN, self.confirm(&mut wire)).await {
                     Ok(()) => waiting.drain(..).for_each(|client| _ = client.send(())),
-                    Err(error) => self.shared.warn(&format!(
-                        "Closed the connections of clients whose writes '{}' has not confirmed: {}",
-                        self.addr,
-                        self.shared.explain(&error, "--node-pass-file")
-                    )),
+                    Err(error) => self.report(&error),
                 }
                 waiting.clear();
                 self.shared.metrics.confirmations.inc();
@@ -58,9 +54,18 @@ impl Confirmer {
         sender
     }
 
+    fn report(&self, error: &Error) {
+        self.shared.lacks_rights.set(error.refusal().is_some_and(Refusal::is_about_login));
+        let (addr, why) = (self.addr, self.shared.explain(error, "--node-pass-file"));
+        self.shared.warn(&format!(
+            "Closed the connections of clients whose writes '{addr}' has not confirmed: {why}"
+        ));
+    }
+
     /// The connection is kept only after a success, so a late reply is never taken for the next one.
     async fn confirm(&self, kept: &mut Option<Wire>) -> Result<(), Error> {
-        let (replicas, limit) = (self.shared.strict.get(), self.limit);
+        let (replicas, limit) =
+            (self.shared.strict.get().max(self.shared.settings.least_replicas), self.limit);
         let mut result = None;
         if let Some(mut wire) = kept.take() {
             match wait(&mut wire, replicas, limit).await {

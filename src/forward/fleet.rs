@@ -15,7 +15,7 @@ use crate::link::login::Address;
 use crate::metrics;
 use crate::probe::Probe;
 use crate::settings::shown;
-use crate::shared::{Route, Shared};
+use crate::shared::{Holding, Route, Shared};
 
 /// At the start, the other daemons get this time after the first answer. That one may be outdated.
 const START_WAIT: Duration = Duration::from_secs(1);
@@ -139,11 +139,24 @@ impl Fleet {
         let change = self.choice.update(&views, self.is_denied.get(), now);
         let held_until = self.choice.held_until(&views, now);
         self.follow(change);
-        if shared.route.borrow().is_held != held_until.is_some() {
-            shared.metrics.holds.inc_by(held_until.is_some().into());
-            shared.change_route(|route| route.is_held = held_until.is_some());
-        }
+        self.hold(held_until.is_some());
         self.update_at(held_until);
+    }
+
+    fn hold(&mut self, is_wanted: bool) {
+        let route = self.shared.route.borrow();
+        let holding = match (route.holding == Holding::Yes, is_wanted) {
+            (false, true) => Holding::Yes,
+            (true, false) if route.primary.is_some() => Holding::UntilChecked,
+            (true, false) => Holding::No,
+            (true, true) | (false, false) => return,
+        };
+        drop(route);
+        self.shared.metrics.holds.inc_by(is_wanted.into());
+        self.shared.change_route(|route| route.holding = holding);
+        if holding == Holding::UntilChecked {
+            self.check_anew();
+        }
     }
 
     fn refusal(&self) -> Option<String> {
@@ -172,9 +185,15 @@ impl Fleet {
         let group = &shared.settings.group;
         shared.note(&format!("The primary of '{group}' in epoch {epoch} is '{}'{result}", shown(primary)));
         shared.refuse(None);
+        self.check_anew();
+    }
+
+    /// A check that has begun earlier is void.
+    fn check_anew(&mut self) {
         self.is_denied.set(false);
-        self.probe =
-            Some(spawn(Probe::new(Rc::clone(shared), primary.clone(), Rc::clone(&self.is_denied)).run()));
+        self.probe = self.choice.followed.as_ref().map(|view| {
+            spawn(Probe::new(Rc::clone(&self.shared), view.primary.clone(), Rc::clone(&self.is_denied)).run())
+        });
     }
 
     fn update_at(&mut self, at: Option<Instant>) {

@@ -36,7 +36,7 @@ use self::metrics::Metrics;
 #[cfg(feature = "fuzz")]
 pub use self::session::fuzz::fuzz;
 pub use self::settings::{Credentials, Settings};
-use self::shared::Shared;
+use self::shared::{Holding, Shared};
 use self::telemetry::Telemetry;
 
 /// How often passwords and certificates are read again.
@@ -95,7 +95,7 @@ async fn serve(shared: Rc<Shared>) -> Result<(), Error> {
     shared.note("Stopping after the replies that are due");
     drop(fleet);
     shared.stop.cancel();
-    shared.change_route(|route| route.is_held = true);
+    shared.change_route(|route| route.holding = Holding::Yes);
     shared.metrics.ready.set(0);
     let end = Instant::now() + STOP_LIMIT;
     let _ = timeout_at(end, shared.drained(end)).await;

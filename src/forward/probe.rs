@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use tokio::net::TcpSocket;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::ask::{accepted, ask};
 use crate::confirm::{self, Confirmer};
@@ -18,7 +18,7 @@ use crate::link::wire::Wire;
 use crate::protocol::info::Info;
 use crate::session::Commands;
 use crate::settings::shown;
-use crate::shared::{Primary, Route, Shared};
+use crate::shared::{Holding, Primary, Route, Shared};
 
 const PERIOD: Duration = Duration::from_secs(1);
 /// Shortest and longest time between two checks while clients wait.
@@ -82,39 +82,63 @@ impl Probe {
     }
 
     pub(crate) async fn run(mut self) {
-        let (shared, name) = (Rc::clone(&self.shared), shown(&self.name));
         loop {
             let result = self.check().await;
             self.denies.set(matches!(result, Err(Problem::NoPrimary)));
-            let Route { is_held, .. } = *shared.route.borrow();
-            if !is_held {
-                shared.metrics.ready.set(result.is_ok().into());
+            // A switchover demotes the server, and closes the connection.
+            if result.is_ok() || self.shared.route.borrow().holding != Holding::Yes {
+                self.report(result);
             }
-            match result {
-                Ok(()) => shared.refuse(None),
-                // The switchover demotes it, and closes the connection.
-                Err(_) if is_held => {}
-                Err(Problem::LacksReplicas) => {}
-                Err(Problem::Unknown(error)) => {
-                    let why = self.shared.explain(&error, "--node-pass-file");
-                    shared.warn(&format!("Failed to check the primary '{name}': {why}"));
-                }
-                Err(Problem::NoPrimary) => {
-                    shared.warn(&format!(
-                        "The daemons name '{name}', but it is no primary. Clients wait for one"
-                    ));
-                    if self.present().is_some() {
-                        shared.change_route(Route::lose_primary);
-                    }
-                }
-                Err(Problem::Unusable(why)) => {
-                    shared.refuse(Some(format!("the daemons name '{name}', {why}")));
-                }
-                Err(Problem::Options(why)) => shared.fail(why),
+            self.rest().await;
+        }
+    }
+
+    fn report(&self, result: Result<(), Problem>) {
+        let (shared, name, has_passed) = (&self.shared, shown(&self.name), result.is_ok());
+        // Clients must still reach a server that replies BUSY, to send SCRIPT KILL.
+        self.doubt(matches!(result, Err(Problem::Unknown(Error::Silent(_)))));
+        match result {
+            Ok(()) => shared.refuse(None),
+            Err(Problem::LacksReplicas) => {}
+            Err(Problem::Unknown(error)) => {
+                let why = shared.explain(&error, "--node-pass-file");
+                shared.warn(&format!("Failed to check the primary '{name}': {why}"));
             }
-            let is_urgent = self.present().is_none() && shared.route.borrow().refusal.is_none();
-            sleep(if is_urgent { (self.started_at.elapsed() / 8).clamp(RETRY.0, RETRY.1) } else { PERIOD })
-                .await;
+            Err(Problem::NoPrimary) => {
+                shared
+                    .warn(&format!("The daemons name '{name}', but it is no primary. Clients wait for one"));
+                if self.present().is_some() {
+                    shared.change_route(Route::lose_primary);
+                }
+            }
+            Err(Problem::Unusable(why)) => shared.refuse(Some(format!("the daemons name '{name}', {why}"))),
+            Err(Problem::Options(why)) => shared.fail(why),
+        }
+        if shared.route.borrow().holding == Holding::UntilChecked {
+            shared.change_route(|route| route.holding = Holding::No);
+        }
+        shared.metrics.ready.set(has_passed.into());
+    }
+
+    fn doubt(&self, is_doubted: bool) {
+        let Route { holding, is_doubted: before, .. } = *self.shared.route.borrow();
+        if is_doubted != before && (before || holding != Holding::Yes && self.present().is_some()) {
+            self.shared.change_route(|route| route.is_doubted = is_doubted);
+        }
+    }
+
+    /// Waits until the next check is due. A restart or a change of the role closes the connection, which ends the wait.
+    async fn rest(&mut self) {
+        let is_urgent = {
+            let route = self.shared.route.borrow();
+            route.open().is_none() && route.refusal.is_none()
+        };
+        let pause = if is_urgent { (self.started_at.elapsed() / 8).clamp(RETRY.0, RETRY.1) } else { PERIOD };
+        let Some((_, wire)) = &mut self.wire else { return sleep(pause).await };
+        if timeout(pause, wire.fill()).await.is_ok() {
+            (self.wire, self.examined_at) = (None, None);
+            self.doubt(true);
+            sleep(RETRY.0).await;
         }
     }
 
@@ -123,14 +147,19 @@ impl Probe {
     }
 
     async fn check(&mut self) -> Result<(), Problem> {
-        let present = self.present().map(|primary| primary.addr);
+        let present = self.present();
         let addrs = match (dns::lookup(&self.name.0, self.name.1).await, present) {
-            (Ok(addrs), Some(addr)) if !addrs.contains(&addr) => {
+            (Ok(addrs), Some(primary)) if !addrs.contains(&primary.addr) => {
                 self.shared.change_route(Route::lose_primary);
                 addrs
             }
-            (_, Some(addr)) => vec![addr],
-            (addrs, None) => addrs?,
+            (Ok(_), Some(primary)) => vec![primary.addr],
+            (Err(_), Some(primary))
+                if (&primary.host, primary.addr.port()) == (&self.name.0, self.name.1) =>
+            {
+                vec![primary.addr]
+            }
+            (addrs, _) => addrs?,
         };
         let is_new = self.present().is_none();
         self.examined_at.take_if(|at| is_new || at.elapsed() >= SLOW_PERIOD);
@@ -154,6 +183,7 @@ impl Probe {
             Err(Problem::Unknown(error)) if is_forbidden(&error) => {
                 let why = self.shared.explain(&error, "--node-pass-file");
                 if self.shared.settings.confirm.is_some() {
+                    self.wire = None;
                     return Err(Problem::Options(format!(
                         "--confirm needs a login on '{addr}' with +role +info +command +wait +spublish &__vedette__:*: {why}"
                     )));
@@ -181,12 +211,12 @@ impl Probe {
             return Ok(None);
         }
         let client = self.shared.credentials.borrow().nodes.client_within(&self.name, LIMIT);
-        let mut wire = match self.wire.take().filter(|(to, _)| *to == addr) {
+        let mut wire = match self.wire.take().filter(|(to, _)| *to == addr && !self.is_locked_out) {
             Some((_, wire)) => wire,
             None => client.wire_at(addr, LIMIT).await?,
         };
         let result = self.examine_over(&mut wire).await;
-        if !matches!(result, Err(Problem::Unknown(_))) {
+        if !matches!(&result, Err(Problem::Unknown(error)) if !is_forbidden(error)) {
             (self.wire, self.is_locked_out) = (Some((addr, wire)), false);
         }
         result
@@ -211,9 +241,11 @@ impl Probe {
         if self.shared.settings.confirm.is_none() {
             return Ok(None);
         }
-        if is_new {
+        if is_new || self.shared.lacks_rights.get() {
             // This needs the same rights as a confirmation.
-            return Ok(Some(confirm::wait(wire, 0, LIMIT).await?));
+            let history = confirm::wait(wire, 0, LIMIT).await?;
+            self.shared.lacks_rights.set(false);
+            return Ok(Some(history));
         }
         let [info] = ask(wire, [&["INFO", "replication"]]).await?;
         Ok(Some(accepted(info)?.text().and_then(Info::parse).unwrap_or_default().replication_id.to_owned()))

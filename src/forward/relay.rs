@@ -20,7 +20,7 @@ use crate::link::raw::{self, Duplex};
 use crate::metrics::Closed;
 use crate::pipe::{Pipe, consume};
 use crate::protocol::resp::encode;
-use crate::session::{Admit, Awaited, Refused, Session};
+use crate::session::{Admit, Awaited, Broken, Session};
 use crate::shared::{CHUNK, Primary, Route, Shared};
 
 /// How long a client waits for a primary, and for the last replies after it has closed its side.
@@ -135,7 +135,7 @@ impl Relay {
         self.set_awaited(match self.session.awaited() {
             _ if self.confirmation.is_some() => Awaited::Server,
             _ if !matches!(self.upstream, Upstream::Open(..)) => Awaited::Nothing,
-            Awaited::Server if !self.client.is_flushed() => Awaited::Client,
+            _ if !self.client.is_flushed() => Awaited::Client,
             awaited @ (Awaited::Nothing | Awaited::Client | Awaited::Server) => awaited,
         });
         self.limit_wait(&route, cx)?;
@@ -180,19 +180,20 @@ impl Relay {
         }
         match &mut self.upstream {
             Upstream::Open(..) => return Ok(false),
-            Upstream::Ended(_) if route.is_held => return Ok(false),
+            Upstream::Ended(_) if route.is_held() => return Ok(false),
             Upstream::Ended(_) => return Err(None),
             Upstream::Missing(_) if route.refusal.is_some() => return Err(Some(Closed::NoPrimary)),
+            // A connection would have been closed, too. The server may have lost this client's writes.
+            Upstream::Missing(_) | Upstream::Connecting(..)
+                if route.is_doubted && !self.session.is_unused() =>
+            {
+                return Err(Some(Closed::Failover));
+            }
+            Upstream::Connecting(..) if route.is_doubted => self.upstream = Upstream::Missing(None),
             Upstream::Missing(turn) => {
                 turn.take_if(|turn| !self.input.is_empty() || turn.as_mut().poll(cx).is_ready());
-                match &route.primary {
-                    Some(primary) if turn.is_none() && !route.is_held => {
-                        self.connect(primary, Duration::ZERO);
-                    }
-                    // The client has given up, and may send its commands again on another connection.
-                    None if self.has_client_ended && self.session.is_unused() => return Err(None),
-                    Some(_) | None => return Ok(false),
-                }
+                let Some(primary) = route.open().filter(|_| turn.is_none()) else { return Ok(false) };
+                self.connect(primary, Duration::ZERO);
             }
             Upstream::Connecting(primary, connecting) => {
                 let Poll::Ready(result) = connecting.as_mut().poll(cx) else { return Ok(false) };
@@ -253,14 +254,18 @@ impl Relay {
             self.upstream = Upstream::Ended(Rc::clone(primary));
             return Ok(true);
         }
-        let acknowledges = self.session.receive(bytes, &mut self.client.output).map_err(|Refused(code)| {
-            self.shared.warn(&format!(
-                "Closed a client's connection after a switchover: '{}' has replied {code} to its repeated setup, or to \
-                 the SPUBLISH before its WAIT. Give all data nodes the same users, and see ACL LOG there",
-                primary.addr
-            ));
-            Closed::SetupRefused
-        })?;
+        let acknowledges = match self.session.receive(bytes, &mut self.client.output) {
+            Ok(acknowledges) => acknowledges,
+            Err(Broken::Unblocked) => return Err(Some(Closed::CannotMove)),
+            Err(Broken::Refused(code)) => {
+                self.shared.warn(&format!(
+                    "Closed a client's connection after a switchover: '{}' has replied {code} to its repeated setup, or \
+                     to the SPUBLISH before its WAIT. Give all data nodes the same users, and see ACL LOG there",
+                    primary.addr
+                ));
+                return Err(Some(Closed::SetupRefused));
+            }
+        };
         if let Some(confirmer) = primary.confirmer.as_ref().filter(|_| acknowledges) {
             let (sender, receiver) = oneshot::channel();
             // A failure drops the sender, and the receiver reports that.
@@ -284,7 +289,11 @@ impl Relay {
             self.input.extend_from_slice(bytes);
             (self.has_client_ended, is_busy) = (bytes.is_empty(), true);
         }
-        let admit = match (self.is_outdated(route), route.is_held) {
+        // The client has given up, and may repeat its commands on another connection. CLIENT PAUSE discards them, too.
+        if self.has_client_ended && route.open().is_none() {
+            self.input.clear();
+        }
+        let admit = match (self.is_outdated(route), route.is_held()) {
             (true, _) => Admit::None,
             (false, true) => Admit::Transaction,
             (false, false) => Admit::All,
@@ -328,7 +337,7 @@ impl Relay {
     /// Ends the connection if it has waited too long for a primary, or for its last replies.
     fn limit_wait(&mut self, route: &Route, cx: &mut Context<'_>) -> Result<(), End> {
         let (limit, end) = match self.upstream {
-            Upstream::Missing(None) | Upstream::Connecting(..) if !route.is_held => {
+            Upstream::Missing(None) | Upstream::Connecting(..) if !route.is_held() => {
                 (PATIENCE, Some(Closed::NoPrimary))
             }
             Upstream::Open(..) if self.is_outdated(route) => (LAST_REPLIES, Some(Closed::CannotMove)),

@@ -16,6 +16,8 @@ pub struct Settings {
     pub admin: Option<SocketAddr>,
     /// With `--confirm`, how long the replicas may take.
     pub confirm: Option<Duration>,
+    /// With `--confirm`, it counts if the strict number is lower.
+    pub least_replicas: u32,
     /// Clients on other machines may use a server that needs no password.
     pub allows_anyone: bool,
     pub max_clients: usize,

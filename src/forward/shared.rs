@@ -32,18 +32,38 @@ pub(crate) struct Primary {
     pub(crate) confirmer: Option<mpsc::Sender<oneshot::Sender<()>>>,
 }
 
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Holding {
+    #[default]
+    No,
+    Yes,
+    /// The hold has ended without a new primary. Its daemon may have died after it demoted the old one.
+    UntilChecked,
+}
+
 /// Where the clients go.
 #[derive(Default)]
 pub(crate) struct Route {
     pub(crate) primary: Option<Rc<Primary>>,
     /// Counts the changes that may have lost writes. No connection lasts through one.
     pub(crate) breaks: u64,
-    pub(crate) is_held: bool,
+    pub(crate) holding: Holding,
+    /// The connection of the last check is lost, so another process may listen at the primary's address.
+    pub(crate) is_doubted: bool,
     /// Why new clients get an error at once. Waiting would not help them.
     pub(crate) refusal: Option<String>,
 }
 
 impl Route {
+    pub(crate) fn is_held(&self) -> bool {
+        self.holding != Holding::No
+    }
+
+    /// The primary, if clients may be connected to it now.
+    pub(crate) fn open(&self) -> Option<&Rc<Primary>> {
+        self.primary.as_ref().filter(|_| !self.is_held() && !self.is_doubted)
+    }
+
     pub(crate) fn lose_primary(&mut self) {
         (self.primary, self.breaks) = (None, self.breaks + 1);
     }
@@ -56,6 +76,8 @@ pub(crate) struct Shared {
     pub(crate) commands: RefCell<Commands>,
     /// The group's last known strict number.
     pub(crate) strict: Cell<u32>,
+    /// The primary has refused the login or a command of a confirmation.
+    pub(crate) lacks_rights: Cell<bool>,
     /// Only [`Self::change_route`] changes it.
     pub(crate) route: RefCell<Route>,
     /// The clients' tasks, by their numbers.
@@ -68,7 +90,7 @@ pub(crate) struct Shared {
     has_served: Cell<bool>,
     /// Why the options don't fit the group.
     pub(crate) failure: RefCell<Option<String>>,
-    /// The number of connections for each [`Awaited`] except the first.
+    /// The number of connections for each [`Awaited`]. That for `Nothing` is never read.
     awaited: [Cell<isize>; 3],
     progress: Notify,
     log: Telemetry,
@@ -89,6 +111,7 @@ impl Shared {
             metrics,
             commands: RefCell::default(),
             strict: Cell::default(),
+            lacks_rights: Cell::default(),
             route: RefCell::default(),
             wakers: RefCell::default(),
             scratch: RefCell::new(vec![0; CHUNK]),
@@ -106,10 +129,13 @@ impl Shared {
     pub(crate) fn change_route(&self, change: impl FnOnce(&mut Route)) {
         let mut route = self.route.borrow_mut();
         change(&mut route);
+        route.is_doubted &= route.primary.is_some();
         self.has_served.set(self.has_served.get() || route.primary.is_some());
-        self.metrics.ready.set((route.primary.is_some() && route.refusal.is_none()).into());
+        self.metrics
+            .ready
+            .set((route.primary.is_some() && !route.is_doubted && route.refusal.is_none()).into());
         // The start of a hold gives no client anything to do.
-        if !route.is_held || route.primary.is_none() {
+        if !route.is_held() || route.primary.is_none() {
             self.wakers.borrow().values().for_each(Waker::wake_by_ref);
         }
     }
@@ -136,7 +162,7 @@ impl Shared {
     pub(crate) fn change_awaited(&self, before: Awaited, now: Awaited) {
         self.awaited[before as usize].update(|count| count - 1);
         self.awaited[now as usize].update(|count| count + 1);
-        if self.awaited[before as usize].get() == 0 && self.route.borrow().is_held {
+        if self.awaited[before as usize].get() == 0 && self.route.borrow().is_held() {
             self.progress.notify_waiters();
         }
     }

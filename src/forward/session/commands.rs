@@ -18,7 +18,7 @@ impl Commands {
         let entry = |command: &Reply| {
             let name = command.elements()?.first()?.text()?.to_ascii_lowercase();
             // Their flags say nothing about what they run.
-            let runs_others = ["eval", "evalsha", "fcall", "exec"].contains(&name.as_str());
+            let runs_others = name == "exec" || is_script(name.as_bytes());
             Some((name.into_bytes(), runs_others || may_write(command)))
         };
         Self(reply.elements().unwrap_or_default().iter().filter_map(entry).collect())
@@ -32,6 +32,11 @@ impl Commands {
     pub(super) fn may_write(&self, name: &[u8]) -> Option<bool> {
         if self.0.is_empty() { Some(true) } else { self.0.get(name).copied() }
     }
+}
+
+/// `name` is in lower case. The read-only forms don't count.
+pub(super) fn is_script(name: &[u8]) -> bool {
+    matches!(name, b"eval" | b"evalsha" | b"fcall")
 }
 
 fn may_write(command: &Reply) -> bool {
@@ -65,9 +70,9 @@ pub(super) enum Effect {
     Scan {
         is_first: bool,
     },
-    /// It may wait for data without a limit.
+    /// It may wait without a limit.
     Block,
-    /// It waits for replicas or disks.
+    /// The same, and its reply must cover the connection's writes at earlier servers.
     Wait,
     /// It gets this many replies. With 0 it ends all such subscriptions, and gets a reply for each.
     Subscriptions(Channels, usize),
@@ -75,10 +80,6 @@ pub(super) enum Effect {
     Uncountable,
     /// Commands and replies no longer alternate.
     Opaque,
-    /// The forwarder has sent it to repeat a setting.
-    Repeated,
-    /// The forwarder has sent it before a WAIT.
-    Mark,
 }
 
 impl Effect {
@@ -108,6 +109,8 @@ impl Effect {
             b"hscan" | b"sscan" | b"zscan" => Self::Scan { is_first: is(2, "0") },
             b"blpop" | b"brpop" | b"brpoplpush" | b"blmove" | b"blmpop" | b"bzpopmin" | b"bzpopmax"
             | b"bzmpop" | b"xread" | b"xreadgroup" => Self::Block,
+            // A switchover leaves all earlier writes on two servers.
+            b"wait" if is(1, "0") || is(1, "1") => Self::Block,
             b"wait" | b"waitaof" => Self::Wait,
             b"subscribe" | b"unsubscribe" => Self::Subscriptions(Channels::Named, request.count - 1),
             b"psubscribe" | b"punsubscribe" => Self::Subscriptions(Channels::Patterns, request.count - 1),

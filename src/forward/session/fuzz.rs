@@ -19,7 +19,7 @@ const REQUESTS: [&str; 28] = [
     "get",
     "get",
     "get LARGE",
-    "wait 1 0",
+    "wait 2 0",
     "auth a",
     "auth wrong",
     "auth u b",

@@ -51,9 +51,14 @@ pub(crate) enum Awaited {
     Server,
 }
 
-/// The server has refused a command of the forwarder. Holds the error's code.
+/// Why the connection must be closed.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Refused(pub(crate) String);
+pub(crate) enum Broken {
+    /// The server has refused a command of the forwarder. Holds the error's code.
+    Refused(String),
+    /// The server has become a replica, and has ended a blocked command. Workers reconnect, but may stop at this error.
+    Unblocked,
+}
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum Mode {
@@ -76,6 +81,8 @@ pub(crate) struct Session {
     answered: u64,
     /// The number of the last command that may change data, from 1.
     last_write: u64,
+    /// The same for scripts, which may write and then reply with an error.
+    last_script: u64,
     /// The number of the forwarder's last own command. The client's commands wait for its reply.
     last_own: u64,
     /// The unanswered commands that have an effect, with their numbers.
@@ -151,7 +158,7 @@ impl Session {
         }
         // A command that the server accepts without listing it may be a renamed SELECT.
         let effect = Effect::of(name, &request).or_else(|| may_write.is_none().then_some(Effect::Pin));
-        let may_write = may_write.unwrap_or(true);
+        let (may_write, is_script) = (may_write.unwrap_or(true), commands::is_script(name));
         match effect {
             Some(Effect::Opaque) => return Err(Stop::Unreadable),
             Some(Effect::Wait) if self.needs_mark && !self.expected.queues => {
@@ -169,6 +176,9 @@ impl Session {
         if may_write {
             self.last_write = self.sent;
         }
+        if is_script {
+            self.last_script = self.sent;
+        }
         if let Some(effect) = effect {
             self.expected.apply(&effect);
             self.expect(effect);
@@ -185,14 +195,13 @@ impl Session {
         self.needs_mark = false;
         for words in MARK {
             encode_request(&words.iter().map(|word| Bytes::from(*word)).collect::<Vec<_>>(), out);
-            self.expect_own(Effect::Mark);
         }
+        self.expect_own(MARK.len());
     }
 
-    fn expect_own(&mut self, effect: Effect) {
-        self.sent += 1;
+    const fn expect_own(&mut self, commands: usize) {
+        self.sent += commands as u64;
         self.last_own = self.sent;
-        self.expect(effect);
     }
 
     fn expect(&mut self, effect: Effect) {
@@ -210,7 +219,7 @@ impl Session {
     }
 
     /// Appends to `out` what the client gets. Returns whether that may acknowledge a write.
-    pub(crate) fn receive(&mut self, input: &[u8], out: &mut BytesMut) -> Result<bool, Refused> {
+    pub(crate) fn receive(&mut self, input: &[u8], out: &mut BytesMut) -> Result<bool, Broken> {
         let (mut start, mut at, mut acknowledges) = (0, 0, false);
         while at < input.len() && self.mode == Mode::Counted {
             let is_own = self.answered < self.last_own;
@@ -218,8 +227,13 @@ impl Session {
                 at += taken;
                 if self.reply.is_between_replies() { self.complete() } else { Ok(false) }
             });
+            if self.reply.starts_with(b"-UNBLOCKED force") {
+                return Err(Broken::Unblocked);
+            }
             if is_own {
-                self.check_own(&step)?;
+                if step.is_err() || self.reply.is_between_replies() && self.reply.is_error() {
+                    return Err(Broken::Refused(self.reply.error_code()));
+                }
                 if self.reply.is_push() {
                     out.extend_from_slice(&input[start..at]);
                 }
@@ -232,13 +246,6 @@ impl Session {
         }
         out.extend_from_slice(&input[start..]);
         Ok(acknowledges || self.mode != Mode::Counted && self.last_write > 0)
-    }
-
-    fn check_own(&self, step: &Result<bool, Unreadable>) -> Result<(), Refused> {
-        let is_mark = matches!(self.pending.front(), Some((_, Effect::Mark)));
-        let is_old_server = is_mark && self.reply.starts_with(b"-ERR unknown command");
-        let is_refused = self.reply.is_between_replies() && self.reply.is_error() && !is_old_server;
-        if is_refused || step.is_err() { Err(Refused(self.reply.error_code())) } else { Ok(()) }
     }
 
     /// A reply has ended. Returns whether it may acknowledge a write.
@@ -264,9 +271,14 @@ impl Session {
             }
         }
         self.answered = number;
-        self.is_accepted |= !self.reply.is_error();
+        if self.reply.is_error() {
+            let has_run =
+                || !["NOAUTH", "NOSCRIPT", "NOREPLICAS"].contains(&self.reply.error_code().as_str());
+            return Ok(number <= self.last_script && has_run());
+        }
+        self.is_accepted = true;
         let is_queued = self.state.transaction.queues && self.reply.starts_with(b"+QUEUED");
-        Ok(number <= self.last_write && !self.reply.is_error() && !is_queued)
+        Ok(number <= self.last_write && !is_queued)
     }
 
     /// Appends to `out` what a new connection to a server gets first. Only for a session that [`Self::can_move`].
@@ -275,9 +287,7 @@ impl Session {
         self.enter(Mode::Counted);
         self.needs_mark = !self.is_unused();
         self.state.setup.commands().for_each(|words| encode_request(words, out));
-        for _ in 0..self.state.setup.commands().count() {
-            self.expect_own(Effect::Repeated);
-        }
+        self.expect_own(self.state.setup.commands().count());
     }
 
     /// Whether the client would not notice a new connection to a server with the same data.
@@ -306,8 +316,7 @@ impl Session {
             return Awaited::Nothing;
         }
         match self.pending.front().filter(|(number, _)| *number == self.answered + 1) {
-            Some((_, Effect::Block)) if !self.state.transaction.queues => Awaited::Nothing,
-            Some((_, Effect::Wait)) => Awaited::Client,
+            Some((_, Effect::Block | Effect::Wait)) => Awaited::Client,
             _ if self.expected.is_open() || !self.rest.is_empty() => Awaited::Client,
             _ if self.awaits_reply() => Awaited::Server,
             _ => Awaited::Nothing,

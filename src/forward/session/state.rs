@@ -104,8 +104,6 @@ impl State {
             (Effect::Set(Setting::Hello, words), code) if code != "NOPROTO" && words.len() > 5 => {
                 self.is_pinned = true;
             }
-            // The server has become a replica.
-            (Effect::Block | Effect::Wait, "UNBLOCKED") => self.is_pinned = true,
             _ => {}
         }
     }

@@ -21,7 +21,7 @@ fn send(session: &mut Session, text: &str, admit: Admit) -> String {
 }
 
 /// The replies arrive byte by byte.
-fn receive(session: &mut Session, text: &str) -> Result<String, Refused> {
+fn receive(session: &mut Session, text: &str) -> Result<String, Broken> {
     let mut out = BytesMut::new();
     for byte in text.replace(';', "\r\n").bytes() {
         session.receive(&[byte], &mut out)?;
@@ -65,8 +65,7 @@ fn any_other_connection_stays_and_delays_a_hold_only_if_that_helps() {
         ("WAIT 9 0;", "", Awaited::Client),
         ("PING;*2;$3;GET;$9000;a", "+PONG;", Awaited::Client),
         ("*2;$3;GET;$9000;a", "", Awaited::Nothing),
-        ("BLPOP a 0;", "", Awaited::Nothing),
-        ("BLPOP a 0;", "-UNBLOCKED force;", Awaited::Nothing),
+        ("BLPOP a 0;", "", Awaited::Client),
         ("SCAN 0;SSCAN s 0;", "*2;$1;5;*0;*2;$1;0;*0;", Awaited::Nothing),
         ("SSUBSCRIBE a;", "*3;$10;ssubscribe;$1;a;:1;", Awaited::Nothing),
         ("CLIENT TRACKING ON;", "+OK;", Awaited::Nothing),
@@ -95,14 +94,16 @@ fn commands_wait_for_the_repeated_setup_and_a_refusal_shows_no_password() {
     assert_eq!(out, "*2;$4;AUTH;$1;b;*2;$6;SELECT;$1;3;".replace(';', "\r\n"));
     assert_eq!(receive(&mut session, "+OK;").unwrap(), "");
     assert_eq!(send(&mut session, "FLUSHDB;", Admit::All), "");
-    assert_eq!(receive(&mut session, "-ERR unknown command 'b';"), Err(Refused("ERR".to_owned())));
+    assert_eq!(receive(&mut session, "-ERR unknown command 'b';"), Err(Broken::Refused("ERR".to_owned())));
 }
 
 #[test]
 fn wait_on_a_moved_connection_covers_the_earlier_writes() {
-    for (reply, is_accepted) in [(":0;:2;", true), ("-ERR unknown command;:2;", true), ("-NOPERM;", false)] {
+    for (reply, is_accepted) in [(":0;:2;", true), ("-ERR unknown command;:2;", false), ("-NOPERM;", false)] {
         let mut session = after("INCR a;", ":1;");
         session.repeat_setup(&mut BytesMut::new());
+        assert_eq!(send(&mut session, "WAIT 1 0;WAIT 2 0;", Admit::All), "WAIT 1 0;");
+        receive(&mut session, ":1;").unwrap();
         assert!(send(&mut session, "WAIT 2 0;", Admit::All).starts_with("*3;$8;SPUBLISH;"));
         assert_eq!(receive(&mut session, reply).is_ok_and(|passed| passed.is_empty()), is_accepted);
         assert_eq!(send(&mut session, "WAIT 2 0;", Admit::All) == "WAIT 2 0;", is_accepted);

@@ -35,6 +35,9 @@ pub(crate) struct ForwardArgs {
     #[arg(long, value_name = "TIME", default_value_t = 5, requires = "confirm")]
     #[arg(value_parser = |text: &str| seconds(text, 1..=600))]
     confirm_timeout: u64,
+    /// Wait for this many replicas, also if the strict number is lower. Set it before you raise that number.
+    #[arg(long, value_name = "NUMBER", requires = "confirm", value_parser = value_parser!(u32).range(1..=100))]
+    confirm_replicas: Option<u32>,
     /// Listen beyond loopback although the servers need no password, or although clients get the identity of --cert.
     #[arg(long)]
     allow_anyone: bool,
@@ -124,6 +127,7 @@ pub(super) async fn run(args: &ForwardArgs) -> Result<Exit, Failure> {
         daemons: args.daemons()?,
         admin: args.admin,
         confirm: args.confirm.then(|| Duration::from_secs(args.confirm_timeout)),
+        least_replicas: args.confirm_replicas.unwrap_or(1),
         allows_anyone: args.allow_anyone || args.listen_cacert.is_some(),
         max_clients: args.max_clients as usize,
         credentials: Arc::new(move || files.credentials().map_err(|error| error.to_string())),

@@ -53,6 +53,7 @@ fn no_write_is_acknowledged_before_a_replica_has_it() {
         ("PING", "SADD set present"),
         ("PING", "INCR b\r\nBLPOP nothing 0"),
         ("PING", "EVAL \"return redis.call('incr', 'b')\" 0"),
+        ("PING", "EVAL \"redis.call('incr', 'd') return {err = 'LIMIT'}\" 0"),
         ("PING", "XGROUP CREATE stream group $ MKSTREAM"),
         ("MULTI, INCR b", "EXEC"),
         ("HELLO 3, SUBSCRIBE news", "INCR b"),
@@ -64,7 +65,7 @@ fn no_write_is_acknowledged_before_a_replica_has_it() {
         clients.push(client);
     }
     clients.iter_mut().for_each(|client| assert_eq!(last_words(client), ""));
-    forwarder.wait_for(&closed("unconfirmed"), 8);
+    forwarder.wait_for(&closed("unconfirmed"), 9);
     assert_eq!(reader.call(&["GET", "b"]).text(), "5", "reads go on");
     assert!(reader.call(&["LPUSH", "a", "1"]).is_error(), "so do errors");
 
@@ -74,4 +75,17 @@ fn no_write_is_acknowledged_before_a_replica_has_it() {
     reader.send_bytes(b"INCR a\r\nCLIENT REPLY OFF\r\nINCR a\r\n").unwrap();
     assert_eq!(last_words(&mut reader), ":3\r\n");
     assert_eq!(group.nodes[0].call(&["GET", "a"]).text(), "3");
+
+    let mut demanding = holding(&group, &["--confirm", "--confirm-replicas=3", "--confirm-timeout=1"]);
+    assert!(demanding.connect().command(&["INCR", "a"]).is_err());
+    demanding.wait_for_log("fewer than 3 replicas");
+    demanding.process.kill();
+
+    group.nodes[0].call(&["ACL", "SETUSER", "forwarder", "-wait"]);
+    assert!(forwarder.connect().command(&["INCR", "a"]).is_err());
+    forwarder.wait_for("ready", 0);
+    assert!(last_words(&mut forwarder.connect()).contains("--confirm needs a login"));
+    group.nodes[0].call(&["ACL", "SETUSER", "forwarder", "+wait"]);
+    forwarder.wait_for("ready", 1);
+    after(forwarder.connect(), "INCR a");
 }

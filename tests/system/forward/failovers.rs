@@ -48,6 +48,16 @@ fn new_clients_wait_for_a_primary_unless_they_give_up() {
     waiting.send(&["INCR", "a"]).unwrap();
     group.nodes[0].restart();
     assert_eq!(waiting.read().unwrap(), Value::Int(1));
+
+    // No client reaches the next process before its role is checked.
+    group.nodes[0].kill();
+    last_words(&mut waiting);
+    group.nodes[0].restart_with(&["replicaof 127.0.0.1 1"]);
+    let mut early = forwarder.connect();
+    early.send(&["INCR", "b"]).unwrap();
+    forwarder.wait_for_log("it is no primary");
+    group.nodes[0].call(&["REPLICAOF", "NO", "ONE"]);
+    assert_eq!(early.read().unwrap(), Value::Int(1));
 }
 
 #[test]

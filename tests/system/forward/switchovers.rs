@@ -89,12 +89,12 @@ fn connections_that_the_next_server_cannot_continue_are_closed() {
     let mut blocked = forwarder.connect();
     blocked.send(&["BLPOP", "jobs", "0"]).unwrap();
     eventually("the client is blocked", || group.nodes[0].info("blocked_clients") == "1");
-    bound.push(blocked);
     let mut free =
         after(forwarder.connect(), "SUBSCRIBE a, UNSUBSCRIBE, SCAN 0 COUNT 9999, WATCH a, UNWATCH");
     free.send_bytes(b"*2\r\n$4\r\nINCR\r\n$1").unwrap();
 
     switch_over(&group);
+    assert_eq!(last_words(&mut blocked), "");
     bound.iter_mut().for_each(|client| drop(last_words(client)));
     forwarder.wait_for(&closed("cannot_move"), 8);
     forwarder.wait_for(&closed("setup_refused"), 1);
@@ -107,10 +107,13 @@ fn connections_that_the_next_server_cannot_continue_are_closed() {
 fn a_hold_ends_without_the_forwarder_and_without_the_daemon() {
     let mut group = patient().start();
     let (frozen, forwarder) = (holding(&group, &[]), holding(&group, &[]));
-    let mut client = after(forwarder.connect(), "SET a 1");
+    let [mut client, mut gone] = [(); 2].map(|()| after(forwarder.connect(), "SET a 1"));
     frozen.process.pause();
     let old = begin_switchover(&group);
     forwarder.wait_for("holds_total", 1);
+    gone.send(&["INCR", "a"]).unwrap();
+    drop(gone);
+    forwarder.wait_for("clients", 1);
     group.sentinels[2].kill();
     assert_eq!(client.call(&["INCR", "a"]), Value::Int(2));
     assert_eq!(group.primary_port(), old);
@@ -123,6 +126,20 @@ fn a_hold_ends_without_the_forwarder_and_without_the_daemon() {
     leader.ok(&["SENTINEL", "DEBUG", "HOLD-WAIT", "250"]);
     switch_over(&group);
     leader.wait_for_log("have not confirmed the hold");
+}
+
+#[test]
+fn held_clients_do_not_return_to_a_demoted_primary() {
+    let mut group = patient().start();
+    let (frozen, forwarder) = (holding(&group, &[]), holding(&group, &[]));
+    let mut client = after(forwarder.connect(), "SET a 1");
+    frozen.process.pause();
+    begin_switchover(&group);
+    forwarder.wait_for("holds_total", 1);
+    client.send(&["INCR", "a"]).unwrap();
+    group.nodes[0].call(&["REPLICAOF", "127.0.0.1", "1"]);
+    group.sentinels[2].kill();
+    assert_eq!(last_words(&mut client), "");
 }
 
 #[test]
