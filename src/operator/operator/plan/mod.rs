@@ -151,7 +151,7 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
     let counted: Vec<(&Set<'_>, i32)> = sets.iter().zip(next.iter().zip(&instances).map(count)).collect();
     let rival = rivals::problem(seen);
     let mut cluster_commands = if rival.is_some() { Vec::new() } else { turns::commands(group, seen) };
-    // A Pod that keeps the mark of a switchover is never promoted, so neither a pause nor a problem holds this back.
+    // No switchover leads to a Pod that keeps the mark of the last one, so neither a pause nor a problem holds this back.
     let releases = if rival.is_some() { Vec::new() } else { requests::releases(group, seen) };
     let Outcome { mut steps, problem, frees_instances, again } = rival
         .map_or_else(|| plan_objects(group, seen, settings, &counted), Err)

@@ -52,7 +52,7 @@ pub(in crate::operator) const fn is_leaving(pod: &Pod) -> bool {
     pod.metadata.deletion_timestamp.is_some()
 }
 
-/// The fleet never promotes such a Pod, so it must be replaced even if the update is taken back.
+/// No switchover leads to such a Pod, so it must be replaced even if the update is taken back.
 pub(in crate::operator) fn is_asked_to_leave(pod: &Pod) -> bool {
     pod.metadata
         .annotations

@@ -266,9 +266,7 @@ impl Cluster {
     /// Without a ready instance, only the user may give up the data of a lost node or volume. Returns whether that was
     /// necessary.
     pub(super) fn repair_by_hand(&mut self) -> bool {
-        // The fleet never promotes a Pod that was asked to leave.
-        let can_serve = |pod: &Pod| pod.state.is_ready() && (!pod.is_asked_to_leave || pod.stays);
-        if self.has_ready_primary() || self.pods.values().any(can_serve) {
+        if self.pods.values().any(|pod| pod.state.is_ready()) {
             return false;
         }
         self.claims.retain(|_, claim| !claim.is_lost);

@@ -225,6 +225,23 @@ fn settle(cluster: &mut Cluster, order: &[Index]) {
     panic!("the group doesn't come to rest: {cluster} {:?}", cluster.plan().steps);
 }
 
+#[test]
+fn a_survivor_that_a_scale_down_has_marked_brings_the_data_back() {
+    let (mut cluster, order) = (Cluster::new(false), [namespace::any_index()]);
+    cluster.edit("replicas", 2.into());
+    settle(&mut cluster, &order);
+    cluster.run(node::Task::Promote(1));
+    cluster.write();
+    cluster.edit("replicas", 1.into());
+    (0..3).for_each(|_| _ = reconcile(&mut cluster, usize::MAX));
+    assert!(cluster.pods[&1].is_asked_to_leave);
+    cluster.run(node::Task::Promote(0));
+    cluster.pods.get_mut(&0).unwrap().state = State::OnLostNode;
+    settle(&mut cluster, &order);
+    assert_eq!(cluster.group.status.condition("Ready").unwrap().reason, "Ready", "{cluster}");
+    assert_eq!((cluster.pods.len(), cluster.serving(), cluster.server(0).unwrap().data), (1, Some(0), 1));
+}
+
 proptest! {
     // The variables PROPTEST_CASES and PROPTEST_RNG_SEED choose other cases.
     #![proptest_config(ProptestConfig { cases: 100, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]

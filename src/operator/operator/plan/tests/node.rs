@@ -133,7 +133,9 @@ impl Cluster {
     /// says so, and it can't wait for a Pod that isn't to exist.
     fn is_candidate(&self, ordinal: usize) -> bool {
         let pod = &self.pods[&ordinal];
-        if pod.is_asked_to_leave || !pod.state.is_ready() {
+        // As in the engine, the mark only excludes the target of a switchover. A failover ignores it.
+        let is_switchover = self.serving().is_some_and(|old| self.pods[&old].state != State::OnLostNode);
+        if pod.is_asked_to_leave && is_switchover || !pod.state.is_ready() {
             return false;
         }
         if !self.is_calm || self.serving().is_some() {

@@ -152,7 +152,7 @@ impl Instances {
         if shrinks && primary != last {
             return Next::Scale(last);
         }
-        // Outdated replicas come first: the fleet promotes none that was asked to leave.
+        // Outdated replicas come first: no switchover leads to one that was asked to leave.
         if shrinks && replica.is_none() {
             return Next::HandOver(last);
         }
