@@ -74,7 +74,13 @@ pub(super) async fn connect(inquiry: &Inquiry) -> Result<Client, Error> {
     Ok(client)
 }
 
+/// A server that stops also resets a connection, but it accepts no second one.
 async fn ask_one(inquiry: &Inquiry) -> (Client, Answer) {
+    let (client, answer) = ask_once(inquiry).await;
+    if answer.closes_connections { ask_once(inquiry).await } else { (client, answer) }
+}
+
+async fn ask_once(inquiry: &Inquiry) -> (Client, Answer) {
     let mut client = client(inquiry);
     let answer = match report(&mut client, inquiry).await {
         Ok(report) => Answer { report: Some(report), ..Answer::default() },
@@ -201,4 +207,41 @@ async fn connect_with_tls(client: &mut Client, certificates: &Certificates) -> R
         }
     }
     result.map(|()| false)
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    /// A port on this machine, and the login for it.
+    pub(in crate::operator::controller) async fn listen() -> (TcpListener, Inquiry) {
+        let server = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let login = Inquiry {
+            pod: String::new(),
+            address: "127.0.0.1".to_owned(),
+            port: server.local_addr().unwrap().port(),
+            user: None,
+            passwords: Vec::new(),
+            certificates: None,
+            is_cluster: true,
+            directives: [].into(),
+        };
+        (server, login)
+    }
+
+    #[tokio::test]
+    async fn a_server_that_stops_is_not_mistaken_for_a_crowded_one() {
+        for (connections, is_crowded) in [(1, false), (usize::MAX, true)] {
+            let (server, login) = listen().await;
+            tokio::spawn(async move {
+                for _ in 0..connections {
+                    // Closing with unread data resets the connection.
+                    server.accept().await.unwrap().0.peek(&mut [0]).await.unwrap();
+                }
+            });
+            assert_eq!(ask_one(&login).await.1.closes_connections, is_crowded);
+        }
+    }
 }
