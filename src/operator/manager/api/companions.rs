@@ -190,10 +190,10 @@ impl<'a> Companions<'a> {
             }
             one.create(caller, group, true).await?;
         }
-        let told = |one: &Companion<'_>| {
+        let effect = |one: &Companion<'_>| {
             effects::plain(format!("{} is created. It stays when the group is deleted.", one.title()))
         };
-        Ok(self.all.iter().map(told).collect())
+        Ok(self.all.iter().map(effect).collect())
     }
 
     /// Call it before the spec is written, which would otherwise use an object that another user has just created.

@@ -109,7 +109,7 @@ impl Admin {
         &self.0.usage
     }
 
-    /// Takes the samples for `/usage`. Never returns.
+    /// Takes the samples for `/usage` and for `spec.autoscale`. Never returns.
     pub(super) async fn sample(self, groups: Store<RedisGroup>, due: mpsc::Sender<ObjectRef<RedisGroup>>) {
         self.0.usage.run(&groups, &due).await;
     }

@@ -12,7 +12,6 @@ mod exported;
 mod follower;
 mod hangs;
 mod leader;
-mod load;
 mod publisher;
 mod read;
 mod reconcile;
@@ -34,7 +33,6 @@ use tokio::time::Instant;
 
 pub(super) use self::admin::Admin;
 pub(super) use self::leader::Candidate;
-use self::load::Loads;
 use self::publisher::Publishers;
 use self::watches::Watched;
 use super::plan::id;
@@ -66,7 +64,6 @@ struct Operator {
     watched: Watched,
     admin: Admin,
     publishers: Publishers,
-    loads: Loads,
 }
 
 /// Runs the operator until it receives SIGTERM or SIGINT (true), or has lost its Lease (false). An empty
@@ -96,8 +93,6 @@ pub(super) async fn run(
         let due = stream::select(due, stream::poll_fn(move |cx| sampled.poll_recv(cx)));
         let controller = Controller::for_stream(stream::pending(), watched.groups.clone())
             .reconcile_on(stream::select(due, published));
-        let loads = Loads::default();
-        tokio::task::spawn_local(loads.clone().run(watched.groups.clone(), sender.clone()));
         tokio::task::spawn_local(admin.clone().sample(watched.groups.clone(), sender));
         let documents = Documents::new(access.clone(), MANAGER);
         let (log, identity) = (log.clone(), candidate.identity.clone());
@@ -111,7 +106,6 @@ pub(super) async fn run(
             watched,
             admin,
             publishers,
-            loads,
         });
         let after_error = |group: Arc<RedisGroup>, error: &Error, operator: Arc<Operator>| {
             Action::requeue(operator.after_error(&group, error))

@@ -100,7 +100,7 @@ impl Operator {
             super::hangs::read(&mut seen).await;
         }
         survey(&group, &mut seen);
-        seen.load = self.loads.history(&group);
+        seen.load = self.admin.usage().for_size(&group);
         seen.published = publication(&group, &seen).and_then(|own| self.publishers.outcome(&group, &own));
         Ok(Some((group, seen)))
     }

@@ -46,7 +46,7 @@ impl Operator {
         };
         let contact = contact(&group, &seen);
         self.admin.usage().follow(&group, &contact);
-        self.loads.follow(&group, &contact, situation, &status);
+        self.admin.usage().follow_size(&group, situation, &status);
         self.publishers.follow(&group, publication(&group, &seen), contact);
         let retry = self.write_backups(&group, &seen, &backup_steps, &mut status).await;
         self.export(&group, &seen, &mut servers).await;

@@ -1,12 +1,13 @@
 //! The memory and the commands of each group during the last hour, and the load of its instances.
 //!
 //! A group at rest isn't reconciled, so a loop of its own asks the instances that the last reconcile has named. It
-//! requests a reconcile when a primary may refuse writes.
+//! requests a reconcile when a primary may refuse writes, or the group needs another size.
 
+mod autoscale;
 mod forecast;
 mod instance;
 mod logins;
-pub(super) mod reading;
+mod reading;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -20,6 +21,7 @@ use serde_json::{Value, json};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
+use self::autoscale::Autoscale;
 use self::forecast::{Ceiling, Trend};
 use self::instance::{FRESH, History};
 use self::logins::Logins;
@@ -28,7 +30,9 @@ use super::servers::connect;
 use super::watches::GroupKey;
 use crate::operator::insight::{GroupLoad, SecretKey};
 use crate::operator::plan::{Contact, Inquiry};
-use crate::operator::types::RedisGroup;
+use crate::operator::scaling::{self, Situation};
+use crate::operator::types::{Condition, GroupStatus, RedisGroup};
+use crate::types::conditions::Kind;
 
 /// Time between two samples of a group, and after a failed attempt.
 const INTERVAL: Duration = Duration::from_secs(30);
@@ -46,6 +50,9 @@ const KEPT: i64 = 3_600_000;
 const MOST_SAMPLES: usize = 120;
 /// Most samples of all instances together, about 3 MiB. Beyond 500 instances each has less than an hour.
 const ALL_SAMPLES: usize = 500 * MOST_SAMPLES;
+
+/// The readings of instances with their times, by the names of their Pods.
+type Replies<'a> = BTreeMap<&'a str, (i64, Reading)>;
 
 /// Sums over the primaries.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
@@ -71,6 +78,7 @@ struct Series {
     trend: Trend,
     /// By the names of their Pods.
     instances: BTreeMap<String, Box<History>>,
+    autoscale: Option<Box<Autoscale>>,
 }
 
 impl Series {
@@ -97,7 +105,7 @@ impl Series {
     }
 
     /// An instance that is gone keeps its samples for an hour, because its Pod may return.
-    fn add_instances(&mut self, now: i64, mut replies: BTreeMap<&str, (i64, Reading)>, most: usize) {
+    fn add_instances(&mut self, now: i64, mut replies: Replies<'_>, most: usize) {
         for name in replies.keys() {
             self.instances.entry((*name).to_owned()).or_default();
         }
@@ -131,27 +139,34 @@ impl Usage {
         }
     }
 
+    /// Notes what the next samples are judged by. Without a situation, the earlier ones are forgotten.
+    pub(super) fn follow_size(&self, group: &RedisGroup, situation: Option<Situation>, status: &GroupStatus) {
+        let mut all = self.all();
+        let own = &mut all.entry(GroupKey::of(group)).or_default().autoscale;
+        let history = own.take().map(|known| known.history).unwrap_or_default();
+        let reason = status.get(Kind::CanGrow).and_then(Condition::reason);
+        let situation = situation.filter(|_| group.spec.autoscale.is_some());
+        *own = situation.map(|situation| Box::new(Autoscale { situation, reason, history }));
+    }
+
+    /// The load from which the size of a group is decided.
+    pub(super) fn for_size(&self, group: &RedisGroup) -> scaling::History {
+        let history = |series: &Series| Some(series.autoscale.as_ref()?.history.clone());
+        self.all().get(&GroupKey::of(group)).and_then(history).unwrap_or_default()
+    }
+
     /// Takes the samples, and sends the groups that need a reconcile to `due`. Never returns.
     pub(super) async fn run(&self, groups: &Store<RedisGroup>, due: &mpsc::Sender<ObjectRef<RedisGroup>>) {
-        let (mut waiting, mut running) = (VecDeque::<GroupKey>::new(), FuturesUnordered::new());
-        let mut ticks = interval(TICK);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        loop {
-            tokio::select! {
-                Some(()) = running.next() => {}
-                _ = ticks.tick(), if waiting.is_empty() => waiting = self.take_due(groups),
-            }
-            while running.len() < MOST_GROUPS
-                && let Some(key) = waiting.pop_front()
-            {
-                running.push(async move {
-                    if self.sample(key.clone()).await {
-                        // If the queue is full, the next sample tries again.
-                        let _ = due.try_send(key.reference());
-                    }
-                });
-            }
-        }
+        let growing = || {
+            let is_growing =
+                |(key, series): &(&GroupKey, &Series)| series.autoscale.is_some() && key.exists(groups);
+            self.all().iter().filter(is_growing).map(|(key, _)| key.clone()).collect()
+        };
+        // Each has its own queue, so that replicas that hang delay no growth.
+        tokio::join!(
+            repeat(TICK, || self.take_due(groups), async |key| self.sample(key).await, due),
+            repeat(autoscale::INTERVAL, growing, async |key| self.sample_for_size(key).await, due),
+        );
     }
 
     /// The groups that are due. Forgets those that are deleted.
@@ -174,13 +189,8 @@ impl Usage {
     /// Returns whether a primary may refuse writes.
     async fn sample(&self, key: GroupKey) -> bool {
         let Some(logins) = self.logins(&key) else { return false };
-        let replies =
-            stream::iter(logins.names()).map(|pod| read(&logins, pod)).buffer_unordered(MOST_INSTANCES);
-        // The primaries are asked first, so replicas that hang cost no sample of the group.
-        let replies: BTreeMap<_, _> = replies.take_until(sleep(LIMIT)).flat_map(stream::iter).collect().await;
-        let primaries = logins.names().take(logins.primaries).filter_map(|pod| replies.get(pod));
-        let (times, readings): (Vec<i64>, Vec<Reading>) =
-            primaries.filter(|(_, one)| one.is_primary).cloned().unzip();
+        let replies = read_first(&logins, usize::MAX, LIMIT).await;
+        let (times, readings) = of_primaries(&logins, &replies);
         let may_refuse_writes = readings.iter().any(|reading| reading.may_refuse_writes);
         let most = (ALL_SAMPLES / self.instances.load(Ordering::Relaxed).max(1)).clamp(1, MOST_SAMPLES);
         let mut all = self.all();
@@ -194,6 +204,17 @@ impl Usage {
             None => series.due = series.due.min(Some(Instant::now() + RETRY)),
         }
         may_refuse_writes
+    }
+
+    /// Returns whether the decision about the size has changed.
+    async fn sample_for_size(&self, key: GroupKey) -> bool {
+        let Some(logins) = self.logins(&key) else { return false };
+        let (_, readings) =
+            of_primaries(&logins, &read_first(&logins, logins.primaries, autoscale::LIMIT).await);
+        let complete = Some(readings).filter(|all| !all.is_empty() && all.len() == logins.primaries);
+        let mut all = self.all();
+        let own = all.get_mut(&key).and_then(|series| series.autoscale.as_mut());
+        own.is_some_and(|own| own.add(jiff::Timestamp::now(), complete))
     }
 
     fn logins(&self, key: &GroupKey) -> Option<Arc<Logins>> {
@@ -251,6 +272,46 @@ impl Usage {
     }
 }
 
+/// Samples the groups that `next` names at each tick, and sends those for which `sample` is true to `due`. Never returns.
+async fn repeat(
+    tick: Duration,
+    next: impl Fn() -> VecDeque<GroupKey>,
+    sample: impl AsyncFn(GroupKey) -> bool,
+    due: &mpsc::Sender<ObjectRef<RedisGroup>>,
+) {
+    let (mut waiting, mut running) = (VecDeque::<GroupKey>::new(), FuturesUnordered::new());
+    let (mut ticks, sample) = (interval(tick), &sample);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        tokio::select! {
+            Some(()) = running.next() => {}
+            _ = ticks.tick(), if waiting.is_empty() => waiting = next(),
+        }
+        while running.len() < MOST_GROUPS
+            && let Some(key) = waiting.pop_front()
+        {
+            running.push(async move {
+                if sample(key.clone()).await {
+                    // If the queue is full, the next sample tries again.
+                    let _ = due.try_send(key.reference());
+                }
+            });
+        }
+    }
+}
+
+/// Asks at most `count` instances. The primaries come first, so replicas that hang cost no sample of the group.
+async fn read_first(logins: &Logins, count: usize, limit: Duration) -> Replies<'_> {
+    let replies = stream::iter(logins.names().take(count)).map(|pod| read(logins, pod));
+    replies.buffer_unordered(MOST_INSTANCES).take_until(sleep(limit)).flat_map(stream::iter).collect().await
+}
+
+/// The times and the readings of the primaries that still have this role.
+fn of_primaries(logins: &Logins, replies: &Replies<'_>) -> (Vec<i64>, Vec<Reading>) {
+    let primaries = logins.names().take(logins.primaries).filter_map(|pod| replies.get(pod));
+    primaries.filter(|(_, one)| one.is_primary).cloned().unzip()
+}
+
 /// The connection isn't kept: a thousand groups would need as many file descriptors.
 async fn read<'a>(logins: &Logins, pod: &'a str) -> Option<(&'a str, (i64, Reading))> {
     let reply = connect(&logins.get(pod)?).await.ok()?.ask(&["INFO"]).await.ok()?;
@@ -260,6 +321,7 @@ async fn read<'a>(logins: &Logins, pod: &'a str) -> Option<(&'a str, (i64, Readi
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::operator::controller::servers::tests::listen;
     use crate::operator::plan::Server;
 
     fn info(role: &str, run_id: &str, limit: u64, commands: u64) -> String {
@@ -304,17 +366,7 @@ mod tests {
     #[tokio::test]
     async fn a_primary_that_does_not_answer_causes_a_gap_instead_of_a_partial_sum() {
         use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-        let server = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let login = Inquiry {
-            pod: String::new(),
-            address: "127.0.0.1".to_owned(),
-            port: server.local_addr().unwrap().port(),
-            user: None,
-            passwords: Vec::new(),
-            certificates: None,
-            is_cluster: true,
-            directives: [].into(),
-        };
+        let (server, login) = listen().await;
         let (usage, key) = (Usage::default(), GroupKey::of(&RedisGroup::default()));
         let instance = |pod: &str, is_primary, port| Server {
             login: Inquiry { pod: pod.to_owned(), port, ..login.clone() },

@@ -1,4 +1,4 @@
-//! What the operator's port tells the manager about the instances of a group. Times are in milliseconds since 1970.
+//! The load and the slow log of a group's instances, as the operator serves them to the manager. Times are in milliseconds since 1970.
 
 mod proof;
 
@@ -50,7 +50,7 @@ pub(crate) struct Forecast {
 /// The load of a group's instances
 #[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 pub(crate) struct GroupLoad {
-    /// Those that run.
+    /// The running instances.
     pub(super) instances: Vec<InstanceLoad>,
     /// The last hour of the instance that the request names, the oldest first.
     pub(super) samples: Vec<LoadSample>,

@@ -134,7 +134,7 @@ impl Trend {
         self.hours.add(at, total(primaries));
     }
 
-    /// `at` and `primaries` are those that were added last.
+    /// Estimates when the group is full. `at` and `primaries` are the time and the readings of the newest sample.
     pub(super) fn forecast(&self, at: i64, primaries: &[Reading], ceiling: Ceiling) -> Option<Forecast> {
         let (present, most) = (capacity(primaries, Ceiling::default())?, capacity(primaries, ceiling)?);
         let rises = [self.minutes.rise(&BURST), self.hours.rise(&DAILY), self.hours.rise(&STEADY)];

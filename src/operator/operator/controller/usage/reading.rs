@@ -6,15 +6,15 @@ use crate::types::explanation::WriteState;
 
 /// What one instance has replied. The counters begin at its start, or at CONFIG RESETSTAT.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Reading {
-    pub(crate) run_id: String,
-    pub(crate) is_primary: bool,
+pub(super) struct Reading {
+    pub(super) run_id: String,
+    pub(super) is_primary: bool,
     /// `used_memory` without the buffers of clients and replicas, in bytes.
-    pub(crate) data: u64,
+    pub(super) data: u64,
     /// In bytes. 0: no limit.
-    pub(crate) maxmemory: u64,
+    pub(super) maxmemory: u64,
     /// The CPU time of the thread that executes commands.
-    pub(crate) main_thread_seconds: Option<f64>,
+    pub(super) main_thread_seconds: Option<f64>,
     /// `used_memory`, in bytes.
     pub(super) memory: u64,
     pub(super) keys: u64,
@@ -26,14 +26,14 @@ pub(crate) struct Reading {
     pub(super) misses: Option<u64>,
     pub(super) evicted: Option<u64>,
     /// Whether its policy lets it evict most of its data.
-    pub(crate) is_cache: bool,
+    pub(super) is_cache: bool,
     /// Only a reconcile reads the settings that decide it.
     pub(super) may_refuse_writes: bool,
 }
 
 impl Reading {
     /// Reads the reply to INFO. `None` until the instance has loaded its data.
-    pub(crate) fn parse(info: &str) -> Option<Self> {
+    pub(super) fn parse(info: &str) -> Option<Self> {
         let (details, info) = (Details::parse(info), Info::parse(info)?);
         if info.loading || info.run_id.is_empty() {
             return None;
