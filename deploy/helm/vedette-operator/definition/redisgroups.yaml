@@ -1384,7 +1384,9 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               size:
-                description: The size that the group has or is getting. Missing without spec.autoscale.
+                description: >-
+                  The size that the group has or is getting. Without spec.autoscale it is
+                  missing, unless the data still need the size to which the group has grown.
                 properties:
                   lastStep:
                     description: The last automatic step and its cause, in a sentence.

@@ -53,6 +53,8 @@ pub(in crate::operator) struct Situation {
     pub(in crate::operator) restored_shards: u64,
     /// Why Kubernetes doesn't provide the recorded amount.
     pub(in crate::operator) no_room: Parts<Option<String>>,
+    /// A rule of the namespace refuses the memory. Unlike a full node, it may accept more.
+    pub(in crate::operator) is_memory_refused: bool,
     /// The data no longer fit into the amount before the last step.
     pub(in crate::operator) is_in_use: Parts<bool>,
 }
@@ -103,12 +105,16 @@ pub(in crate::operator) fn take_back(
 ) -> Option<Decision> {
     let decider = Decider { own, size: own.record.size(&own.range), now, recent: Vec::new() };
     let before = decider.before(resource).filter(|before| *before < decider.size[resource])?;
-    let why = cut(why, LONGEST_CAUSE).trim_end_matches('.').to_owned();
+    let why = cause(why).to_owned();
     let Decision { mut record, change, .. } = decider.step(Change::GrowthTakenBack, resource, before, &why);
     let refusal = Refusal { why, until: now.checked_add(RETRY).ok()?, generation: own.generation };
     let (reason, message) = refused(resource, &refusal);
     (record.before[resource], record.refusals[resource]) = (None, Some(refusal));
     Some(Decision { record, change, reason, message })
+}
+
+fn cause(why: &str) -> &str {
+    cut(why, LONGEST_CAUSE).trim_end_matches('.')
 }
 
 fn no_obstacle() -> Obstacle {
@@ -198,6 +204,14 @@ impl Decider<'_> {
         {
             return Some(Ok(self.step(Change::Grown, Shards, before, "its data have grown again")));
         }
+        if let Some(before) = self.before(Memory).filter(|before| *before > self.size.memory)
+            && let Some(why) = self.own.no_room.memory.as_ref().filter(|_| self.own.is_memory_refused)
+        {
+            // No refusal is recorded, because that would stop growth.
+            let mut step = self.step(Change::Grown, Memory, before, cause(why));
+            step.record.before.memory = None;
+            return Some(Ok(step));
+        }
         Resource::ALL.into_iter().find_map(|resource| {
             let why = self.own.no_room[resource].as_ref()?;
             let step = take_back(self.own, resource, why, self.now)?;
@@ -210,8 +224,14 @@ impl Decider<'_> {
         let limit = Some(self.room(self.size.memory)).filter(|limit| *limit > 0)?;
         let [last, before, ..] = &self.recent[..] else { return None };
         let used = percent(data(last), limit);
+        // Another controller may have enlarged the running Pods.
+        let share = if last.maxmemory > limit {
+            format!("its data needed {used} % of the maxmemory that a new Pod would get")
+        } else {
+            format!("its data used {used} % of maxmemory")
+        };
         if used >= FULL && percent(data(before), limit) >= FULL {
-            return Some(format!("its data used {used} % of maxmemory"));
+            return Some(share);
         }
         // A single jump is no trend, and neither are keys that arrive with their slots.
         let rises = |pair: &[Sample]| {
@@ -221,9 +241,8 @@ impl Decider<'_> {
         };
         let may_count =
             used >= LOW && self.recent.len() > 2 && self.has(Memory) && !self.own.has_slots_to_move;
-        (may_count && self.recent.windows(2).all(rises)).then(|| {
-            format!("its data used {used} % of maxmemory, and would have filled it within 2 minutes")
-        })
+        (may_count && self.recent.windows(2).all(rises))
+            .then(|| format!("{share}, and would have filled it within 2 minutes"))
     }
 
     /// The first step that is needed and possible, or else the first obstacle. `None` if the group needs nothing.

@@ -32,7 +32,8 @@ pub struct GroupStatus {
     pub shards: Vec<ShardStatus>,
     /// Number of slots that must still move to another shard. Missing if there is none.
     pub slots_to_move: Option<i32>,
-    /// The size that the group has or is getting. Missing without spec.autoscale.
+    /// The size that the group has or is getting. Without spec.autoscale it is missing, unless the data still need
+    /// the size to which the group has grown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) size: Option<SizeStatus>,
     /// The newest verified snapshot that this group has stored.

@@ -9,6 +9,7 @@ pub(super) mod owners;
 pub(super) mod pods;
 pub(super) mod point;
 pub(super) mod quotas;
+pub(super) mod ranges;
 pub(super) mod secrets;
 pub(super) mod servers;
 pub(super) mod set;

@@ -18,7 +18,7 @@ use super::owners;
 use super::servers::Servers;
 use crate::kubernetes::{Error, ObjectId};
 use crate::operator::render::fleet;
-use crate::operator::scaling::{History, Range};
+use crate::operator::scaling::{History, Range, Record, SIZE};
 use crate::operator::types::{RedisBackup, RedisGroup};
 use crate::redis_cluster::Decision;
 use crate::types::conditions::Reason;
@@ -68,6 +68,8 @@ pub(in crate::operator) struct Observed {
     pub(in crate::operator) published: Option<Result<(), Obstacle>>,
     /// The sizes that the user's spec allows.
     pub(in crate::operator::plan) range: Range,
+    /// What the ConfigMap records about `spec.autoscale`.
+    pub(in crate::operator::plan) size: Option<Arc<Record>>,
     /// Empty without `spec.autoscale`.
     pub(in crate::operator) load: History,
     /// The present time.
@@ -88,14 +90,16 @@ impl Observed {
         };
         let service = found(id(group, "v1", "Service", group.name())).map(|(id, service)| id.typed(service));
         let lease = found(lease_id(group)).map(|(id, lease)| id.typed(lease));
-        Ok(Self {
+        let seen = Self {
             set: set(group.set_name())?.filter(|_| !group.is_cluster()),
             fleet_set: set(fleet::NAME)?,
             service: service.transpose()?,
             lease: lease.transpose()?,
             objects: Arc::new(objects),
             ..Self::default()
-        })
+        };
+        let size = seen.recorded(group, SIZE).and_then(|text| serde_json::from_str(text).ok());
+        Ok(Self { size: size.map(Arc::new), ..seen })
     }
 
     /// Adds the objects that `plan::further_ids` names.

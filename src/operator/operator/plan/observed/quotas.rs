@@ -1,6 +1,6 @@
-//! Predicts whether a ResourceQuota or a LimitRange refuses a larger Pod. The API server says so only when the old Pod is gone.
+//! Predicts whether a ResourceQuota refuses a larger Pod. The API server says so only when the old Pod is gone.
 
-use k8s_openapi::api::core::v1::{LimitRange, Pod, ResourceQuota};
+use k8s_openapi::api::core::v1::{Pod, ResourceQuota};
 
 use super::model::Observed;
 use super::pods;
@@ -24,11 +24,7 @@ pub(in crate::operator) fn refusal(seen: &Observed, pod: &Pod, new: &Resources) 
             (name.to_owned(), more(request, old_request)),
         ];
         let mut quotas = seen.for_resize.quotas.iter().filter(|quota| counts(quota, pod));
-        let by_quota =
-            quotas.find_map(|quota| increases.iter().find_map(|(key, more)| exceeded(quota, key, *more)));
-        by_quota.or_else(|| {
-            seen.for_resize.ranges.iter().find_map(|range| above(range, name, limit.or(request)?))
-        })
+        quotas.find_map(|quota| increases.iter().find_map(|(key, more)| exceeded(quota, key, *more)))
     })
 }
 
@@ -55,13 +51,4 @@ fn exceeded(quota: &ResourceQuota, key: &str, more: u64) -> Option<String> {
     let (hard, used) = (&status.hard.as_ref()?.get(key)?.0, &status.used.as_ref()?.get(key)?.0);
     (more > thousandths(hard)?.saturating_sub(thousandths(used)?))
         .then(|| format!("the ResourceQuota '{name}' allows {hard} of {key}, and {used} are in use"))
-}
-
-fn above(range: &LimitRange, resource: &str, amount: u64) -> Option<String> {
-    let name = range.metadata.name.as_ref()?;
-    range.spec.as_ref()?.limits.iter().find_map(|item| {
-        let most = &item.max.as_ref()?.get(resource)?.0;
-        (amount > thousandths(most)?)
-            .then(|| format!("the LimitRange '{name}' allows {most} of {resource} per {}", item.type_))
-    })
 }

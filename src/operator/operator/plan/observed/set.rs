@@ -68,6 +68,7 @@ pub(in crate::operator) fn of_shards(group: &RedisGroup, seen: &Observed) -> Vec
             pods,
             cluster: seen.cluster.clone(),
             shard_primary: shard.and_then(|shard| shard.primary.clone()),
+            size: seen.size.clone(),
             now: seen.now,
             new_passwords: seen.new_passwords.clone(),
             ..Observed::default()

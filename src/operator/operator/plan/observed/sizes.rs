@@ -10,7 +10,6 @@ use super::servers::Report;
 use super::set::{self, Set};
 use super::{data, jobs, pods};
 use crate::operator::render::resources::{self, MEMORY, RESIZABLE, amounts, memory_limit};
-use crate::operator::scaling::{Record, SIZE};
 use crate::operator::types::{RedisGroup, Resources};
 
 /// The annotation of a Pod with its [`Attempt`].
@@ -71,11 +70,6 @@ pub(in crate::operator) fn is_about_quota(message: &str) -> bool {
     ]
     .iter()
     .any(|words| message.contains(words))
-}
-
-/// What the ConfigMap records about `spec.autoscale`.
-pub(in crate::operator) fn recorded_size(group: &RedisGroup, seen: &Observed) -> Option<Record> {
-    serde_json::from_str(seen.recorded(group, SIZE)?).ok()
 }
 
 pub(in crate::operator) fn attempt(pod: &Pod) -> Option<Attempt> {
@@ -211,7 +205,7 @@ fn without_room(group: &RedisGroup, seen: &Observed, pod: &Pod, why: String) -> 
     let is_alone = group.spec.replicas == 1 && data::can_restart(group, seen);
     // The new Pod may never find a node. Only a person may risk the last spare replica for that.
     let needed = group.spec.failover.min_replicas.max(group.spec.failover.strict_replicas);
-    let is_automatic = recorded_size(group, seen).is_some_and(|record| record.before.memory.is_some());
+    let is_automatic = seen.size.as_ref().is_some_and(|record| record.before.memory.is_some());
     let is_needed = is_alone || is_automatic && group.spec.replicas <= needed + 2;
     if is_needed && pods::may_run(pod) { Progress::NodeFull(why) } else { Progress::Outdated }
 }

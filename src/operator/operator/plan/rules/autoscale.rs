@@ -4,14 +4,13 @@ use std::collections::BTreeSet;
 
 use k8s_openapi::api::core::v1::Pod;
 
-use super::instances::resize::{self, NEW_NODE, NoRoom};
-use super::instances::{causes, safety};
+use super::instances::resize::{self, NoRoom};
+use super::instances::safety;
 use super::step::Step;
 use super::{objects, rivals};
 use crate::operator::plan::observed::ids::id;
 use crate::operator::plan::observed::model::Observed;
 use crate::operator::plan::observed::set::{self, Set};
-use crate::operator::plan::observed::sizes::recorded_size;
 use crate::operator::plan::observed::{data, jobs, owners, pods, shards, source, volumes};
 use crate::operator::render::{self, MAXMEMORY, RESTORE, resources};
 use crate::operator::scaling::{self, Decision, Parts, Range, Record, Resource, Situation};
@@ -24,8 +23,10 @@ const CORE: u64 = 1000;
 /// The status replaces a ConfigMap that was deleted. That of an earlier group counts only if volumes keep it.
 pub(in crate::operator) fn record(group: &RedisGroup, seen: &Observed) -> Record {
     let is_doomed = seen.record(group).is_some_and(|record| objects::is_doomed(group, record));
-    recorded_size(group, seen)
+    seen.size
+        .as_deref()
         .filter(|_| !is_doomed)
+        .cloned()
         .unwrap_or_else(|| Record::from_status(group.status.size.as_ref()))
 }
 
@@ -100,6 +101,7 @@ pub(in crate::operator) fn situation(
     let received = seen.servers.reports().filter(|_| is_loading).map(|(_, report)| report.data_bytes);
     let [_, cpu_limit] = resources::amounts(&spec.resources, resources::CPU);
     let lack = record.before.memory.and_then(|_| resize::no_room(group, seen));
+    let sentence = |(NoRoom::Quota(why) | NoRoom::Node(why))| why;
     Some(Situation {
         name: group.name().to_owned(),
         generation: group.metadata.generation.unwrap_or_default(),
@@ -119,10 +121,11 @@ pub(in crate::operator) fn situation(
         has_io_threads: data::wanted(spec, "io-threads").is_some_and(|count| count != "1"),
         restored_data: restoring().filter_map(needed_memory).chain(received).max().unwrap_or(0),
         restored_shards: restoring().filter_map(needed_shards).max().unwrap_or(0),
+        is_memory_refused: matches!(lack, Some(NoRoom::Quota(_))),
         no_room: Parts {
-            memory: lack.map(|(NoRoom::Quota(why) | NoRoom::Node(why))| why),
+            memory: lack.map(sentence),
             storage: None,
-            shards: added.iter().find_map(no_room_for_shard),
+            shards: added.iter().find_map(|set| resize::for_new_pods(set, Resource::Shards)).map(sentence),
         },
         is_in_use: Parts {
             memory: record.before.memory.is_some_and(needs_memory),
@@ -145,20 +148,10 @@ fn needed_shards(pod: &Pod) -> Option<u64> {
     jobs::report(jobs::container(pod, RESTORE)?)?.shard_count?.try_into().ok()
 }
 
-fn no_room_for_shard(set: &Set<'_>) -> Option<String> {
-    let seen = &*set.seen;
-    let has_waited = |pod: &&Pod| {
-        pod.metadata.creation_timestamp.as_ref().is_some_and(|at| seen.now.duration_since(at.0) >= NEW_NODE)
-    };
-    let mut waiting = seen.pods.iter().filter(has_waited).filter_map(|pod| causes::of_pod(pod, seen));
-    let problem = waiting.find(|problem| problem.reason == Reason::Unschedulable);
-    Some(problem.or_else(|| causes::refused_pod(seen))?.message)
-}
-
 /// The write that stores a decision. `None` if it is stored.
 pub(in crate::operator) fn step(group: &RedisGroup, seen: &Observed, decision: &Decision) -> Option<Step> {
     let known = seen.record(group).filter(|known| !objects::is_doomed(group, known))?;
-    (recorded_size(group, seen).unwrap_or_default() != decision.record).then(|| Step::RecordSize {
+    (*seen.size.clone().unwrap_or_default() != decision.record).then(|| Step::RecordSize {
         map: id(group, "v1", "ConfigMap", group.name()),
         version: known["metadata"]["resourceVersion"].as_str().map(str::to_owned),
         record: Box::new(decision.record.clone()),

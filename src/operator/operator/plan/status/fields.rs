@@ -49,7 +49,7 @@ pub(in crate::operator) fn status(
             .as_ref()
             .and_then(|cluster| cluster.to_move.try_into().ok())
             .filter(|count| *count > 0),
-        size: size::size(group, seen),
+        size: size::size(group, seen, problem.as_ref()),
         last_backup: backups::last(group, seen),
         restorable: following::restorable(group, seen),
         requests,

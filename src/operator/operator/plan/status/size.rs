@@ -1,24 +1,34 @@
 //! `status.size`, and the condition `CanGrow`.
 
 use crate::operator::plan::observed::model::Observed;
-use crate::operator::plan::observed::times;
+use crate::operator::plan::observed::{pods, shards, times};
+use crate::operator::plan::rules::problem::Problem;
 use crate::operator::plan::rules::{autoscale, finding};
 use crate::operator::scaling::{Decision, quantity};
 use crate::operator::types::{Condition, RedisGroup, SizeStatus};
 use crate::types::conditions::{Kind, Reason, Status};
 
-pub(super) fn size(group: &RedisGroup, seen: &Observed) -> Option<SizeStatus> {
-    let spec = &group.spec;
-    spec.autoscale.as_ref()?;
-    let (last_step, at) = autoscale::record(group, seen).last_step.unzip();
+pub(super) fn size(group: &RedisGroup, seen: &Observed, problem: Option<&Problem>) -> Option<SizeStatus> {
+    let (spec, record) = (&group.spec, autoscale::record(group, seen));
+    // The group doesn't get a size that is too small for its data.
+    let has = |reason| problem.is_some_and(|problem| problem.reason == reason);
+    let keeps_memory = has(Reason::MemoryTooSmall);
+    let keeps_shards = keeps_memory || has(Reason::NotEnoughMemory);
+    let has_grown = record.chosen.memory > 0 || record.chosen.shards > 0;
+    if spec.autoscale.is_none() && !(has_grown && keeps_shards) {
+        return None;
+    }
+    let memory = seen.pods.iter().filter(|_| keeps_memory).filter_map(pods::memory_limit).max();
+    let shards = spec.shards.filter(|_| keeps_shards).and_then(|_| shards::kept(group, seen).try_into().ok());
+    let (last_step, at) = record.last_step.unzip();
     let wanted = spec.storage.as_ref().map(|storage| storage.size.clone());
     // Volumes keep their size when the bound is lowered.
     let larger =
         autoscale::smallest_volume(seen).filter(|bytes| wanted.iter().any(|own| own.units() < Some(*bytes)));
     Some(SizeStatus {
-        memory: spec.resources.limits.get("memory").cloned(),
+        memory: memory.map(quantity).or_else(|| spec.resources.limits.get("memory").cloned()),
         storage: larger.map(quantity).or(wanted),
-        shards: spec.shards,
+        shards: shards.or(spec.shards),
         last_step,
         last_step_at: at.map(times::written),
     })

@@ -1,5 +1,7 @@
 //! The recorded size takes the place of the spec's.
 
+use std::sync::Arc;
+
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
@@ -46,6 +48,16 @@ fn state(cluster: &mut Cluster) -> String {
     let reason = cluster.group.status.condition("CanGrow").map_or("-", |own| &own.reason);
     format!("{} {} {reason}", server["resources"]["limits"]["memory"], cluster.claims[&0].size)
         .replace('"', "")
+}
+
+/// Sets the memory in a part of the record.
+fn edit_record(cluster: &mut Cluster, part: &str, mib: u64) {
+    let (_, map) =
+        cluster.objects.iter_mut().find(|(id, _)| id.kind == "ConfigMap" && id.name == "cache").unwrap();
+    let note = &mut map["metadata"]["annotations"][SIZE];
+    let mut record: Value = serde_json::from_str(note.as_str().unwrap()).unwrap();
+    record[part]["memory"] = (mib << 20).into();
+    *note = record.to_string().into();
 }
 
 #[test]
@@ -124,12 +136,7 @@ fn new_memory_counts_as_used_while_the_primary_is_silent() {
     let mut cluster = growing();
     cluster.load = load(1, 190);
     state(&mut cluster);
-    let (_, map) =
-        cluster.objects.iter_mut().find(|(id, _)| id.kind == "ConfigMap" && id.name == "cache").unwrap();
-    let note = &mut map["metadata"]["annotations"][SIZE];
-    let mut record: Value = serde_json::from_str(note.as_str().unwrap()).unwrap();
-    record["before"]["memory"] = (256 << 20).into();
-    *note = record.to_string().into();
+    edit_record(&mut cluster, "before", 256);
     let (group, mut seen) = cluster.read();
     for is_in_use in [false, true] {
         assert_eq!(plan(&group, &seen, &settings()).situation.unwrap().is_in_use.memory, is_in_use);
@@ -156,6 +163,7 @@ fn no_shard_is_removed_by_an_edit_that_leaves_too_little_memory() {
     namespace.edit("shards", 4.into());
     namespace.settle(&[any_index()]);
     namespace.edit("shards", 3.into());
+    namespace.edit("autoscale", json!({"maxShards": 3}));
     namespace.edit("resources", json!({"limits": {"memory": "256Mi"}}));
     let (group, mut seen) = namespace.read();
     for (data, moves) in [(1, true), (1 << 30, false)] {
@@ -163,7 +171,9 @@ fn no_shard_is_removed_by_an_edit_that_leaves_too_little_memory() {
             .answers
             .values_mut()
             .for_each(|answer| answer.report.as_mut().unwrap().data_bytes = data);
-        assert_eq!(plan(&group, &seen, &settings()).cluster_commands.iter().any(moves_slots), moves);
+        let plan = plan(&group, &seen, &settings());
+        assert_eq!(plan.cluster_commands.iter().any(moves_slots), moves);
+        assert_eq!(plan.status.size.unwrap().shards, Some(if moves { 3 } else { 4 }));
     }
 }
 
@@ -196,4 +206,53 @@ fn a_pod_that_runs_out_of_memory_is_not_resized() {
         assert_eq!(steps.iter().any(|step| matches!(step, Step::Resize { .. })), resizes);
         seen.pods.iter_mut().for_each(|pod| pod.status = typed(&json!({"containerStatuses": [server]})));
     }
+}
+
+#[test]
+fn a_step_down_that_a_limit_range_refuses_costs_no_pod_and_stops_no_growth() {
+    let mut cluster = growing();
+    cluster.load = load(1, 190);
+    state(&mut cluster);
+    let created = cluster.created;
+    cluster.load = load(1, 100);
+    edit_record(&mut cluster, "before", 384);
+    edit_record(&mut cluster, "chosen", 256);
+    reconcile(&mut cluster, usize::MAX);
+    while cluster.advance(any_index()) {}
+    let (group, mut seen) = cluster.read();
+    assert!(matches!(plan(&group, &seen, &settings()).steps[..], [Step::Evict(..)]));
+    let limits = json!([{"type": "Pod", "min": {"memory": "300Mi"}}]);
+    Arc::make_mut(&mut seen.for_resize).ranges =
+        vec![typed(&json!({"metadata": {"name": "team"}, "spec": {"limits": limits}}))];
+    plan(&group, &seen, &settings()).steps.iter().for_each(|step| cluster.carry_out(step));
+    assert_eq!(state(&mut cluster), "384Mi 2Gi WithinBounds");
+    assert!(json!(cluster.group.status.size).to_string().contains("LimitRange 'team'"));
+    cluster.load = load(1, 280);
+    assert_eq!((state(&mut cluster), cluster.created), ("546Mi 2Gi WithinBounds".to_owned(), created));
+}
+
+#[test]
+fn the_status_keeps_the_size_that_the_data_need() {
+    let mut cluster = growing();
+    cluster.load = load(1, 190);
+    state(&mut cluster);
+    for bounds in [json!({"maxMemory": "256Mi"}), Value::Null] {
+        cluster.edit("autoscale", bounds);
+        let (group, mut seen) = cluster.read();
+        for answer in seen.servers.answers.values_mut() {
+            answer.report.as_mut().unwrap().data_bytes = 250 << 20;
+        }
+        let status = plan(&group, &seen, &settings()).status;
+        assert_eq!(status.condition("Ready").unwrap().reason, "MemoryTooSmall");
+        assert_eq!(json!(status.size)["memory"], "384Mi");
+    }
+}
+
+#[test]
+fn a_step_of_enlarged_pods_says_which_maxmemory_it_means() {
+    let mut cluster = growing();
+    cluster.load = load(1, 221);
+    state(&mut cluster);
+    let step = cluster.group.status.size.unwrap().last_step.unwrap();
+    assert!(step.ends_with("% of the maxmemory that a new Pod would get."), "{step}");
 }

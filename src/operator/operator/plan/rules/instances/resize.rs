@@ -14,10 +14,11 @@ use super::{causes, safety};
 use crate::operator::plan::observed::model::{self, Observed};
 use crate::operator::plan::observed::set::Set;
 use crate::operator::plan::observed::sizes::{self, Attempt, Progress};
-use crate::operator::plan::observed::{pods, quotas};
+use crate::operator::plan::observed::{pods, quotas, ranges};
 use crate::operator::plan::rules::problem::Problem;
 use crate::operator::plan::rules::step::Step;
 use crate::operator::render::resources;
+use crate::operator::scaling::Resource;
 use crate::operator::types::RedisGroup;
 use crate::types::conditions::Reason;
 
@@ -26,7 +27,7 @@ const RETRY: SignedDuration = SignedDuration::from_secs(20);
 /// How long slots wait for the resize of a Pod.
 const PRIORITY: SignedDuration = SignedDuration::from_secs(4);
 /// How long a cluster autoscaler may need for a new node.
-pub(in crate::operator) const NEW_NODE: SignedDuration = SignedDuration::from_mins(3);
+const NEW_NODE: SignedDuration = SignedDuration::from_mins(3);
 
 /// Why the instances can't get their size.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,12 +49,8 @@ pub(in crate::operator) fn no_room(group: &RedisGroup, seen: &Observed) -> Optio
             let Next::Evict(ordinal) = rollout::instances(set).next() else { return None };
             for_successor(group, seen, running(group, seen, ordinal)?)
         };
-        let of_creation = || {
-            let why = causes::refused_creation(seen, seen.set.as_ref()?, &seen.pods)?;
-            sizes::is_about_quota(why).then(|| NoRoom::Quota(format!("Kubernetes refuses a Pod: {why}")))
-        };
-        let of_pod = |pod| in_place(group, seen, pod).or_else(|| unschedulable(group, seen, pod));
-        seen.pods.iter().find_map(of_pod).or_else(of_replacement).or_else(of_creation)
+        let of_running = seen.pods.iter().find_map(|pod| in_place(group, seen, pod));
+        of_running.or_else(of_replacement).or_else(|| for_new_pods(set, Resource::Memory))
     })
 }
 
@@ -73,21 +70,33 @@ fn in_place(group: &RedisGroup, seen: &Observed, pod: &Pod) -> Option<NoRoom> {
     }
 }
 
-fn unschedulable(group: &RedisGroup, seen: &Observed, pod: &Pod) -> Option<NoRoom> {
-    let scheduled = pods::condition(pod, "PodScheduled").filter(|one| one.status == "False")?;
-    let why = scheduled.message.as_deref().filter(|why| why.contains("Insufficient memory"))?;
-    let has_waited = seen.now.duration_since(scheduled.last_transition_time.as_ref()?.0) >= NEW_NODE;
-    (has_waited && sizes::progress(group, seen, pod) == Progress::Current).then(|| {
-        NoRoom::Node(format!("No node has room for Pod '{}': {}", pods::name(pod), why.trim_end_matches('.')))
+/// Why a new Pod isn't created or finds no node, if a step of this resource can be the cause.
+pub(in crate::operator) fn for_new_pods(set: &Set<'_>, resource: Resource) -> Option<NoRoom> {
+    let (group, seen) = (&*set.group, &*set.seen);
+    let unschedulable = |pod: &Pod| {
+        let scheduled = pods::condition(pod, "PodScheduled").filter(|one| one.status == "False")?;
+        let why = scheduled.message.as_deref()?.trim_end_matches('.');
+        let counts = if resource == Resource::Memory {
+            why.contains("Insufficient memory") && sizes::progress(group, seen, pod) == Progress::Current
+        } else {
+            causes::of_pod(pod, seen)?.reason == Reason::Unschedulable
+        };
+        let since = scheduled.last_transition_time.as_ref().or(pod.metadata.creation_timestamp.as_ref())?;
+        (counts && seen.now.duration_since(since.0) >= NEW_NODE)
+            .then(|| NoRoom::Node(format!("No node has room for Pod '{}': {why}", pods::name(pod))))
+    };
+    seen.pods.iter().find_map(unschedulable).or_else(|| {
+        let why = causes::refused_creation(seen, seen.set.as_ref()?, &seen.pods)?;
+        (resource != Resource::Memory || sizes::is_about_quota(why))
+            .then(|| NoRoom::Quota(format!("Kubernetes refuses a Pod: {why}")))
     })
 }
 
 fn for_successor(group: &RedisGroup, seen: &Observed, pod: &Pod) -> Option<NoRoom> {
-    let why = quotas::refusal(seen, pod, &sizes::split(sizes::newest(group, seen)?.1).0)?;
-    Some(NoRoom::Quota(format!(
-        "Kubernetes would refuse a larger Pod in place of '{}': {why}",
-        pods::name(pod)
-    )))
+    let (_, template) = sizes::newest(group, seen)?;
+    let why = quotas::refusal(seen, pod, &sizes::split(template).0)
+        .or_else(|| ranges::refusal(&seen.for_resize.ranges, pod.spec.as_ref()?, template.spec.as_ref()?))?;
+    Some(NoRoom::Quota(format!("Kubernetes would refuse a new Pod in place of '{}': {why}", pods::name(pod))))
 }
 
 fn running<'s>(group: &RedisGroup, seen: &'s Observed, ordinal: i32) -> Option<&'s Pod> {
