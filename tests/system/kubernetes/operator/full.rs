@@ -69,8 +69,11 @@ fn full_volumes_stop_no_read_and_an_edit_that_cannot_work_is_taken_back() {
         (0..20).take_while(|key| client.call(&["SET", &key.to_string(), &value]).text() == "OK").count();
     assert!(client.call(&["PING"]).text().starts_with("MISCONF"));
     site.wait_for_reason("cache", "VolumeFull");
-    let status = site.status("cache").to_string();
-    assert!(status.contains("WritesRefused"), "{status}");
+    // The operator may have found only the replica's volume full so far.
+    poll("the status says that the primary refuses writes", || {
+        let status = site.status("cache").to_string();
+        if status.contains("WritesRefused") && status.contains("VolumeFull") { Ok(()) } else { Err(status) }
+    });
     let address = site.kubelet.address(&primary).unwrap();
     let has_given_up =
         || site.metrics().lines().any(|line| line.contains("no_good_replica") && !line.ends_with(" 0"));
