@@ -46,9 +46,9 @@ async function switchOver(page) {
 }
 
 async function replace(page) {
-  const before = await ask("pods", "copy");
+  const before = new Map(await ask("pods", "copy")).get("copy-0");
   await accept(await begin(page, "Replace copy-0"), "Replace");
-  await eventually("the Pod is new", async () => (await ask("pods", "copy")).some(([, uid]) => uid !== before[0][1]));
+  await eventually("the Pod is new", async () => (await ask("pods", "copy")).some(([name, uid]) => name === "copy-0" && uid !== before));
 }
 
 async function newPassword(page) {
@@ -84,10 +84,11 @@ async function backUp(page) {
 async function restore(page) {
   await button(page, "Restore into a new group …").click();
   await field(page, "Name").fill("copy");
-  await field(page, "Instances").fill("1");
+  // Each replacement of a single instance would wait 30 seconds for a replica.
+  await field(page, "Instances").fill("2");
   await see(page.getByRole("group", { name: "YAML" }), "source:");
   await button(page, "Create").click();
-  await ready(page, "copy", 1);
+  await ready(page, "copy", 2);
   assert.equal(await ask("command", "copy", "GET", "greeting"), "hello");
 }
 
@@ -156,5 +157,7 @@ async function activity(page) {
 await run(async () => {
   const page = await visitAs(url, "ada");
   for (const step of [create, forms.strictMode, scale, switchOver, newPassword, pause, backUp, restore, replace, cluster, findByKeyboard]) await step(page);
+  // The probes of its Pods would slow down the remaining steps.
+  await ask("delete", "carts");
   for (const step of [forms.doctor, remove, activity, forms.cache, forms.settings, forms.users, forms.bucket, forms.tls, forms.sizes, forms.volumes]) await step(page);
 });
