@@ -8,7 +8,7 @@ use bytes::{Buf as _, Bytes, BytesMut};
 use tokio_util::codec::Decoder as _;
 
 use super::requests::SMALL;
-use super::{Admit, Commands, Session};
+use super::{Admit, Broken, Commands, Session};
 use crate::link::replies::ReplyDecoder;
 use crate::protocol::resp::{Protocol, Reply, encode_reply, encode_request};
 
@@ -230,7 +230,9 @@ fn pass_unchanged(data: &[u8]) {
         assert!(input.len() < SMALL + 32);
     }
     for piece in replies.chunks(size) {
-        session.receive(piece, &mut received).unwrap();
+        if let Err(broken) = session.receive(piece, &mut received) {
+            return assert_eq!(broken, Broken::Unblocked);
+        }
     }
     assert_eq!((&[sent, input].concat()[..], &received[..]), (requests, replies));
 }

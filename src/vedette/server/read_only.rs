@@ -189,6 +189,8 @@ mod tests {
         for (from, to, request, expected) in [
             (OTHER, OWN, "CLIENT TRACKING ON OPTIN", true),
             (OTHER, OWN, "SENTINEL IS-MASTER-DOWN-BY-ADDR h 1 9 id", true),
+            (OTHER, OWN, "SENTINEL FORWARDER cache * 0", true),
+            (OTHER, OWN, "SENTINEL FORWARDER cache id 0", false),
             (OTHER, OWN, "SENTINEL FAILOVER cache", false),
             (OTHER, OWN, "SENTINEL FAILOVER drained", false),
             (OTHER, OWN, "SENTINEL FAILOVER drained TO h:1 ACCEPT-LOSS", false),

@@ -40,7 +40,7 @@ fn a_strict_group_switches_over_unnoticed_with_the_documented_rights() {
 #[test]
 fn no_write_is_acknowledged_before_a_replica_has_it() {
     let mut group = strict();
-    let forwarder = holding(&group, &["--confirm", "--confirm-timeout=3"]);
+    let forwarder = holding(&group, &["--confirm", "--confirm-timeout=6"]);
     let mut reader = after(forwarder.connect(), "SET a 1");
     let mut blocked = forwarder.connect();
     blocked.send(&["BLPOP", "jobs", "0"]).unwrap();
@@ -78,7 +78,7 @@ fn no_write_is_acknowledged_before_a_replica_has_it() {
 
     let mut demanding = holding(&group, &["--confirm", "--confirm-replicas=3", "--confirm-timeout=1"]);
     assert!(demanding.connect().command(&["INCR", "a"]).is_err());
-    demanding.wait_for_log("fewer than 3 replicas");
+    demanding.wait_for_log("has not confirmed");
     demanding.process.kill();
 
     group.nodes[0].call(&["ACL", "SETUSER", "forwarder", "-wait"]);

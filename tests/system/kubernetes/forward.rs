@@ -6,7 +6,7 @@ use crate::k8s::world::{GROUP, World};
 use crate::support::{Forwarder, Value, poll, vedette};
 
 /// A transaction is open when the hold begins, and the connection goes on at the next primary.
-fn switch_over(world: &World, options: &[&str]) {
+fn switch_over(world: &World, options: &[&str]) -> Forwarder {
     let mut command = Command::new(vedette());
     command.args(["forward", GROUP, &format!("--at={}:26379", world.members[0].address())]).args(options);
     let (old, host) = (world.wait_for_primary(), world.client());
@@ -27,6 +27,7 @@ fn switch_over(world: &World, options: &[&str]) {
     assert_eq!(client.call(&["INCR", "a"]), Value::Int(2));
     assert_eq!(host.run(|| forwarder.metric("moved_total")), Some(1), "{}", forwarder.log());
     world.wait_for_other_primary(&old);
+    forwarder
 }
 
 #[test]
@@ -36,14 +37,21 @@ fn a_connection_moves_in_the_default_mode_and_in_strict_mode() {
     let on_all =
         |words: &[&str]| world.running().for_each(|it| assert_eq!(it.command(words).unwrap().text(), "OK"));
     on_all(&["SENTINEL", "SET", GROUP, "down-after-milliseconds", "20000"]);
-    on_all(&["SENTINEL", "DEBUG", "HOLD-WAIT", "10000"]);
-    switch_over(&world, &[]);
+    on_all(&["SENTINEL", "DEBUG", "HOLD-WAIT", "60000"]);
+    // It keeps running, because the next switchover would wait for a dead one.
+    let _first = switch_over(&world, &[]);
 
     for (pod, ..) in world.pods() {
         let settings = ["CONFIG", "SET", "min-replicas-to-write", "1", "repl-backlog-ttl", "0"];
         assert_eq!(world.kubelet.connect(&pod).unwrap().call(&settings).text(), "OK");
     }
-    on_all(&["SENTINEL", "SET", GROUP, "strict", "1"]);
+    // This writes to the Service, which the end of the switchover also changes.
+    poll("the Service is annotated", || {
+        match world.members[2].command(&["SENTINEL", "SET", GROUP, "strict", "1"]) {
+            Ok(Value::Simple(_)) => Ok(()),
+            other => Err(other),
+        }
+    });
     poll("the group is protected", || match world.members[2].command(&["SENTINEL", "CKQUORUM", GROUP]) {
         Ok(reply) if reply.text().contains("no failover loses") => Ok(()),
         other => Err(other),
