@@ -255,6 +255,9 @@ fn the_readme_has_the_figures_of_the_benchmarks() {
         sequences
             .ends_with(&format!("| {sentinel} (version 8.8) | not run | {default}; strict mode {strict} |"))
     );
+    let (forwarder, rows) = rows.split_last().unwrap();
+    let (_, measured) = benchmarks.split_once("commands executed twice; longest reply |").unwrap();
+    assert_eq!(forwarder.rsplit('|').nth(1), measured.split('|').nth(1));
     assert_eq!(rows.len(), 5);
     for row in rows {
         let shown = figures(row);
