@@ -78,10 +78,12 @@ impl Root {
 /// The program that an image runs if the container sets no command. `None` if the image is unknown.
 pub(super) fn entry_point(image: &str) -> Option<&'static str> {
     static LAST_RELEASE: LazyLock<Program> = LazyLock::new(Program::last_release);
+    static EARLIER: LazyLock<PathBuf> = LazyLock::new(|| crate::external("release-9bb3922").join("vedette"));
     let name = Path::new(image).file_name()?.to_str()?.split(':').next()?;
     match name {
         "vedette" => Some(crate::vedette()),
         "last-release" => LAST_RELEASE.path().to_str(),
+        "release-9bb3922" => EARLIER.to_str(),
         "redis" => Some("redis-server"),
         "valkey" => Some("valkey-server"),
         _ => None,

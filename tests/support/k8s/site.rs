@@ -103,7 +103,7 @@ impl Site {
         Self { operator, kubelet, plane, network, certs: Arc::new(Certs::new()), dir }
     }
 
-    /// Replaces the operator by that of the image `vedette` or `last-release`.
+    /// Replaces the operator by that of the image `vedette`, `last-release` or `release-9bb3922`.
     pub fn run_operator(&self, image: &str) {
         let command = operator_command(&self.plane, &self.dir.path().join(image), image);
         self.operator.replace(command);

@@ -47,6 +47,19 @@ fn a_snapshot_of_a_cluster_is_listed_verified_and_restored() {
     }
 }
 
+/// Each origin has one snapshot, whose key `site` names it.
+#[test]
+fn the_origins_of_a_store_stay_apart() {
+    let mut site = Site::new();
+    site.shell(&format!("cp -r {FIXTURE}/. .")).ok();
+    site.store = "--store format-1-origins".to_owned();
+    site.take(&server(REDIS, &[]), "--origin third --keep 1");
+    for (origin, value) in [("production", "production"), ("127.0.0.1:6380@backups", "staging")] {
+        site.run(&format!("restore mymaster --origin {origin} --into {value}")).ok();
+        assert_eq!(site.serve(value, REDIS, &[]).call(&["GET", "site"]).text(), value);
+    }
+}
+
 /// The stream has one failover, which lost some heartbeats, and then a FLUSHALL.
 #[test]
 fn a_store_with_segments_is_verified_and_restored() {

@@ -10,6 +10,7 @@ use rustix::process::Signal;
 
 use super::{after, begin_switchover, closed, holding, last_words, patient, switch_over};
 use crate::support::group::NAME;
+use crate::support::released::{check, metric_items};
 use crate::support::{Certs, Client, Forwarder, Group, Login, Spec, Value, eventually, poll};
 
 fn with_password() -> Spec {
@@ -101,6 +102,7 @@ fn connections_that_the_next_server_cannot_continue_are_closed() {
     forwarder.wait_for_log("has replied WRONGPASS");
     free.send_bytes(b"\r\na\r\n").unwrap();
     assert_eq!(free.read().unwrap(), Value::Int(1));
+    check("metrics-forward", &metric_items(&forwarder.get("/metrics").unwrap()));
 }
 
 #[test]

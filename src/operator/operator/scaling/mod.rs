@@ -6,6 +6,8 @@
 mod decision;
 mod history;
 mod record;
+#[cfg(test)]
+mod released;
 mod size;
 #[cfg(test)]
 mod tests;

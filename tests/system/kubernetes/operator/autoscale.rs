@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::changes::setting;
 use crate::k8s::site::Site;
-use crate::support::{eventually, poll};
+use crate::support::{Client, eventually, poll};
 
 fn wait_for(site: &Site, memory: &str, reason: &str) {
     poll(&format!("the group has {memory}, and says {reason}"), || {
@@ -14,8 +14,14 @@ fn wait_for(site: &Site, memory: &str, reason: &str) {
     });
 }
 
-fn spec(autoscale: &Value) -> Value {
+pub(super) fn spec(autoscale: &Value) -> Value {
     json!({"replicas": 2, "resources": {"limits": {"memory": "64Mi"}}, "storage": {"size": "400Mi"}, "autoscale": autoscale})
+}
+
+/// Each key takes 1 MiB.
+pub(super) fn fill(client: &mut Client, keys: usize) {
+    let script = "for key = 1, ARGV[1] do redis.call('SETRANGE', key, 1048000, 'x') end return 'OK'";
+    assert_eq!(client.call(&["EVAL", script, "0", &keys.to_string()]).text(), "OK");
 }
 
 #[test]
@@ -31,15 +37,10 @@ fn memory_follows_the_data_until_the_volumes_cannot_grow() {
     }
     let (pods, primary) = (site.pods("cache"), site.primary("cache").unwrap());
     let mut client = site.connect("cache", &primary);
-    // Each key takes 1 MiB.
-    let mut fill = |keys: usize| {
-        let script = "for key = 1, ARGV[1] do redis.call('SETRANGE', key, 1048000, 'x') end return 'OK'";
-        assert_eq!(client.call(&["EVAL", script, "0", &keys.to_string()]).text(), "OK");
-    };
-    fill(40);
+    fill(&mut client, 40);
     wait_for(&site, "96Mi", "WithinBounds");
     eventually("maxmemory has risen", || setting(&site, &primary, "maxmemory") == "75497400");
-    fill(66);
+    fill(&mut client, 66);
     wait_for(&site, "106Mi", "VolumeCannotGrow");
     eventually("maxmemory has risen again", || setting(&site, &primary, "maxmemory") == "83361750");
     site.wait_until_ready("cache");
@@ -54,7 +55,7 @@ fn memory_follows_the_data_until_the_volumes_cannot_grow() {
     site.wait_for_reason("cache", "MemoryTooSmall");
     site.apply("cache", spec(&json!({"maxMemory": "106Mi"}))).unwrap();
     wait_for(&site, "106Mi", "AtBound");
-    fill(67);
+    fill(&mut client, 67);
     assert_eq!(site.pods("cache"), pods);
 
     let mut clone = spec(&bounds);

@@ -1,4 +1,4 @@
-//! The operator of the last release creates groups. This one takes them over, and hands them back.
+//! The operator of a release creates groups. This one takes them over, and hands them back.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use super::changes::{begin_change, finish_change, log_in};
-use super::{access, requests, sidecar};
+use super::{access, autoscale, requests, sidecar};
 use crate::k8s::site::Site;
 use crate::support::{eventually, poll};
 
@@ -31,6 +31,11 @@ fn instances(site: &Site) -> BTreeMap<String, Value> {
 
 /// Waits until all members are ready with this text in their container, and all groups are ready.
 fn wait_for_fleet(site: &Site, text: &str) {
+    wait_for_members(site, text);
+    GROUPS.iter().for_each(|group| site.wait_until_ready(group));
+}
+
+fn wait_for_members(site: &Site, text: &str) {
     eventually("the fleet is updated", || {
         let members = site.list("v1", "Pod", "app.kubernetes.io/name=vedette");
         let updated = members.iter().filter(|pod| {
@@ -39,13 +44,37 @@ fn wait_for_fleet(site: &Site, text: &str) {
         });
         site.ready("cache").is_ok() && updated.count() == 3
     });
-    GROUPS.iter().for_each(|group| site.wait_until_ready(group));
+}
+
+#[test]
+fn a_group_that_the_last_release_has_enlarged_keeps_its_size_and_its_instances() {
+    let site = Site::new(14);
+    site.run_operator("last-release");
+    let mut spec = autoscale::spec(&json!({"maxMemory": "96Mi"}));
+    spec["failover"] = json!({"downAfter": "15s"});
+    site.apply("cache", spec).unwrap();
+    site.wait_until_ready("cache");
+    autoscale::fill(&mut site.connect("cache", &site.primary("cache").unwrap()), 40);
+    eventually("the group has grown", || site.status("cache")["size"]["memory"] == "96Mi");
+    site.wait_until_ready("cache");
+    // Without the data, only the record explains the size.
+    site.connect("cache", &site.primary("cache").unwrap()).call(&["FLUSHALL"]);
+    let before = instances(&site);
+    let writers = site.writers("cache");
+    for image in ["vedette", "last-release"] {
+        site.run_operator(image);
+        wait_for_members(&site, &format!(r#""image":"{image}""#));
+        site.wait_until_ready("cache");
+        assert_eq!(site.status("cache")["size"]["memory"], "96Mi", "{image}");
+        assert_eq!(instances(&site), before, "{image}");
+    }
+    writers.end(&site, "cache");
 }
 
 #[test]
 fn an_upgrade_separates_the_groups_and_restarts_no_instance() {
     let site = Site::new(22);
-    site.run_operator("last-release");
+    site.run_operator("release-9bb3922");
     for (group, mut spec) in GROUPS.into_iter().zip([
         json!({"replicas": 2}),
         json!({"replicas": 1, "resources": {"limits": {"cpu": 1, "memory": "100M"}}}),
@@ -54,7 +83,7 @@ fn an_upgrade_separates_the_groups_and_restarts_no_instance() {
         spec["failover"] = json!({"downAfter": "15s"});
         site.apply(group, spec).unwrap();
     }
-    wait_for_fleet(&site, "last-release");
+    wait_for_fleet(&site, "release-9bb3922");
     let (before, shared) = (instances(&site), site.secret("vedette-auth", "data-nodes"));
     let writers = site.writers("cache");
 
@@ -68,7 +97,7 @@ fn an_upgrade_separates_the_groups_and_restarts_no_instance() {
     for group in ["cache", "orders"] {
         finish_change(&site, group, &shared);
     }
-    // Their status is ready since the last release, so it doesn't show that this operator has reached them.
+    // Their status is ready since 9bb3922, so it doesn't show that this operator has reached them.
     eventually("the groups have their new policies", || {
         ["cache-0", "parts-0-0"].iter().all(|pod| !access::reaching(&site, pod, 16380).is_empty())
     });
@@ -86,8 +115,8 @@ fn an_upgrade_separates_the_groups_and_restarts_no_instance() {
     assert_eq!(access::ask(&site, &site.client(), "CLIENT KILL ID 99999"), "0");
     sidecar::is_awaited_by_the_fleet(&site);
 
-    site.run_operator("last-release");
-    wait_for_fleet(&site, "last-release");
+    site.run_operator("release-9bb3922");
+    wait_for_fleet(&site, "release-9bb3922");
     log_in(&site, "orders-0", "vedette", &shared).unwrap();
     writers.end(&site, "cache");
     assert_eq!(instances(&site), before);
