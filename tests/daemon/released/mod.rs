@@ -3,6 +3,7 @@
 
 mod command_line;
 mod directives;
+mod growth;
 mod http;
 mod kubernetes;
 mod list;
