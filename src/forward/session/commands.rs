@@ -39,6 +39,21 @@ pub(super) fn is_script(name: &[u8]) -> bool {
     matches!(name, b"eval" | b"evalsha" | b"fcall")
 }
 
+/// Whether the client may from now on rely on a script that only this server has. `name` is in lower case.
+///
+/// ioredis sends a script's body once for each connection, and redis-py asks SCRIPT EXISTS before a transaction. Inside
+/// MULTI, NOSCRIPT comes only when the other commands have run. Outside it, libraries send the body and try again.
+pub(super) fn relies_on_script(name: &[u8], request: &Request<'_>, is_queued: bool) -> bool {
+    match name {
+        b"eval" | b"eval_ro" => true,
+        b"evalsha" | b"evalsha_ro" => is_queued,
+        b"script" => !["flush", "help", "kill"]
+            .iter()
+            .any(|word| request.word(1).eq_ignore_ascii_case(word.as_bytes())),
+        _ => false,
+    }
+}
+
 fn may_write(command: &Reply) -> bool {
     let list = |index: usize| command.elements()?.get(index)?.elements();
     let Some(flags) = list(2) else { return true };

@@ -70,6 +70,29 @@ enum Mode {
     Opaque,
 }
 
+/// redis-py asks SCRIPT EXISTS, loads what is missing, and sends its pipeline. On a new connection it would repeat the
+/// pipeline without asking again, so a hold lets all of that pass.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum ScriptCheck {
+    #[default]
+    None,
+    Asked,
+    /// The pipeline has begun. It ends with EXEC, or when all its commands are answered.
+    Used,
+}
+
+impl ScriptCheck {
+    /// `name` is in lower case.
+    fn after(self, name: &[u8], request: &Request<'_>) -> Self {
+        match (self, name) {
+            (_, b"script") if request.word(1).eq_ignore_ascii_case(b"exists") => Self::Asked,
+            (Self::None, _) | (_, b"exec") => Self::None,
+            (Self::Asked, b"script") => Self::Asked,
+            (Self::Asked | Self::Used, _) => Self::Used,
+        }
+    }
+}
+
 #[derive(Default)]
 pub(crate) struct Session {
     /// `--confirm`: no byte passes once the session is opaque.
@@ -91,6 +114,7 @@ pub(crate) struct Session {
     state: State,
     /// The transaction if the server accepts all unanswered commands.
     expected: Transaction,
+    script_check: ScriptCheck,
     /// The server has accepted a command, so the client has logged in or needs no login.
     is_accepted: bool,
     /// WAIT would not cover the writes at the last server.
@@ -139,8 +163,8 @@ impl Session {
     }
 
     fn admits(&self, admit: Admit) -> bool {
-        self.answered >= self.last_own
-            && (admit == Admit::All || admit == Admit::Transaction && self.expected.is_open())
+        let has_begun = self.expected.is_open() || self.script_check != ScriptCheck::None;
+        self.answered >= self.last_own && (admit == Admit::All || admit == Admit::Transaction && has_begun)
     }
 
     /// Records the first command of `input`. Returns how many of its bytes were read.
@@ -159,6 +183,11 @@ impl Session {
         // A command that the server accepts without listing it may be a renamed SELECT.
         let effect = Effect::of(name, &request).or_else(|| may_write.is_none().then_some(Effect::Pin));
         let (may_write, is_script) = (may_write.unwrap_or(true), commands::is_script(name));
+        // The reply doesn't matter: the server also keeps a script that ends with an error.
+        if commands::relies_on_script(name, &request, self.expected.queues) {
+            self.state.is_pinned = true;
+        }
+        self.script_check = self.script_check.after(name, &request);
         match effect {
             Some(Effect::Opaque) => return Err(Stop::Unreadable),
             Some(Effect::Wait) if self.needs_mark && !self.expected.queues => {
@@ -271,6 +300,9 @@ impl Session {
             }
         }
         self.answered = number;
+        if number == self.sent && self.script_check == ScriptCheck::Used {
+            self.script_check = ScriptCheck::None;
+        }
         if self.reply.is_error() {
             let has_run =
                 || !["NOAUTH", "NOSCRIPT", "NOREPLICAS"].contains(&self.reply.error_code().as_str());
@@ -319,6 +351,7 @@ impl Session {
             Some((_, Effect::Block | Effect::Wait)) => Awaited::Client,
             _ if self.expected.is_open() || !self.rest.is_empty() => Awaited::Client,
             _ if self.awaits_reply() => Awaited::Server,
+            _ if self.script_check == ScriptCheck::Asked => Awaited::Client,
             _ => Awaited::Nothing,
         }
     }

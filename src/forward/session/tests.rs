@@ -44,6 +44,8 @@ fn a_connection_moves_when_the_server_keeps_nothing_else_for_it() {
         ("CLIENT MAINT_NOTIFICATIONS ON;CLIENT ID;", "-ERR unknown;:4;"),
         ("WATCH a;MULTI;x;EXEC;", "+OK;+OK;-ERR;-EXECABORT;"),
         ("WATCH a;UNWATCH;MULTI;DISCARD;MULTI;", "+OK;+OK;+OK;+OK;-NOPERM;"),
+        ("EVALSHA a 0;EVALSHA_RO b 0;SCRIPT FLUSH;", ":1;-NOSCRIPT;+OK;"),
+        ("MULTI;FCALL f 0;EXEC;EVALSHA a 0;", "+OK;+QUEUED;*1;:1;:1;"),
         ("HSCAN h 0;HSCAN h 5;", "*2;$1;5;*0;*2;$1;0;*0;"),
         (
             "SUBSCRIBE a;PSUBSCRIBE b;UNSUBSCRIBE;PUNSUBSCRIBE;LRANGE;",
@@ -81,10 +83,47 @@ fn any_other_connection_stays_and_delays_a_hold_only_if_that_helps() {
 }
 
 #[test]
+fn a_connection_that_relies_on_a_script_stays() {
+    let large = format!("*3;$4;EVAL;$9000;{};$1;0;", "x".repeat(9000));
+    for (requests, replies) in [
+        ("EVAL body 0;", ":1;"),
+        ("eval_ro body 0;", "-ERR the script has failed;"),
+        (&large, ":1;"),
+        ("SCRIPT LOAD body;RESET;", "$1;a;+RESET;"),
+        ("script exists a;GET a;", "*1;:1;_;"),
+        ("MULTI;EVALSHA a 0;EXEC;", "+OK;+QUEUED;*1;:1;"),
+        ("MULTI;EVALSHA_RO a 0;DISCARD;", "+OK;+QUEUED;+OK;"),
+    ] {
+        let session = after(requests, replies);
+        assert_eq!((session.can_move(), session.awaited()), (false, Awaited::Nothing), "{requests}");
+    }
+}
+
+#[test]
 fn a_hold_lets_only_an_open_transaction_end() {
     let mut session = after("WATCH a;", "+OK;");
     assert_eq!(send(&mut session, "GET a;", Admit::None), "");
     assert_eq!(send(&mut session, "MULTI;INCR a;EXEC;MULTI;", Admit::Transaction), "MULTI;INCR a;EXEC;");
+}
+
+#[test]
+fn a_hold_lets_the_transaction_pass_whose_scripts_were_checked() {
+    let mut session = after("SCRIPT EXISTS a;", "*1;:0;");
+    assert_eq!(session.awaited(), Awaited::Client);
+    let transaction = "SCRIPT LOAD body;MULTI;INCR a;EVALSHA a 0;EXEC;";
+    assert_eq!(
+        send(&mut session, &format!("{transaction}SCRIPT EXISTS a;"), Admit::Transaction),
+        transaction
+    );
+}
+
+#[test]
+fn a_hold_does_not_divide_the_pipeline_whose_scripts_were_checked() {
+    let mut session = after("SCRIPT EXISTS a;", "*1;:1;");
+    assert_eq!(send(&mut session, "INCR a;EVALSHA a 0;", Admit::Transaction), "INCR a;EVALSHA a 0;");
+    assert_eq!(session.awaited(), Awaited::Server);
+    receive(&mut session, ":1;:1;").unwrap();
+    assert_eq!(send(&mut session, "GET a;", Admit::Transaction), "");
 }
 
 #[test]

@@ -6,6 +6,7 @@ mod failovers;
 mod haproxy;
 mod libraries;
 mod roles;
+mod scripts;
 mod streams;
 mod switchovers;
 
