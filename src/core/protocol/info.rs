@@ -68,6 +68,8 @@ pub struct Info<'a> {
     pub appends: bool,
     /// It writes its append-only file anew, or will as soon as it can.
     pub rewrites: bool,
+    /// Its last rewrite of that file has failed.
+    pub has_failed_rewrite: bool,
     /// Its last write to that file has failed, so it refuses writes.
     pub has_failed_write: bool,
     /// Primaries: how many replicas count for `min-replicas-to-write`. `None` if that is 0.
@@ -193,6 +195,7 @@ impl<'a> Info<'a> {
                 "aof_current_size" => info.files.append_size = value.parse().ok(),
                 "aof_base_size" => info.files.append_base = value.parse().ok(),
                 "repl_backlog_active" => info.has_backlog = Some(value != "0"),
+                "aof_last_bgrewrite_status" => info.has_failed_rewrite = value == "err",
                 "aof_last_write_status" => info.has_failed_write = value == "err",
                 "min_slaves_good_slaves" => info.good_replicas = value.parse().ok(),
                 "errorstat_NOREPLICAS" => {

@@ -14,7 +14,7 @@ use super::state::addresses::Address;
 use super::state::ballot::Ballot;
 use super::state::context::Context;
 use super::state::group::Group;
-use super::state::instance::{Instance, Kind};
+use super::state::instance::{ERROR_VALIDITY, Instance, Kind};
 use crate::protocol::copy::DataCopy;
 use crate::protocol::info::Info;
 use crate::protocol::role::Role;
@@ -29,9 +29,6 @@ use crate::types::time::Time;
 
 /// A reply that is overdue by this time is reported. Replies normally take milliseconds.
 const LATE_REPLY: Duration = Duration::from_secs(1);
-
-/// A node that refuses this daemon does so again within this time, as long as it runs.
-const ERROR_VALIDITY: Duration = Duration::from_secs(5);
 
 /// How long a hello from another daemon with this daemon's id is reported. Hellos come every two seconds.
 const OWN_ID_VALIDITY: Duration = Duration::from_secs(10);

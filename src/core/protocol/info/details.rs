@@ -36,8 +36,6 @@ pub struct Details<'a> {
     pub synchronizing_ports: Vec<&'a str>,
     /// A rewrite of the append-only file waits for another fork to end.
     pub is_rewrite_scheduled: Option<bool>,
-    /// The last rewrite of that file has failed.
-    pub has_failed_rewrite: Option<bool>,
     /// The last attempt to save a snapshot has failed.
     pub has_failed_save: Option<bool>,
     /// The port that it listens on, whichever it announces.
@@ -110,7 +108,6 @@ impl<'a> Details<'a> {
             "shutdown_in_milliseconds" => self.is_shutting_down = true,
             "aof_rewrite_scheduled" => self.is_rewrite_scheduled = flag,
             "rdb_last_bgsave_status" => self.has_failed_save = Some(value == "err"),
-            "aof_last_bgrewrite_status" => self.has_failed_rewrite = Some(value == "err"),
             "tcp_port" => self.port = value.parse().ok(),
             "uptime_in_seconds" => self.uptime_seconds = number,
             "total_commands_processed" => self.commands = number,

@@ -67,6 +67,8 @@ pub(crate) struct Details {
     pub(crate) is_emptied: bool,
     /// It writes its append-only file anew, or has failed to. After a full synchronization it has no other.
     pub(crate) rewrites: bool,
+    /// It answers PING with MISCONF, because it can't write its append-only file or its snapshot.
+    pub(crate) cannot_save: bool,
 }
 
 impl Details {

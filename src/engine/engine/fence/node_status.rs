@@ -33,7 +33,7 @@ pub(crate) fn parse_all(reply: &Reply) -> Option<(NodeStatus, Details)> {
         good_replicas: info.good_replicas,
         evidence: Evidence::of(&info),
         is_emptied,
-        rewrites: info.appends && info.rewrites,
+        rewrites: info.appends && (info.rewrites || info.has_failed_rewrite),
         ..Details::default()
     };
     let status = NodeStatus {
@@ -101,6 +101,16 @@ mod tests {
             ("down\r\nmaster_link_down_since_seconds:1700000000\r\n", false),
         ] {
             assert_eq!(parse(&format!("{replica}{rest}")).unwrap().was_linked, was_linked, "{rest}");
+        }
+    }
+
+    #[test]
+    fn a_failed_rewrite_counts_until_one_succeeds_or_the_file_is_turned_off() {
+        for (appends, result, rewrites) in [(1, "err", true), (1, "ok", false), (0, "err", false)] {
+            let text = format!(
+                "run_id:r1\r\nrole:slave\r\naof_enabled:{appends}\r\naof_last_bgrewrite_status:{result}\r\n"
+            );
+            assert_eq!(parse_all(&Reply::bulk(text)).unwrap().1.rewrites, rewrites, "{appends} {result}");
         }
     }
 

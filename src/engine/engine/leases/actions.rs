@@ -384,6 +384,7 @@ pub(crate) fn process_input(leased: &mut LeaseGroup, input: Input, cx: &mut Leas
         leading_service(leased, cx.objects).and_then(|service| service.annotations.get(AWAIT_PRIMARY));
     leased.machine.awaits_last_primary = asked.is_some_and(|value| value == "yes");
     leased.machine.is_paused = stand_in::is_failover_paused(cx.group, cx.base);
+    leased.machine.primary_cannot_save = cx.group.primary.cannot_save(cx.base.now);
     let mut inputs = VecDeque::from([input]);
     for _ in 0..MOST_INPUTS {
         let Some(input) = inputs.pop_front() else { return };

@@ -71,7 +71,7 @@ pub(crate) fn on_reply<K>(
             cx.out.extend(requests.drain(..).map(|args| Action::Send { conn, args }));
         }
         ReplyOutcome::Answer(_, status, details) => {
-            sightings::complete(details, status, &connection.address, group);
+            sightings::complete(details, status, &connection.address, group, cx.now);
             // A replica whose full synchronization broke off has deleted its data, although it had a link before.
             let had_more =
                 group.copies.of_primary().is_some_and(|last| last.beyond(&details.copy(status)).is_certain());

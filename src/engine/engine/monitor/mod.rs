@@ -463,6 +463,9 @@ pub(crate) fn on_ping_reply(group: &mut Group, which: &InstanceRef, text: &str, 
     if down {
         cx.shared.marked.insert(group.id);
     }
+    if let Some(data) = group.get_mut(which).and_then(Instance::data_mut) {
+        data.misconf_at = text.starts_with("MISCONF").then_some(cx.now);
+    }
     reboot::note_loading(group, which, text, cx);
     if pong && *which == InstanceRef::Primary {
         reboot::on_primary_pong(group, cx);

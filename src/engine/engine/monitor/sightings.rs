@@ -12,6 +12,7 @@ use crate::engine::state::instance::{Instance, InstanceRef};
 use crate::engine::state::links::Link;
 use crate::protocol::copy::{DataCopy, Excess};
 use crate::protocol::info::Info;
+use crate::types::time::Time;
 
 /// No machine restarts within this time after its last reply.
 const SHORTEST_BOOT: Duration = Duration::from_secs(2);
@@ -128,11 +129,12 @@ pub(super) fn on_disconnect(group: &mut Group, which: &InstanceRef, cx: &mut Con
 }
 
 /// Adds what monitoring knows to the answer that a claim has received from the node at this address.
-pub(crate) fn complete(details: &mut Details, status: &NodeStatus, at: &Address, group: &Group) {
+pub(crate) fn complete(details: &mut Details, status: &NodeStatus, at: &Address, group: &Group, now: Time) {
     let run_id = status.run_id.as_str();
     details.evidence = details.evidence.map(|evidence| group.copies.trace(&key(group, at), run_id, evidence));
     let node = group.replicas.values().chain([&group.primary]).find(|node| node.run_id == run_id);
     details.syncs_always = node.and_then(Instance::data).is_some_and(|data| data.rules_poll.syncs_always);
+    details.cannot_save = node.is_some_and(|node| node.cannot_save(now));
     details.is_left_alone = node.is_some_and(stand_in::was_promoted_in_pause);
     details.stands_in = stand_in::find(group).is_some_and(|node| node.run_id == run_id);
 }

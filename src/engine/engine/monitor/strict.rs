@@ -91,7 +91,7 @@ pub(super) fn reported(group: &Group, is_fresh: bool, cx: &Context<'_>) -> Vec<N
             text.and_then(|text| node_status::parse_all(&Reply::Bulk(text)))
         {
             respell(&mut status.role, group, cx.shared);
-            sightings::complete(&mut details, &status, &instance.address, group);
+            sightings::complete(&mut details, &status, &instance.address, group, cx.now);
             (node.status, node.details) = (Some(status), details);
         }
         node

@@ -21,6 +21,9 @@ use crate::protocol::role::Role;
 use crate::types::explanation::WriteRefusal;
 use crate::types::time::Time;
 
+/// A node that replies with an error does so again within this time, as long as it runs.
+pub(crate) const ERROR_VALIDITY: Duration = Duration::from_secs(5);
+
 /// What an instance is by the configuration of its group, whatever it reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Kind {
@@ -160,6 +163,8 @@ pub(crate) struct DataNode {
     pub(crate) loading_since: Option<Time>,
     /// When it last answered PING with PONG.
     pub(crate) alive_at: Option<Time>,
+    /// When it last answered PING, if the reply was MISCONF.
+    pub(crate) misconf_at: Option<Time>,
     /// This daemon has published a hello there, and not yet received it.
     pub(crate) awaits_own_hello: bool,
     /// Hellos on its channel that name another group's primary.
@@ -219,6 +224,7 @@ impl DataNode {
             loading: false,
             loading_since: None,
             alive_at: None,
+            misconf_at: None,
             awaits_own_hello: false,
             sign: None,
             other_replica: None,
@@ -392,6 +398,11 @@ impl Instance {
 
     pub(crate) const fn is_down(&self) -> bool {
         self.down_since.is_some()
+    }
+
+    /// Whether it still runs, and answers PING with MISCONF: it can't write its append-only file or its snapshot.
+    pub(crate) fn cannot_save(&self, now: Time) -> bool {
+        self.data().and_then(|data| data.misconf_at).is_some_and(|at| now.since(at) < ERROR_VALIDITY)
     }
 
     /// Whether it did not go down within `period` before `now` (Sentinel's "no recent down").

@@ -4,14 +4,18 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
-use serde_json::json;
+use rand::RngExt as _;
+use rand::distr::Alphanumeric;
+use serde_json::{Value, json};
 
 use crate::k8s::charts::output_of;
 use crate::k8s::site::Site;
-use crate::support::poll;
 use crate::support::poll::holds_until;
+use crate::support::{Client, eventually, poll};
 
+/// The size of each value. A volume of 4 MiB holds eight, and the primary also acknowledges the ninth.
 const BYTES: usize = 500_000;
+const CLAIMS: [&str; 3] = ["data-cache-0", "data-cache-1", "data-cache-2"];
 
 /// A small file system.
 struct Volume(PathBuf);
@@ -29,18 +33,135 @@ impl Drop for Volume {
     }
 }
 
+fn spec(size: &str) -> Value {
+    json!({"storage": {"size": size}, "config": {"appendfsync": "no"}})
+}
+
+/// A group with volumes of 4 MiB. One replica has only 2 MiB.
+struct Filling<'a> {
+    site: &'a Site,
+    volumes: [Volume; 3],
+    primary: String,
+    small: usize,
+    client: Client,
+    written: usize,
+}
+
+impl<'a> Filling<'a> {
+    fn start(site: &'a Site) -> Self {
+        let volumes = CLAIMS.map(|claim| Volume(site.kubelet.volume(claim)));
+        volumes.iter().for_each(|volume| volume.mount("size=4m"));
+        site.apply("cache", spec("1Gi")).unwrap();
+        site.wait_until_ready("cache");
+        let primary = site.primary("cache").unwrap();
+        let small = usize::from(primary == "cache-0");
+        volumes[small].mount("remount,size=2m");
+        let client = site.connect("cache", &primary);
+        Self { site, volumes, primary, small, client, written: 0 }
+    }
+
+    /// Writes values that no server can compress, until there are `keys` or the primary refuses one.
+    fn write(&mut self, keys: usize) {
+        let value: String = rand::rng().sample_iter(Alphanumeric).take(BYTES).map(char::from).collect();
+        while self.written < keys
+            && self.client.call(&["SET", &self.written.to_string(), &value]).text() == "OK"
+        {
+            self.written += 1;
+        }
+    }
+
+    fn fill_primary(&mut self) {
+        self.write(20);
+        assert!(self.client.call(&["PING"]).text().starts_with("MISCONF"));
+        self.site.wait_for_reason("cache", "VolumeFull");
+        // The operator may have found only the replica's volume full so far.
+        poll("the status says that the primary refuses writes", || {
+            let status = self.site.status("cache").to_string();
+            if status.contains("WritesRefused") && status.contains("VolumeFull") {
+                Ok(())
+            } else {
+                Err(status)
+            }
+        });
+    }
+
+    /// The small replica has run out of room, and has restarted. It gets room for its old file and a synchronization,
+    /// but not for a new append-only file. Then it answers PING and is linked, as a healthy replica is.
+    fn let_replica_synchronize(&self) {
+        let wait_for = |lines: &[&str]| {
+            poll(&format!("the small replica reports {lines:?}"), || {
+                let client = self.site.try_connect("cache", &format!("cache-{}", self.small));
+                let info = client.and_then(|mut client| client.command(&["INFO"])).map(|info| info.text());
+                let has_all = info.as_ref().is_ok_and(|info| lines.iter().all(|line| info.contains(line)));
+                if has_all { Ok(()) } else { Err(info) }
+            });
+        };
+        wait_for(&["master_link_down_since_seconds:-1"]);
+        self.volumes[self.small].mount(&format!("remount,size={}", (2 << 20) + self.written * BYTES * 3 / 2));
+        // The vedettes do this only if the replica is back before they report the primary as down.
+        let mut replica = self.site.kubelet.connect(&format!("cache-{}", self.small)).unwrap();
+        assert_eq!(
+            replica.call(&["AUTH", "vedette", &self.site.secret("cache-users", "vedette")]).text(),
+            "OK"
+        );
+        let reply = replica.call(&["SLAVEOF", &self.site.kubelet.address(&self.primary).unwrap(), "6379"]);
+        assert!(!reply.is_error(), "{reply:?}");
+        wait_for(&["master_link_status:up", "aof_last_bgrewrite_status:err", "aof_rewrite_in_progress:0"]);
+    }
+
+    /// Checks that the primary serves reads through further attempts to replace it, and that the group recovers.
+    fn keeps_its_primary(mut self) {
+        let site = self.site;
+        let attempts = || -> u64 {
+            let metrics = site.metrics();
+            let lines = metrics.lines().filter(|line| line.contains("no_good_replica"));
+            lines.filter_map(|line| line.rsplit(' ').next()?.parse::<u64>().ok()).sum()
+        };
+        let (address, before) = (site.kubelet.address(&self.primary).unwrap(), attempts());
+        let serves = || {
+            site.endpoints("cache") == [address.clone()]
+                && self.client.call(&["STRLEN", "0"]).text() == BYTES.to_string()
+        };
+        holds_until("the Service leads to a server that reads", serves, || attempts() >= before + 3);
+
+        self.volumes.iter().for_each(|volume| volume.mount("remount,size=64m"));
+        site.wait_until_ready("cache");
+        eventually("the group has each acknowledged key", || {
+            let mut client = site.connect("cache", &site.primary("cache").unwrap());
+            client.command(&["DBSIZE"]).is_ok_and(|count| count.text() == self.written.to_string())
+        });
+    }
+}
+
 #[test]
 fn full_volumes_stop_no_read_and_an_edit_that_cannot_work_is_taken_back() {
     let site = Site::new(7);
-    let claims = ["data-cache-0", "data-cache-1", "data-cache-2"];
-    let volumes = claims.map(|claim| Volume(site.kubelet.volume(claim)));
-    volumes.iter().for_each(|volume| volume.mount("size=4m"));
-    let spec = |size: &str| json!({"storage": {"size": size}, "config": {"appendfsync": "no"}});
-    site.apply("cache", spec("1Gi")).unwrap();
-    site.wait_until_ready("cache");
+    let mut group = Filling::start(&site);
+    edits_that_cannot_work_are_taken_back(&site);
+    group.fill_primary();
+    group.let_replica_synchronize();
+    group.keeps_its_primary();
+}
 
+#[test]
+fn a_replica_whose_volume_was_full_first_does_not_replace_a_full_primary() {
+    let site = Site::new(7);
+    let mut group = Filling::start(&site);
+    // The replica fails to save the fifth value, and exits at a later one.
+    group.write(5);
+    eventually("the replica has failed to write", || {
+        let mut replica = site.connect("cache", &format!("cache-{}", group.small));
+        replica.call(&["INFO"]).text().contains("aof_last_write_status:err")
+    });
+    group.write(6);
+    group.let_replica_synchronize();
+    group.fill_primary();
+    group.keeps_its_primary();
+}
+
+fn edits_that_cannot_work_are_taken_back(site: &Site) {
     // These claims have no StorageClass that could enlarge them.
-    for claim in claims {
+    for claim in CLAIMS {
         site.patch_status(
             "v1",
             "PersistentVolumeClaim",
@@ -59,35 +180,4 @@ fn full_volumes_stop_no_read_and_an_edit_that_cannot_work_is_taken_back() {
     }
     assert!(site.apply("cache", spec("500Mi")).is_err());
     assert_eq!(site.pods("cache"), before);
-
-    let primary = site.primary("cache").unwrap();
-    // This replica runs out of room first. It exits, and restarts without the last writes.
-    let other = volumes.iter().find(|volume| !volume.0.ends_with(format!("data-{primary}")));
-    other.unwrap().mount("remount,size=2m");
-    let (mut client, value) = (site.connect("cache", &primary), "x".repeat(BYTES));
-    let written =
-        (0..20).take_while(|key| client.call(&["SET", &key.to_string(), &value]).text() == "OK").count();
-    assert!(client.call(&["PING"]).text().starts_with("MISCONF"));
-    site.wait_for_reason("cache", "VolumeFull");
-    // The operator may have found only the replica's volume full so far.
-    poll("the status says that the primary refuses writes", || {
-        let status = site.status("cache").to_string();
-        if status.contains("WritesRefused") && status.contains("VolumeFull") { Ok(()) } else { Err(status) }
-    });
-    let address = site.kubelet.address(&primary).unwrap();
-    let has_given_up =
-        || site.metrics().lines().any(|line| line.contains("no_good_replica") && !line.ends_with(" 0"));
-    let serves = || {
-        site.endpoints("cache") == [address.clone()]
-            && client.call(&["STRLEN", "0"]).text() == BYTES.to_string()
-    };
-    holds_until("the Service leads to a server that reads", serves, has_given_up);
-
-    volumes.iter().for_each(|volume| volume.mount("remount,size=64m"));
-    site.wait_until_ready("cache");
-    poll("the group has each acknowledged key", || {
-        let mut client = site.connect("cache", &site.primary("cache").unwrap());
-        let count = client.command(&["DBSIZE"]).map(|count| count.text());
-        if count.as_ref().is_ok_and(|count| *count == written.to_string()) { Ok(()) } else { Err(count) }
-    });
 }

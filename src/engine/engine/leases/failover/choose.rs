@@ -103,10 +103,17 @@ fn choose_replica(machine: &FailoverMachine, hold: &HeldLease, from: Option<&Ins
         status.role == Role::Primary && from.is_some_and(|from| from.is(uid, &status.run_id))
     };
     // Such a primary serves reads and has its files. A successor without a file would accept writes and save none.
-    let has_full_disk = fences.statuses().any(|(uid, it)| is_old(uid, it) && it.busy && !it.loading);
+    let may_answer =
+        |from: &Instance| fences.awaits_answer(&from.uid) || fences.is_primary(from) == Some(true);
+    let has_full_disk = machine.primary_cannot_save && from.is_some_and(may_answer)
+        || fences.statuses().any(|(uid, it)| is_old(uid, it) && it.busy && !it.loading);
     let usable = || {
         fences.statuses().filter(|(uid, status)| {
-            let is_unfit = status.busy || has_full_disk && fences.details(uid).rewrites;
+            let details = fences.details(uid);
+            // A replica that has no room for a synchronization shows only that it has no link.
+            let is_unlinked = status.role != Role::Primary && !status.linked;
+            let lacks_files = details.rewrites || details.cannot_save || is_unlinked;
+            let is_unfit = status.busy || has_full_disk && lacks_files;
             !is_old(uid, status)
                 && !is_unfit
                 && !hold.not_promoted.contains(&status.run_id)

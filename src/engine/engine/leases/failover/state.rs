@@ -64,6 +64,7 @@ impl FailoverMachine {
             nodes: BTreeMap::new(),
             gathered: None,
             may_promote_empty: false,
+            primary_cannot_save: false,
             held_back: BTreeSet::new(),
             awaits_last_primary: false,
             is_paused: false,
@@ -378,6 +379,8 @@ pub struct FailoverMachine {
     pub(crate) gathered: Option<(Gathered, Time)>,
     /// The primary's return is no longer awaited, even if all replicas are empty.
     pub(crate) may_promote_empty: bool,
+    /// The primary answers PING with MISCONF. It is down then, so a claim doesn't wait for its own answer.
+    pub(crate) primary_cannot_save: bool,
     /// Old primaries whose snapshots are being saved. The other nodes follow first.
     pub(crate) held_back: BTreeSet<PodUid>,
     /// After a restart of all nodes, the recorded primary is awaited without a limit.

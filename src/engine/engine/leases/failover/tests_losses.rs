@@ -259,3 +259,30 @@ fn a_primary_with_a_full_disk_is_not_replaced_by_a_node_without_a_file() {
         assert_eq!(world.lease().primary.as_ref().unwrap().instance, instance(primary));
     }
 }
+
+/// The primary is down, so the claim chooses as soon as the replicas have answered.
+#[test]
+fn replicas_without_a_file_that_answer_before_the_full_primary_do_not_replace_it() {
+    for (rewriting, primary) in [(vec!["b"], "c"), (vec!["b", "c"], "a")] {
+        let mut world = World { down: vec!["a"], rewriting, ..World::new() };
+        let mut member = world.member("m");
+        member.primary_cannot_save = true;
+        let gathered = world.gathered();
+        let is_for_a = |output: &Output| matches!(output, Output::Fence { node, .. } if node.as_str() == "a");
+        world.feed_except(&mut member, gathered, is_for_a);
+        assert_eq!(world.lease().primary.as_ref().unwrap().instance, instance(primary));
+    }
+}
+
+#[test]
+fn a_replica_without_a_link_replaces_a_full_primary_only_when_that_has_ended() {
+    for (down, primary) in [(vec![], "a"), (vec!["a"], "b")] {
+        let mut world = World { down, rewriting: vec!["c"], ..World::new() };
+        world.nodes.get_mut(&PodUid::from("b")).unwrap().linked = false;
+        let mut member = world.member("m");
+        member.primary_cannot_save = true;
+        let gathered = world.gathered();
+        world.feed(&mut member, gathered);
+        assert_eq!(world.lease().primary.as_ref().unwrap().instance, instance(primary));
+    }
+}

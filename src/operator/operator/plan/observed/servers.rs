@@ -119,7 +119,7 @@ impl Report {
             writes: WriteState::of(&info),
             data_bytes: info.memory.counted(),
             has_complete_file: info.appends && !info.rewrites,
-            has_failed_rewrite: details.has_failed_rewrite == Some(true),
+            has_failed_rewrite: info.has_failed_rewrite,
             has_failed_save: details.has_failed_save == Some(true),
             has_loaded_keys: info.files.loaded_keys > Some(0),
             has_modules: details.has_added_modules(),
