@@ -43,3 +43,15 @@ fn only_a_release_names_a_registry_and_a_repository() {
         pack("VEDETTE_IMAGE=registry.example/Us/vedette VEDETTE_SOURCE_URL=https://git.example/Us/v1");
     check(release, "registry.example/us/vedette", "https://git.example/Us/v1/docs/alerts.md");
 }
+
+#[test]
+fn the_containerfile_has_nothing_that_the_classic_builder_refuses() {
+    let text = std::fs::read_to_string(crate::support::project().join("deploy/Containerfile")).unwrap();
+    for line in text.lines().filter(|line| !line.starts_with('#')) {
+        let mut flags = line.split_whitespace().skip(1).take_while(|word| word.starts_with("--"));
+        let is_known = |flag: &str| {
+            line.starts_with("COPY ") && (flag.starts_with("--from=") || flag.starts_with("--chown="))
+        };
+        assert!(flags.all(is_known) && !line.contains("<<") && !line.contains("TARGET"), "{line}");
+    }
+}
