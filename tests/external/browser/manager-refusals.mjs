@@ -50,6 +50,8 @@ async function pointInTime(page) {
   await ask("status", "orders", { restorable: { from: at(10), to: at(50), gaps, gapCount: 2, failovers: [at(36)], failoverCount: 1, store: "claim store" } });
   await page.reload();
   const [slider, time, restore] = [field(page, "Time on the bar"), field(page, "Time"), button(page, "Restore into a new group …")];
+  // The bar is hidden until the group is loaded, and has no size then.
+  await slider.waitFor();
   await slider.click({ position: { x: (await slider.boundingBox()).width * 0.4, y: 16 } });
   await see(errorOf(page, "Time"), "in a gap");
   assert.ok(await restore.isDisabled());

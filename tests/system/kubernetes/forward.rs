@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use crate::k8s::world::{GROUP, World};
-use crate::support::{Forwarder, Value, poll, vedette};
+use crate::support::{Forwarder, Value, eventually, poll, vedette};
 
 /// A transaction is open when the hold begins, and the connection goes on at the next primary.
 fn switch_over(world: &World, options: &[&str]) -> Forwarder {
@@ -30,14 +30,29 @@ fn switch_over(world: &World, options: &[&str]) -> Forwarder {
     forwarder
 }
 
+/// Changes a setting of all members. That writes to the Service, as the end of a failover does, so it can be refused
+/// with a conflict.
+fn set(world: &World, name: &str, value: &str) {
+    poll("the Service is annotated", || {
+        match world.members[2].command(&["SENTINEL", "SET", GROUP, name, value]) {
+            Ok(Value::Simple(_)) => Ok(()),
+            other => Err(other),
+        }
+    });
+}
+
 #[test]
 fn a_connection_moves_in_the_default_mode_and_in_strict_mode() {
     let pause = format!("vedette switchover-pause-milliseconds {GROUP} 10000");
     let world = World::build(0, 0, |text| text, &[&pause]).start_members();
-    let on_all =
-        |words: &[&str]| world.running().for_each(|it| assert_eq!(it.command(words).unwrap().text(), "OK"));
-    on_all(&["SENTINEL", "SET", GROUP, "down-after-milliseconds", "20000"]);
-    on_all(&["SENTINEL", "DEBUG", "HOLD-WAIT", "60000"]);
+    set(&world, "down-after-milliseconds", "20000");
+    for member in world.running() {
+        assert_eq!(member.command(&["SENTINEL", "DEBUG", "HOLD-WAIT", "60000"]).unwrap().text(), "OK");
+        eventually("the member has the setting", || {
+            let group = member.command(&["SENTINEL", "MASTER", GROUP]).unwrap();
+            group.fields()["down-after-milliseconds"] == "20000"
+        });
+    }
     // It keeps running, because the next switchover would wait for a dead one.
     let _first = switch_over(&world, &[]);
 
@@ -45,13 +60,7 @@ fn a_connection_moves_in_the_default_mode_and_in_strict_mode() {
         let settings = ["CONFIG", "SET", "min-replicas-to-write", "1", "repl-backlog-ttl", "0"];
         assert_eq!(world.kubelet.connect(&pod).unwrap().call(&settings).text(), "OK");
     }
-    // This writes to the Service, which the end of the switchover also changes.
-    poll("the Service is annotated", || {
-        match world.members[2].command(&["SENTINEL", "SET", GROUP, "strict", "1"]) {
-            Ok(Value::Simple(_)) => Ok(()),
-            other => Err(other),
-        }
-    });
+    set(&world, "strict", "1");
     poll("the group is protected", || match world.members[2].command(&["SENTINEL", "CKQUORUM", GROUP]) {
         Ok(reply) if reply.text().contains("no failover loses") => Ok(()),
         other => Err(other),
