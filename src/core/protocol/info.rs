@@ -195,8 +195,8 @@ impl<'a> Info<'a> {
                 "aof_current_size" => info.files.append_size = value.parse().ok(),
                 "aof_base_size" => info.files.append_base = value.parse().ok(),
                 "repl_backlog_active" => info.has_backlog = Some(value != "0"),
-                "aof_last_bgrewrite_status" => info.has_failed_rewrite = value == "err",
                 "aof_last_write_status" => info.has_failed_write = value == "err",
+                "aof_last_bgrewrite_status" => info.has_failed_rewrite = value == "err",
                 "min_slaves_good_slaves" => info.good_replicas = value.parse().ok(),
                 "errorstat_NOREPLICAS" => {
                     info.refused_for_replicas = value.trim_start_matches("count=").parse().unwrap_or(0);
