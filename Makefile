@@ -1,5 +1,4 @@
-# Everything that a developer or a CI machine runs. `make test` runs all checks; `make help` lists the
-# targets.
+# Everything that a developer or a CI machine runs. `make test` checks a change; `make help` lists the targets.
 
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
@@ -51,21 +50,24 @@ TEST = $(MEMORY) $(CARGO) $(call RUN,$(1) tests/harness) $(TEST_BUILD)
 soak bench packaging: export VEDETTE_TEST_POLL_SECONDS ?= 300
 bench-% system-%: export VEDETTE_TEST_POLL_SECONDS ?= 300
 
+# Cargo's profile for `make install` and `make static`. With "lto" the program is smaller, and takes longer to build.
+PROFILE := release
+dist: PROFILE := lto
 HOST = $(shell rustc -vV | sed -n 's/^host: //p')
 # Paths of the build machine would make each machine's program different.
 RELEASE_FLAGS = $(foreach folder,$(CURDIR)=vedette $(or $(CARGO_HOME),$(HOME)/.cargo)=cargo,--remap-path-prefix=$(folder))
 # For the Debian package: the program uses the machine's C library, with its security updates and NSS modules.
-DYNAMIC = $(TARGET)/release/vedette
+DYNAMIC = $(TARGET)/$(PROFILE)/vedette
 # For `make static`: the program contains the C library and runs in any image.
 STATIC_FLAGS = -C target-feature=+crt-static $(RELEASE_FLAGS)
 # Packed relocations save 0.6 MB, and need glibc 2.36.
 STATIC_FLAGS += -C link-arg=-Wl,-z,pack-relative-relocs
-STATIC = $(TARGET)/$(HOST)/release/vedette
+STATIC = $(TARGET)/$(HOST)/$(PROFILE)/vedette
 
 PREFIX ?= /usr/local
 DESTDIR ?=
 
-.PHONY: help build build-check external check retest stress documents record test soak fmt fmt-check lint lint-scripts doc deny advisories unit daemon simulation system system-servers system-kubernetes packaging conformance conformance-forward fuzz static-build static dynamic-build dist bench bench-table bench-backup bench-restore bench-continuous bench-forward bench-partitions bench-console bench-static bench-kubernetes demo install clean
+.PHONY: help build build-check build-all external external-quick choose budgets times check test-all retest stress documents record test soak fmt fmt-check lint lint-features lint-scripts doc deny advisories unit daemon simulation system system-servers system-kubernetes packaging conformance conformance-plain conformance-tls conformance-forward fuzz static-build static dynamic-build dist bench bench-table bench-backup bench-restore bench-continuous bench-forward bench-partitions bench-console bench-static bench-kubernetes demo install clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -77,18 +79,41 @@ build: ## build the daemon with debug assertions, and the tests that start it
 build-check:
 	$(CARGO) $(TEST_BUILD) --no-run --lib --test daemon
 
+build-all:
+	$(CARGO) $(TEST_BUILD) --no-run --lib --test daemon --test system --test simulation
+
 external:
 	tests/external/get all
+
+external-quick:
+	tests/external/get quick
+
+# Lists the tests that a tier can leave out, and chooses those of `make test`.
+choose:
+	{ $(CARGO) $(TEST_BUILD) --test system --test simulation -- --list && $(MAKE) --silent simulation TESTS=sim:: OPTIONS=--list; } | \
+		sed -n 's/: test$$//p' | sort -u >$(TARGET)/gate/tests
+	node tests/tiers/main.mjs choose $(TARGET)/gate
+
+budgets:
+	node --test tests/tiers/tiers.test.mjs
+	node tests/tiers/main.mjs check
+
+times: ## record the tests that passed in the last `make test` or `make test-all`, with their seconds
+	node tests/tiers/main.mjs record $(TARGET)/gate
 
 check: ## before each commit: format, lints, unit tests, documents, released lists, rendered manifests
 	tests/needs test
 	tests/gate check
 
-test: ## all checks that a change must pass; installs missing packages, NO_INSTALL=1 only lists them
+test: ## the checks that a change must pass; installs missing packages, NO_INSTALL=1 only lists them
 	tests/needs test
 	tests/gate test
 
-retest: ## repeat what failed in the last `make check` or `make test`
+test-all: ## all tests, also of each version, client, store and guide; before a release
+	tests/needs test-all
+	tests/gate test-all
+
+retest: ## repeat what failed in the last `make check`, `make test` or `make test-all`
 	tests/gate retest
 
 stress: REPEAT = 10
@@ -103,8 +128,10 @@ fmt: ## format the sources
 fmt-check: ## check the format of the sources
 	$(CARGO) fmt --all -- --check
 
-lint: ## clippy for all features, for those of a release, and for the library without IO; warnings are errors
+lint: ## clippy for all features; warnings are errors
 	$(CARGO) clippy $(PACKAGES) --all-targets -- -D warnings
+
+lint-features: ## clippy for the features of a release, and for the library without IO
 	$(CARGO) clippy --lib --bins -- -D warnings
 	$(CARGO) clippy --lib --no-default-features --features sim -- -D warnings
 
@@ -124,6 +151,9 @@ advisories: ## known vulnerabilities of the dependencies; needs the internet, pa
 	command -v cargo-deny >/dev/null || PATH=$$(tests/external/get cargo-deny)/bin:$$PATH; \
 	$(CARGO) deny --log-level error check advisories
 
+# Only the system tests and the simulations have tiers.
+daemon: export VEDETTE_TEST_CHOSEN :=
+
 unit: ## unit tests; CRATE=engine builds only those of one folder of src/
 	$(TEST) --lib -- $(TESTS) --skip sim:: $(OPTIONS)
 
@@ -139,7 +169,7 @@ record: ## at a release: add what it offers to tests/released
 	node tests/released/record-rust.mjs "$(TARGET)"/doc/vedette*.json >"$(TARGET)/doc/items.rs"
 	mv "$(TARGET)/doc/items.rs" tests/released/offered/rust/$$(git rev-parse --short=7 HEAD).rs
 	VEDETTE_RECORD=1 $(MAKE) documents TESTS=released::
-	VEDETTE_RECORD=1 $(MAKE) system TESTS=operator::shards::a_cluster_in_memory
+	VEDETTE_RECORD=1 $(MAKE) system TESTS="operator::shards::a_cluster_in_memory forward::switchovers::connections_that"
 
 # `make unit` runs the other tests of the library.
 SIMULATE = $(CARGO) $(call RUNNER,tests/harness) $(TEST_BUILD)
@@ -160,12 +190,15 @@ system-servers:
 system-kubernetes:
 	$(call TEST,--root) --test system -- $(KUBERNETES_TESTS) --test-threads $(KUBERNETES_THREADS) $(OPTIONS)
 
-packaging: ## test the Debian package and the release workflow; needs root, part of `make dist`
+packaging: ## test the Debian package and the release workflow; needs root, part of `make test-all` and `make dist`
 	tests/needs dist
 	$(TEST) --test packaging -- $(TESTS) $(OPTIONS)
 
 conformance: build ## run Redis's own Sentinel tests, without and with TLS; REPEAT=5 repeats them
 	REPEAT=$(REPEAT) tests/conformance
+
+conformance-plain conformance-tls:
+	MODES=$(subst conformance-,,$@) tests/conformance
 
 conformance-forward: build ## run Redis's own tests of commands through a forwarder; UNITS=all adds the slow ones
 	tests/conformance-forward $(UNITS)
@@ -195,7 +228,7 @@ bench-continuous: ## measure continuous backup: failovers, cost, replay, lost wr
 	$(CARGO) $(RUN) $(if $(VEDETTE_BENCH_PROGRAM),$(TEST_BUILD),bench) --bench continuous -- $(OPTIONS)
 
 bench-forward: ## compare `vedette forward` with HAProxy; ROWS=cpu,memory measures only these; OPTIONS=--help; VEDETTE_BENCH_PROGRAM=path measures that program
-	tests/needs test
+	tests/needs system
 	$(MEMORY) $(CARGO) $(RUN) $(if $(VEDETTE_BENCH_PROGRAM),$(TEST_BUILD),bench) --bench forward -- $(if $(ROWS),--rows $(ROWS)) $(OPTIONS)
 
 bench-partitions: ## count the writes that partitions lose, also in strict mode; OPTIONS=--help; VEDETTE_BENCH_PROGRAM=path measures that program
@@ -206,21 +239,21 @@ bench-console: ## measure the page with 1,000 groups, and what it costs the daem
 	$(MEMORY) $(CARGO) $(call RUN,--root) bench --bench console
 
 static-build: ## build a static program; takes minutes
-	RUSTFLAGS="$(STATIC_FLAGS)" $(CARGO) build --locked --release --bin vedette --target $(HOST)
+	RUSTFLAGS="$(STATIC_FLAGS)" $(CARGO) build --locked --profile $(PROFILE) --bin vedette --target $(HOST)
 
-static: static-build ## also test it without shared libraries; needs root, not part of `make test`
+static: static-build ## also test it without shared libraries; needs root
 	tests/static $(STATIC)
 
 dynamic-build: ## build the dynamically linked program of `make install` and the Debian package; takes minutes
-	RUSTFLAGS="$(RELEASE_FLAGS)" $(CARGO) build --locked --release --bin vedette
+	RUSTFLAGS="$(RELEASE_FLAGS)" $(CARGO) build --locked --profile $(PROFILE) --bin vedette
 
 bench-static: static-build ## compare the CPU time per query of the static and the dynamic program
 	$(CARGO) $(RUN) bench --bench static -- $(STATIC)
 
 dist: ## build and test the files of a release in target/dist: archive, package, image, chart, alerts, SBOM, checksums
 	tests/needs dist
-	$(MAKE) static
-	$(MAKE) dynamic-build
+	$(MAKE) static PROFILE=$(PROFILE)
+	$(MAKE) dynamic-build PROFILE=$(PROFILE)
 	rm -rf $(TARGET)/dist
 	DYNAMIC=$(DYNAMIC) deploy/dist $(STATIC) $(TARGET)/dist
 	DYNAMIC=$(DYNAMIC) tests/dist $(STATIC) $(TARGET)/dist

@@ -1,19 +1,22 @@
-# Runs all checks for each pull request and each release. The runs on main fill the cache that pull requests start from.
+# Runs `make test` for each pull request, and `make test-all` each night and for each release.
+# The runs on main fill the cache that pull requests start from.
 name: test
 on:
   workflow_call:
+  schedule:
+    - cron: "17 2 * * *"
   pull_request:
   push:
     branches: [main]
 permissions:
   contents: read
 concurrency:
-  group: test-${{ github.ref }}
+  group: test-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: true
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 180
     # The tests unpack Debian's servers, and make mounts and network namespaces. --init reaps their orphans.
     container:
       image: rust:1.95-bookworm
@@ -34,4 +37,4 @@ jobs:
           path: ~/.cache/vedette
           key: test-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'tests/external/**') }}
           restore-keys: test-
-      - run: .ci/run
+      - run: .ci/run ${{ (github.event_name == 'schedule' || github.ref_type == 'tag') && 'test-all' || 'test' }}

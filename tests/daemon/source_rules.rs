@@ -1,4 +1,4 @@
-//! Rules for the sources: the engine does no IO, files are short, and `make test` runs all tests.
+//! Rules for the sources: the engine does no IO, files are short, and `make test-all` runs all tests.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -97,7 +97,7 @@ fn files_have_fewer_than_500_lines() {
 }
 
 #[test]
-fn make_test_or_make_dist_runs_every_test_program() {
+fn make_test_all_runs_every_test_program() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let makefile = fs::read_to_string(root.join("Makefile")).unwrap();
     let gate = fs::read_to_string(root.join("tests/gate")).unwrap();
@@ -122,11 +122,7 @@ fn make_test_or_make_dist_runs_every_test_program() {
             for target in targets {
                 let runs = recipe(target).contains(&format!("--test {name} "));
                 assert!(runs, "make {target} doesn't run tests/{name}");
-                let is_in_dist = recipe("dist").contains(&format!("$(MAKE) {target}"));
-                assert!(
-                    parts.contains(&target) || is_in_dist,
-                    "neither tests/gate nor make dist runs {target}"
-                );
+                assert!(parts.contains(&target), "tests/gate doesn't run {target}");
             }
             programs += 1;
         }

@@ -6,7 +6,7 @@
 //! N. `VEDETTE_SIM_LIST=1` continues after a failure and lists every seed that fails.
 //! `VEDETTE_SIM_TRACE=FILE` writes the whole trace of a failure to a file.
 
-/// Number of seeds of each simulation in `make test`.
+/// Number of seeds of each simulation in `make test-all`.
 pub(crate) const RUNS: u64 = 3_000;
 
 /// The number in an environment variable, if it is set.

@@ -1,6 +1,6 @@
 //! Fleets of several daemons: with different programs, with network partitions, with many faults in a row.
 //!
-//! `make test` runs each scenario once, with a short `down-after-milliseconds`. `make soak` sets
+//! `make test-all` runs each scenario once, with a short `down-after-milliseconds`. `make soak` sets
 //! `VEDETTE_TEST_ROUNDS` to repeat them. The tables with the results are printed and added to the file that
 //! `VEDETTE_SOAK_REPORT` names.
 
