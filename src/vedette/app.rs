@@ -87,6 +87,10 @@ async fn serve(config: Config, log: &Telemetry, host: &dyn Host) -> Result<u8, S
     dns::Backend::current().map_err(StartError::new)?;
     let signals = Signals::listen()?;
     let links = link_config(&config.general)?;
+    // Once the engine runs, such a delay can begin TILT.
+    if links.tls.is_some() || config.general.tls.port != 0 || config.coordination.is_some() {
+        tls::seed_random();
+    }
     let access = match &config.coordination {
         Some(_) => Some(api_access().await.map_err(StartError::new)?),
         None => None,

@@ -71,6 +71,14 @@ pub fn provider() -> CryptoProvider {
     rustls::crypto::aws_lc_rs::default_provider()
 }
 
+/// Seeds the random generator of TLS. That measures the processor's jitter for over 100 ms of CPU time, and would
+/// otherwise delay the first handshake's thread.
+#[doc(hidden)]
+pub fn seed_random() {
+    // A handshake reports the same failure.
+    let _ = provider().secure_random.fill(&mut [0]);
+}
+
 /// The configuration of outgoing connections.
 ///
 /// # Errors
