@@ -11,7 +11,7 @@ use super::table::{Terminal, printable};
 use super::{Exit, Failure, within};
 use crate::protocol::info::Info;
 use crate::protocol::resp::Reply;
-use crate::types::explanation::{Facts, Node, grouped, shell_word};
+use crate::types::explanation::{Facts, Node, Obstacle, grouped, shell_word};
 use crate::types::history::FailoverRecord;
 use crate::types::text::with_port;
 
@@ -47,11 +47,31 @@ pub(super) async fn run(args: &PromoteArgs, terminal: &mut Terminal) -> Result<E
     if now.primary.address != *node {
         return Err(Failure::Refused(format!("now {} is the primary, not {node}", now.primary.address)));
     }
-    terminal.line(&format!("Done: {node} is the primary. The other nodes copy it."))?;
+    let is_alone = now.replicas.iter().all(|replica| left_unchanged(&now, &replica.node).is_none());
+    if is_alone {
+        terminal.line(&format!("Done: {node} is the primary. The other nodes copy it."))?;
+    }
+    for other in now.replicas.iter().map(|replica| &replica.node) {
+        if let Some(because) = left_unchanged(&now, other) {
+            let text = format!(
+                "{node} is the primary, but {} was not changed. It seems to belong to another group: {because}. If it \
+                 belongs to this one, send it REPLICAOF.",
+                other.address
+            );
+            terminal.paragraph("", &printable(&text))?;
+        }
+    }
     if now.paused.is_some() {
         terminal.line(&format!("The group is still paused: vedette resume {}", shell_word(group)))?;
     }
-    Ok(Exit::Done)
+    Ok(if is_alone { Exit::Done } else { Exit::Found })
+}
+
+/// Why the daemons don't make a node copy the primary.
+fn left_unchanged<'f>(facts: &'f Facts, node: &Node) -> Option<&'f str> {
+    let replica = facts.replicas.iter().find(|replica| replica.node.address == node.address)?;
+    let Some(Obstacle::OtherGroup { because }) = &replica.obstacle else { return None };
+    Some(because)
 }
 
 fn nodes(facts: &Facts) -> impl Iterator<Item = &Node> {
@@ -98,7 +118,8 @@ async fn preview(
             || "no report".to_owned(),
             |info| format!("{} keys, offset {}", grouped(info.keys), grouped(info.offset())),
         );
-        let fate = if node.address == chosen { "keeps its data" } else { "is overwritten" };
+        let keeps_data = node.address == chosen || left_unchanged(facts, node).is_some();
+        let fate = if keeps_data { "keeps its data" } else { "is overwritten" };
         terminal.line(&format!(
             "{} {fate}: {data}{}",
             node.address,
