@@ -1,4 +1,4 @@
-//! Scripts in a switchover. The new primary doesn't have those that clients sent to the old one.
+//! Scripts in a switchover. The new primary doesn't have the scripts that clients sent to the old one.
 
 use std::process::Command;
 
