@@ -137,7 +137,8 @@ async fn serve(config: Config, log: &Telemetry, host: &dyn Host) -> Result<u8, S
         file_refused: config.coordination.is_none() && !saver.probe(),
     };
     let engine =
-        Engine::new(config.settings.clone(), node, random::seed(), config.general.loglevel, Clock.now());
+        Engine::new(config.settings.clone(), node, random::seed(), config.general.loglevel, Clock.now())
+            .with_durability(config.own.fleet.durability.clone());
     let me = engine.my_id().to_string();
     let unsaved = config.coordination.as_ref().is_some_and(|coordination| coordination.unsaved.is_some());
     let state_saver: Rc<dyn Saver> = if unsaved { Rc::new(NoFile) } else { saver.clone() };

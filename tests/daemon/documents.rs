@@ -194,7 +194,7 @@ fn is_directive(name: &str) -> bool {
 #[test]
 fn the_documented_directives_and_commands_are_those_that_exist() {
     let directives = documented("docs/reference/configuration.md");
-    assert_eq!(directives.len(), 32, "{directives:?}");
+    assert_eq!(directives.len(), 34, "{directives:?}");
     assert!(directives.iter().all(|name| is_directive(name)), "{directives:?}");
     assert_eq!(documented("docs/reference/commands.md"), commands());
 }

@@ -8,13 +8,14 @@ use super::request::Request;
 use crate::Error;
 use crate::link::client::Refusal;
 use crate::peer::{Peer, bytes, field, items};
+use crate::protocol::mark::Mark;
 use crate::protocol::resp::Reply;
 use crate::targets::Targets;
 
 /// The code of each library, by its name.
 pub(crate) type Libraries = BTreeMap<String, Bytes>;
 
-/// A server before Redis 7.0 has none.
+/// A server before Redis 7.0 has none. A mark is left out: it describes one group, and is no part of its data.
 pub(crate) async fn list(peer: &mut Peer) -> Result<Libraries, Error> {
     let listed = peer.try_ask(&[b"FUNCTION", b"LIST", b"WITHCODE"]).await?;
     if let Reply::Error(text) = &listed
@@ -25,7 +26,7 @@ pub(crate) async fn list(peer: &mut Peer) -> Result<Libraries, Error> {
     let named = |library| {
         Some((field(library, "library_name").text()?.to_owned(), bytes(field(library, "library_code"))?))
     };
-    Ok(items(&listed).iter().filter_map(named).collect())
+    Ok(items(&listed).iter().filter_map(named).filter(|(name, _)| Mark::parse(name).is_none()).collect())
 }
 
 /// The libraries that an exact restore deletes, each with the number of its primary. A changed one is among them: it may

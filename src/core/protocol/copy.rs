@@ -2,8 +2,8 @@
 //!
 //! Each primary writes a replication stream with an id of its own, which continues an earlier stream at some offset. A
 //! copy is described by how far it reaches into each of these streams. INFO names two of them. More are known from
-//! other reports ([`DataCopy::completed_by`]), and from where a node was seen before it restarted. The number of keys
-//! only shows whether a copy is empty.
+//! other reports ([`DataCopy::completed_by`]). An append-only file names none: only a [mark](super::mark) says where
+//! it stands. `docs/internals/copies.md` has examples.
 
 use super::info::Info;
 use super::role::Role;
@@ -59,6 +59,22 @@ impl Relation {
     }
 }
 
+/// A position in one stream.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Place {
+    /// A digest of the replication id.
+    pub stream: u64,
+    pub offset: u64,
+}
+
+impl Place {
+    pub fn new(id: &str, offset: u64) -> Self {
+        // FNV-1a. Replication ids are random. Marks store the result, so it must not change.
+        let mix = |digest: u64, byte: u8| (digest ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
+        Self { stream: id.bytes().fold(0xcbf2_9ce4_8422_2325, mix), offset }
+    }
+}
+
 /// How far a copy reaches into one stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Part {
@@ -77,17 +93,11 @@ struct Part {
 
 impl Part {
     fn new(id: &str, least: u64, most: u64) -> Option<Self> {
-        // FNV-1a. Replication ids are random.
-        let mix = |digest: u64, byte: u8| (digest ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
-        let stream = id.bytes().fold(0xcbf2_9ce4_8422_2325, mix);
-        (!id.is_empty()).then_some(Self {
-            stream,
-            least,
-            most,
-            is_whole: false,
-            is_first: false,
-            is_unused: false,
-        })
+        (!id.is_empty()).then(|| Self::between(Place::new(id, least), most))
+    }
+
+    const fn between(Place { stream, offset }: Place, most: u64) -> Self {
+        Self { stream, least: offset, most, is_whole: false, is_first: false, is_unused: false }
     }
 
     fn exact(self) -> Option<u64> {
@@ -97,10 +107,16 @@ impl Part {
 
 /// The data that one node holds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[allow(clippy::struct_excessive_bools)] // independent facts
 pub struct DataCopy {
     /// The newest stream comes first.
     parts: [Option<Part>; DEPTH],
     has_keys: bool,
+    /// It has no keys, and its append-only file has their removal.
+    is_drained: bool,
+    mark: Option<Place>,
+    /// Only its mark says where its data come from. They end somewhere before the next mark, maybe in a later stream.
+    is_from_file: bool,
     /// A primary that has changed no data since it loaded a snapshot.
     is_unchanged: bool,
     /// A replica that holds only a snapshot. That names the newest stream from which it has writes.
@@ -127,7 +143,7 @@ impl DataCopy {
         let is_primary = info.role.filter(|_| !info.loading)? == Role::Primary;
         // A replica that can't continue its stream reports that it has received 1 byte, or none.
         let has_position = info.received.is_none_or(|received| received > 1);
-        if info.keys == 0 && !has_position && info.sent > 1 {
+        if info.keys == 0 && info.is_emptied() {
             return Some(Self::default());
         }
         let offset = if has_position { info.offset() } else { info.sent };
@@ -138,15 +154,34 @@ impl DataCopy {
         let is_author = is_primary || info.was_never_linked() && info.fork.is_some();
         match &mut copy.parts {
             // Without a backlog, writes don't raise the offset.
-            [Some(own), ..] if is_primary && is_uncounted => own.most = u64::MAX,
+            [Some(own), ..] if is_author && is_uncounted => own.most = u64::MAX,
             // A replica reports where it learned the new id, which can be before the fork.
             [_, Some(earlier), ..] if !is_author => earlier.most = u64::MAX,
             _ => {}
         }
         let has_snapshot = !info.appends && info.files.loaded_keys != Some(0);
-        copy.is_unchanged = is_author && has_snapshot && info.files.is_unchanged();
-        copy.is_snapshot = has_snapshot && has_position && is_uncounted && info.was_never_linked();
+        copy.is_unchanged = is_author && has_snapshot && info.is_unchanged();
+        copy.is_drained = info.is_drained();
+        copy.is_snapshot =
+            has_snapshot && has_position && is_uncounted && !is_author && info.was_never_linked();
         Some(copy)
+    }
+
+    /// It has this mark.
+    #[must_use]
+    pub const fn marked(mut self, mark: Place) -> Self {
+        self.mark = Some(mark);
+        self
+    }
+
+    /// Its replication ids say nothing about the data that it has loaded, so its mark does.
+    #[must_use]
+    pub fn placed_by_mark(self, is_primary: bool) -> Self {
+        let is_own = |mark: &Place| self.used().any(|part| part.stream == mark.stream);
+        let Some(mark) = self.mark.filter(|mark| !is_own(mark)) else { return self };
+        let mut base = Self::default();
+        base.parts[0] = Some(Part::between(mark, u64::MAX));
+        Self { is_from_file: true, is_drained: !self.has_keys, ..self.based_on(&base, is_primary) }
     }
 
     /// Its newest stream ends between these offsets.
@@ -213,6 +248,41 @@ impl DataCopy {
         !self.has_keys
     }
 
+    /// Whether it has no keys, and nothing shows that they were deleted.
+    pub const fn has_nothing(&self) -> bool {
+        !self.has_keys && !self.is_drained
+    }
+
+    pub const fn mark(&self) -> Option<Place> {
+        self.mark
+    }
+
+    /// How far it reaches at least in its newest stream.
+    pub fn end(&self) -> Option<Place> {
+        self.used().next().map(|part| Place { stream: part.stream, offset: part.least })
+    }
+
+    /// Whether it is known to have the stream up to that place.
+    pub fn reaches(&self, place: Place) -> bool {
+        self.used().any(|part| part.stream == place.stream && part.least >= place.offset)
+    }
+
+    /// Whether it is known to have ended before that place.
+    pub fn ends_before(&self, place: Place) -> bool {
+        !self.is_from_file && self.used().any(|part| part.stream == place.stream && part.most < place.offset)
+    }
+
+    /// Whether it has a mark of the newest stream of `line` that the file of `other` lacks. Then it has all that the
+    /// file has of `line`. Equal marks prove nothing.
+    pub fn has_later_mark(&self, other: &Self, line: &Self) -> bool {
+        let (Some(own), Some(theirs), true) = (self.mark, other.mark, other.is_from_file) else {
+            return false;
+        };
+        let newest = line.end().unwrap_or(theirs).stream;
+        own.stream == newest
+            && if theirs.stream == newest { theirs.offset < own.offset } else { !other.has_stream_of(line) }
+    }
+
     /// The offset that it has at least in its newest stream.
     pub fn offset(&self) -> u64 {
         self.used().next().map_or(0, |part| part.least)
@@ -240,7 +310,7 @@ impl DataCopy {
 
     /// Whether all its streams are known, back to one that began without data.
     pub fn has_known_start(&self) -> bool {
-        self.is_empty() || self.used().any(|part| part.is_first)
+        self.has_nothing() || self.used().any(|part| part.is_first)
     }
 
     /// The newest stream that both have. For each copy, how many newer streams it has, and its part.
@@ -255,7 +325,7 @@ impl DataCopy {
         let Some([(newer, own), (_, theirs)]) =
             self.common(other).filter(|_| self.has_keys || other.has_keys)
         else {
-            return match (self.has_keys, other.has_known_start()) {
+            return match (self.has_keys || self.is_drained && other.has_keys, other.has_known_start()) {
                 (false, _) => Excess::Nothing,
                 (true, true) => Excess::Certain(None),
                 (true, false) => Excess::Unknown,
@@ -299,6 +369,19 @@ impl DataCopy {
     /// As [`Self::beyond`], but only the writes of `line` count: the copy of the group's last primary, and what that
     /// primary has written since. A branch that an earlier failover has left behind decides nothing.
     pub fn beyond_on(&self, line: &Self, other: &Self) -> Excess {
+        if other.has_later_mark(self, line) {
+            return Excess::Nothing;
+        }
+        // A file can have writes of the newest stream, and no mark of it yet.
+        let is_open = |copy: &Self| copy.is_from_file && !copy.has_stream_of(line);
+        match self.beyond_by_offsets(line, other) {
+            Excess::Nothing if is_open(self) && (self.has_keys || other.has_keys) => Excess::Unknown,
+            Excess::Certain(_) if is_open(other) => Excess::Unknown,
+            excess @ (Excess::Nothing | Excess::Certain(_) | Excess::Unknown) => excess,
+        }
+    }
+
+    fn beyond_by_offsets(&self, line: &Self, other: &Self) -> Excess {
         match (self.within(line), other.within(line)) {
             (Some(_), Some(_)) if self.has_stream_of(other) && self.descends_from(line) => self.beyond(other),
             (Some(own), Some(theirs)) => own.beyond(&theirs),

@@ -17,6 +17,8 @@ pub const MAX_REPLICAS: usize = 256;
 /// Threshold for an implausible link downtime, in seconds. For a link that was never up, servers report -1,
 /// or before Redis 7 the time since 1970.
 const SINCE_1970: u64 = 1_000_000_000;
+/// An append-only file without keys and commands has 0 bytes, or about 90.
+const EMPTY_FILE: u64 = 128;
 /// A replication id that is not set.
 const NO_HISTORY: &str = "0000000000000000000000000000000000000000";
 
@@ -81,6 +83,13 @@ pub struct Info<'a> {
     /// `repl_backlog_active`.
     pub has_backlog: Option<bool>,
     pub files: Files,
+    /// Seconds since its start.
+    pub uptime: Option<u64>,
+    /// Its commands, evictions and expiries since then.
+    pub events: u64,
+    /// `valkey_version`, and whether it lists the module `lua`.
+    valkey: Option<(u32, u32)>,
+    has_lua_module: bool,
 }
 
 /// What a server has read from its files, and written to them.
@@ -90,18 +99,14 @@ pub struct Files {
     pub loaded_keys: Option<u64>,
     /// Changes of data since its start or its last snapshot.
     pub changes: Option<u64>,
-    /// Snapshots that it has begun since its start.
+    /// Snapshots that it has begun since its start, or since CONFIG RESETSTAT.
     saves: Option<u64>,
-    /// The bytes of its append-only file, now and after the last rewrite.
-    pub append_size: Option<u64>,
-    pub append_base: Option<u64>,
-}
-
-impl Files {
-    /// Whether no command has changed data since the server started.
-    pub(crate) fn is_unchanged(&self) -> bool {
-        (self.changes, self.saves) == (Some(0), Some(0))
-    }
+    /// The time of its last snapshot, or else of its start, and the present time. Both in seconds since 1970.
+    pub saved_at: Option<u64>,
+    now: Option<u64>,
+    /// The bytes of its append-only file, and of the part that it has loaded or rewritten.
+    append_size: Option<u64>,
+    append_base: Option<u64>,
 }
 
 /// What decides whether a server has memory for a write.
@@ -153,6 +158,47 @@ impl<'a> Info<'a> {
         self.role == Some(Role::Replica) && !self.link_up && self.link_down_seconds.is_none()
     }
 
+    /// Whether it has begun a snapshot since its start.
+    pub fn has_saved(&self) -> bool {
+        let Files { saves, saved_at, now, .. } = self.files;
+        let started_at = now.zip(self.uptime).map(|(now, uptime)| now.saturating_sub(uptime));
+        saves > Some(0) || saved_at.zip(started_at).is_some_and(|(at, start)| at > start.saturating_add(1))
+    }
+
+    /// Whether no command has changed data since it started. The commands of an append-only file count, too.
+    pub fn is_unchanged(&self) -> bool {
+        self.files.changes == Some(0) && self.files.saves.is_some() && !self.has_saved()
+    }
+
+    /// Whether it has an append-only file that was not begun by this process, or was rewritten since.
+    pub fn has_append_base(&self) -> bool {
+        self.appends && self.files.append_base > Some(0)
+    }
+
+    /// Whether it has no keys because its append-only file says so, and not because it has no data.
+    pub fn is_drained(&self) -> bool {
+        self.keys == 0 && self.appends && !self.rewrites && self.files.append_size > Some(EMPTY_FILE)
+    }
+
+    /// Whether it has dropped its data for a full synchronization. A replica that can't continue its stream reports that
+    /// it has received 1 byte, or none.
+    pub fn is_emptied(&self) -> bool {
+        let has_loaded = self.is_drained() && self.was_never_linked();
+        self.received.is_some_and(|received| received <= 1) && self.sent > 1 && !has_loaded
+    }
+
+    /// Whether it can't load a library of Lua functions. Since Valkey 9.1, Lua is a module.
+    pub fn lacks_functions(&self) -> bool {
+        self.version.is_some_and(|version| version < (7, 0))
+            || self.valkey >= Some((9, 1)) && !self.has_lua_module
+    }
+
+    /// Whether it may be a version that skips the transactions of its append-only file while the default user has no
+    /// rights. Redis 7.0 does.
+    pub fn may_skip_transactions(&self) -> bool {
+        self.version < Some((8, 0)) && self.valkey < Some((9, 1))
+    }
+
     /// `None` if the text is too long.
     pub fn parse(text: &'a (impl AsRef<[u8]> + ?Sized)) -> Option<Self> {
         let text = text.as_ref();
@@ -164,6 +210,17 @@ impl<'a> Info<'a> {
         for (key, value) in fields(text) {
             match key {
                 "redis_version" => info.version = version(value),
+                "valkey_version" => info.valkey = version(value),
+                "module" => info.has_lua_module |= value.starts_with("name=lua,"),
+                "uptime_in_seconds" => info.uptime = value.parse().ok(),
+                "server_time_usec" => info.files.now = value.parse::<u64>().ok().map(|time| time / 1_000_000),
+                "total_commands_processed"
+                | "expired_keys"
+                | "evicted_keys"
+                | "rdb_last_load_keys_expired" => {
+                    info.events = info.events.saturating_add(value.parse().unwrap_or(0));
+                }
+                "rdb_last_save_time" => info.files.saved_at = value.parse().ok(),
                 "run_id" => info.run_id = value,
                 "loading" => info.loading = value != "0",
                 "async_loading" => info.async_loading = value != "0",

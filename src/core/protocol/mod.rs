@@ -16,6 +16,8 @@ pub mod identity;
 pub mod info;
 #[doc(hidden)]
 pub mod instance_flags;
+#[doc(hidden)]
+pub mod mark;
 pub mod resp;
 pub mod role;
 #[doc(hidden)]

@@ -231,6 +231,17 @@ impl Node {
     }
 }
 
+/// A group's settings for the data that survive a failover.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+#[doc(hidden)]
+pub struct Durability {
+    /// `vedette marks`. `None`: only in strict mode.
+    pub marks: Option<bool>,
+    /// `vedette strict-wait NAME no`.
+    pub skips_wait: bool,
+}
+
 /// Settings for the coordination by Kubernetes Leases.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fleet {

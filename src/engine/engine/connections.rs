@@ -4,7 +4,8 @@
 use super::coordination::Coordination;
 use super::monitor::role::ReportedRole;
 use super::monitor::{
-    self, access, changes, fast_down, info, opinions, pause, requests, role, rounds, wishes, write_rules,
+    self, access, changes, fast_down, info, marks, opinions, pause, requests, role, rounds, wishes,
+    write_rules,
 };
 use super::state::State;
 use super::state::context::Context;
@@ -118,6 +119,8 @@ fn answered(
         Tag::Ping
         | Tag::Password
         | Tag::Info(_)
+        | Tag::Mark
+        | Tag::Marker(_)
         | Tag::Role(_)
         | Tag::Rules(_)
         | Tag::Subscribe
@@ -165,6 +168,11 @@ fn answered(
                 write_rules::on_reply(group, &which, part, reply);
                 true
             }
+            Tag::Mark => {
+                marks::on_node_reply(group, &which, reply);
+                false
+            }
+            Tag::Marker(step) => marks::on_reply(group, step, reply, &mut cx),
             Tag::Subscribe => {
                 requests::subscribed(group, &which, &mut cx);
                 false

@@ -22,6 +22,7 @@ pub(crate) mod switchover;
 mod tests;
 mod votes;
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -37,11 +38,11 @@ use self::votes::Votes;
 use crate::types::action::{Action, Actions, Level, Observation};
 use crate::types::explanation::Explanation;
 use crate::types::history::FailoverRecord;
-use crate::types::ids::{GroupId, ResolveId, RunId, SaveNo};
+use crate::types::ids::{GroupId, GroupName, ResolveId, RunId, SaveNo};
 use crate::types::input::Input;
 use crate::types::machine::Machine;
 use crate::types::outside::OutsideAddresses;
-use crate::types::settings::{Node, Settings};
+use crate::types::settings::{Durability, Node, Settings};
 use crate::types::time::Time;
 use crate::types::view::View;
 
@@ -82,6 +83,17 @@ impl Engine {
             registry::add_group(&mut state, group, now);
         }
         Self { state, coordination }
+    }
+
+    /// The same engine, with these settings by group.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn with_durability(mut self, all: BTreeMap<GroupName, Durability>) -> Self {
+        for group in self.state.groups.values_mut() {
+            group.options.durability = all.get(&group.name).copied().unwrap_or_default();
+        }
+        self.state.shared.durability = all;
+        self
     }
 
     /// The same engine, with faults for the simulation.
@@ -276,6 +288,7 @@ impl Engine {
         for which in group.instance_refs() {
             monitor::poll(group, &which, &mut cx);
         }
+        monitor::marks::poll(group, &mut cx);
         monitor::readable::update(group, &mut cx);
         monitor::pause::expire(group, &mut cx);
         monitor::wishes::ask_peers(group, &mut cx);

@@ -12,11 +12,10 @@ pub(crate) const EMPTY_REPLICA_WAIT: Duration = Duration::from_secs(60);
 /// How much of the group's data a replica holds. The best comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Holding {
-    /// All that its primary sent it.
+    /// All that its primary was seen with.
     All,
-    /// It has read its data from its files, and is not known to lack anything.
-    Reloaded,
-    /// It is loading data, or has not finished a synchronization since it became a replica. What it holds may be old.
+    /// Less, or that is unknown: it was cut off, is loading data, or has not finished a synchronization since it became a
+    /// replica.
     Part,
     /// It is empty, although the group had data.
     Nothing,

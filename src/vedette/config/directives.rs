@@ -200,6 +200,7 @@ impl Directives {
                 self.empty_replica_wait.insert(GroupName::from(*group), Duration::from_millis(millis));
             }
             ("strict", words) => self.set_strict(words)?,
+            ("marks" | "strict-wait", words) => self.set_durability(name, words)?,
             (
                 "admin" | "admin-host" | "admin-token-file" | "history" | "log-format" | "identity"
                 | "sentinel-pass-file" | "fleet-key-file" | "switchover",
@@ -238,6 +239,23 @@ impl Directives {
             format!("vedette strict takes a number of replicas from 0 (off) to {MAX_STRICT}, not '{word}'")
         })?;
         self.strict.insert(GroupName::from(*group), replicas);
+        Ok(())
+    }
+
+    fn set_durability(&mut self, name: &str, words: &[&str]) -> Result<(), String> {
+        let [group, word] = words else {
+            return Err(format!("vedette {name} takes a master name, and yes or no"));
+        };
+        let is_on = word.eq_ignore_ascii_case("yes");
+        if !is_on && !word.eq_ignore_ascii_case("no") {
+            return Err(format!("vedette {name} must be yes or no, not '{word}'"));
+        }
+        let durability = self.fleet.durability.entry(GroupName::from(*group)).or_default();
+        if name == "marks" {
+            durability.marks = Some(is_on);
+        } else {
+            durability.skips_wait = !is_on;
+        }
         Ok(())
     }
 
@@ -288,6 +306,8 @@ mod tests {
             "switchover-pause-milliseconds one 250",
             "empty-replica-wait-milliseconds one 0",
             "strict one 2",
+            "marks one YES",
+            "strict-wait one no",
         ] {
             set(&mut own, line).unwrap();
         }
@@ -301,6 +321,8 @@ mod tests {
         let receiver = MessageReceiver { form: MessageForm::Slack, file: "/run/url".into() };
         assert_eq!(own.receivers, [receiver]);
         assert!(own.plain_switchover);
+        let durability = own.fleet.durability[&GroupName::from("one")];
+        assert_eq!((durability.marks, durability.skips_wait), (Some(true), true));
         assert_eq!(own.strict, BTreeMap::from([(GroupName::from("one"), 2)]));
         assert_eq!(own.majority_quorum, BTreeSet::from([GroupName::from("one")]));
         let pause = [(GroupName::from("one"), Duration::from_millis(250))];
@@ -352,6 +374,8 @@ mod tests {
             "empty-replica-wait-milliseconds one 5s",
             "empty-replica-wait-milliseconds one 31536000001",
             "strict 1",
+            "marks yes",
+            "strict-wait one 0",
             "strict one yes",
             "strict one -1",
             "strict one 101",

@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::system::System;
 use crate::types::ids::GroupName;
 use crate::types::names::is_label;
-use crate::types::settings::{Fleet, PodSelector, Routes};
+use crate::types::settings::{Durability, Fleet, PodSelector, Routes};
 
 /// The environment variable with the fleet's name, if there is no `vedette fleet`.
 pub const FLEET_VARIABLE: &str = "VEDETTE_FLEET";
@@ -56,6 +56,8 @@ pub struct FleetLines {
     pub(super) outside_read_only: Option<bool>,
     pub(crate) anonymous_read_only: Option<bool>,
     pub(crate) group_key_file: Option<PathBuf>,
+    /// `marks` and `strict-wait`, with any coordination. The released types around this one can't grow.
+    pub(crate) durability: BTreeMap<GroupName, Durability>,
 }
 
 /// A line is missing, or lines contradict each other.

@@ -22,6 +22,7 @@ mod history_views;
 mod hostile;
 mod init;
 mod maintenance;
+mod marks;
 mod metrics;
 mod migration;
 mod monitoring;

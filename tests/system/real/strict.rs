@@ -15,13 +15,13 @@ use crate::support::{
 const SETTINGS: [&str; 3] = ["min-replicas-to-write 1", "min-replicas-max-lag 2", "repl-backlog-ttl 0"];
 const PROTECTED: &str = "Strict mode protected: no failover loses a write that WAIT 1 confirmed";
 
-fn spec() -> Spec {
+pub(super) fn spec() -> Spec {
     Spec { node_lines: SETTINGS.map(str::to_owned).into(), ..Spec::default() }
 }
 
 /// Waits until the output of a command contains `text`, apart from its line breaks.
 #[track_caller]
-fn wait_for_output(sentinel: &Sentinel, command: &str, text: &str) {
+pub(super) fn wait_for_output(sentinel: &Sentinel, command: &str, text: &str) {
     poll(&format!("'{command}' prints '{text}'"), || {
         let output = ask(sentinel, &[command, NAME]).1.split_whitespace().collect::<Vec<_>>().join(" ");
         if output.contains(text) { Ok(()) } else { Err(output) }
@@ -29,7 +29,7 @@ fn wait_for_output(sentinel: &Sentinel, command: &str, text: &str) {
 }
 
 #[track_caller]
-fn wait_until_protected(group: &Group) {
+pub(super) fn wait_until_protected(group: &Group) {
     group.running().for_each(|sentinel| wait_for_output(sentinel, "status", PROTECTED));
 }
 

@@ -42,14 +42,33 @@ fn other_reports_connect_copies_that_are_two_failovers_apart() {
 }
 
 #[test]
-fn an_append_only_file_has_what_its_node_was_last_seen_with() {
-    let reloaded = |base: DataCopy| at("new", 0).based_on(&base, false);
-    let replica = reloaded(at("a", 100).reaching(100, 200));
-    let relations = [100, 150, 200].map(|offset| replica.compare(&at("a", offset)));
-    assert_eq!(relations, [Relation::Contains, Relation::Unknown, Relation::IsContained]);
-    assert_eq!(reloaded(at("a", 100).whole()).compare(&at("a", 900)), Relation::Contains);
-    let promoted = forked("newer", ("new", 0), 0).completed_by(&replica);
-    assert_eq!(promoted.compare(&at("a", 100)), Relation::Contains);
+fn an_append_only_file_has_the_stream_up_to_its_mark_and_ends_before_the_next() {
+    let line = forked("b", ("a", 100), 900);
+    let file = |id, offset| at("new", 0).marked(Place::new(id, offset)).placed_by_mark(false);
+    let running = |offset, mark| forked("b", ("a", 100), offset).marked(mark);
+    for (one, other, relation, case) in [
+        (file("b", 500), at("b", 500), Relation::Contains, "a replica that was cut off earlier"),
+        (file("b", 500), running(800, Place::new("b", 500)), Relation::Unknown, "the same mark"),
+        (file("b", 500), running(800, Place::new("b", 700)), Relation::IsContained, "a file without its end"),
+        (file("b", 500), file("b", 500), Relation::Unknown, "a tie"),
+        (file("b", 500), file("b", 400), Relation::Contains, "two files"),
+        (file("b", 200), file("a", 9000), Relation::Contains, "a mark of the replaced primary"),
+        (file("a", 90), running(300, Place::new("a", 90)), Relation::Unknown, "no mark since the promotion"),
+        (at("new", 0), running(800, Place::new("b", 700)), Relation::Unknown, "a file without a mark"),
+    ] {
+        assert_eq!(one.compare_on(&line, &other), relation, "{case}");
+    }
+    let promoted = forked("newer", ("new", 0), 0).completed_by(&file("b", 500));
+    assert_eq!(promoted.compare(&at("b", 500)), Relation::Contains);
+}
+
+#[test]
+fn a_drained_queue_is_more_than_nothing() {
+    let node = "role:slave master_replid:new slave_repl_offset:1 master_repl_offset:700 aof_enabled:1";
+    for (size, relation) in [(89, Relation::IsContained), (4000, Relation::Unknown)] {
+        let copy = reported(&format!("{node} aof_current_size:{size}"));
+        assert_eq!(copy.compare(&at("a", 50)), relation, "{size}");
+    }
 }
 
 #[test]
@@ -72,6 +91,12 @@ fn a_primary_without_a_backlog_may_have_writes_that_its_offset_lacks() {
             Relation::IsContained,
         ),
         ("master_repl_offset:60", Relation::Diverged),
+        ("role:slave master_link_status:down slave_repl_offset:50 repl_backlog_active:0", Relation::Diverged),
+        (
+            "master_repl_offset:60 rdb_saves:0 rdb_changes_since_last_save:0 \
+             server_time_usec:900000000 uptime_in_seconds:100 rdb_last_save_time:850",
+            Relation::Diverged,
+        ),
         ("master_repl_offset:60 rdb_saves:0 rdb_changes_since_last_save:0", Relation::IsContained),
     ] {
         assert_eq!(reported(&format!("{primary} {more}")).compare(&at("a", 77)), relation, "{more}");

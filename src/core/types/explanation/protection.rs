@@ -9,6 +9,7 @@ use super::verdict::{Found, Severity, Verdict};
 
 const NOT_PROTECTED: &str = "Strict mode doesn't protect the group";
 const UNKNOWN: &str = "The protection by strict mode is unknown";
+const MARKS: &str = "strict-marks";
 
 /// Whether strict mode protects a group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -70,6 +71,7 @@ const CHECKS: &[(&str, Check)] = &[
     (Finding::STRICT_FAILOVER, failover),
     ("strict-writes", writes),
     ("strict-settings", settings),
+    (MARKS, marks),
 ];
 
 /// Adds the results of the checks to `checkup`. `None` for a group in the default mode.
@@ -87,6 +89,9 @@ pub(super) fn check(facts: &Facts, checkup: &mut Checkup) -> Option<Protection> 
             }
             ProtectionState::NotProtected => (Severity::Fails, NOT_PROTECTED),
             ProtectionState::Unknown => (Severity::Advice, UNKNOWN),
+            ProtectionState::Protected if *name == MARKS => {
+                (Severity::Advice, "A restart of several data nodes may need a person")
+            }
             ProtectionState::Protected => (Severity::Advice, "A data node doesn't count in a failover"),
         };
         let why = format!("{}.", because.replacen("the ", "The ", usize::from(because.starts_with("the "))));
@@ -97,9 +102,10 @@ pub(super) fn check(facts: &Facts, checkup: &mut Checkup) -> Option<Protection> 
         let (_, because) = gaps.iter().find(|(found, _)| *found == state)?;
         Some(Protection { state, text: format!("{words}, because {because}") })
     };
+    let but = if strict.skips_wait { ", but two primaries can accept unconfirmed writes" } else { "" };
     let protected = || Protection {
         state: ProtectionState::Protected,
-        text: format!("protected: no failover loses a write that WAIT {} confirmed", strict.replicas),
+        text: format!("protected: no failover loses a write that WAIT {} confirmed{but}", strict.replicas),
     };
     let worst = first(ProtectionState::NotProtected, "not protected");
     Some(worst.or_else(|| first(ProtectionState::Unknown, "unknown")).unwrap_or_else(protected))
@@ -239,7 +245,10 @@ fn failover(facts: &Facts, strict: &StrictFacts) -> Option<Gap> {
     );
     let text = "Start the nodes that are down, or repair their links to the primary. A node counts when it has caught up.";
     let short = match strict.uncounted.first() {
-        Some(one) if facts.nodes_up().iter().all(|node| node.address != one.node) => {
+        Some(one)
+            if facts.nodes_up().iter().all(|node| node.address != one.node)
+                && !facts.is_parked(&one.node) =>
+        {
             format!("Bring {} back", one.node)
         }
         Some(one) => format!("Let {} catch up with the primary", one.node),
@@ -294,6 +303,17 @@ fn settings(facts: &Facts, strict: &StrictFacts) -> Option<Gap> {
         gap(format!("{at} has not reported its settings yet"), &format!("Check {at}"), remedy)
     };
     Some(Gap { state: ProtectionState::Unknown, ..found })
+}
+
+/// The promises hold without marks, but more failovers are refused.
+fn marks(_: &Facts, strict: &StrictFacts) -> Option<Gap> {
+    let because = format!("the daemons can't compare append-only files: {}", strict.lacks_marks.as_ref()?);
+    let remedy = "Marks need Redis 7 or Valkey with Lua on each data node, and these rights for the daemons' user: \
+                  +fcall_ro +function|load +function|delete +command|list.";
+    Some(Gap {
+        state: ProtectionState::Protected,
+        ..gap(because, "Let the daemons write marks", in_words(remedy))
+    })
 }
 
 #[cfg(test)]

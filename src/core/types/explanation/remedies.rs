@@ -396,7 +396,9 @@ fn accept_loss(facts: &Facts, replica: &Replica, how: &str) -> Remedy {
 fn for_strict_refusal(facts: &Facts) -> Vec<Remedy> {
     let because = facts.strict_refusal().unwrap_or_default();
     let nodes = std::iter::once(&facts.primary).chain(facts.replicas.iter().map(|replica| &replica.node));
-    let down: Vec<&str> = nodes.filter(|node| node.down).map(|node| node.address.as_str()).collect();
+    // A parked primary is down, although it answers.
+    let down = nodes.filter(|node| node.down && !facts.is_parked(&node.address));
+    let down: Vec<&str> = down.map(|node| node.address.as_str()).collect();
     let missing = if down.is_empty() { "the missing nodes".to_owned() } else { down.join(" or ") };
     let text = format!(
         "Repair the network to {missing}, or start it parked. A node that kept running counts at once. A restarted \
@@ -409,15 +411,24 @@ fn for_strict_refusal(facts: &Facts) -> Vec<Remedy> {
         !replica.node.down && replica.obstacle.as_ref().is_some_and(Obstacle::costs_only_writes)
     });
     let best = facts.fit().next().or_else(|| lossy.max_by_key(|replica| replica.node.offset));
-    let accept = best.map(|replica| {
-        let at = &replica.node.address;
+    let strict = facts.strict_in_force();
+    // Older daemons name no offer.
+    let offer = strict.and_then(|it| it.offer.as_ref()).or(best.map(|replica| &replica.node.address));
+    let is_complete = down.is_empty() && strict.is_some_and(|it| it.parked.len() >= it.nodes);
+    let accept = offer.map(|at| {
+        let first = if is_complete {
+            "All nodes answer, and nothing shows which has the last writes. Compare their data first."
+        } else {
+            "First make sure that the old primary is off."
+        };
         let text = format!(
-            "Promote {at} with ACCEPT-LOSS. First make sure that the old primary is off. The new primary refuses \
-             writes while it has fewer replicas than min-replicas-to-write."
+            "Promote {at} with ACCEPT-LOSS. {first} The new primary refuses writes while it has fewer replicas than \
+             min-replicas-to-write."
         );
+        let is_primary = *at == facts.primary.address;
         Remedy::new(format!("Promote {at}, and accept the loss"), because, text)
-            .by(switch_with_loss(facts, at))
+            .by(if is_primary { facts.vedette("promote", &[at, "--yes"]) } else { switch_with_loss(facts, at) })
             .losing("May lose writes that WAIT confirmed")
     });
-    [back].into_iter().chain(accept).collect()
+    (!is_complete || accept.is_none()).then_some(back).into_iter().chain(accept).collect()
 }

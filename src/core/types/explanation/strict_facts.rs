@@ -40,6 +40,15 @@ pub struct StrictFacts {
     /// Why a failover is refused, or would be if the primary were lost.
     #[doc(hidden)]
     pub refusal: Option<String>,
+    /// The node that this refusal offers, as `host:port`. It is the most likely to have all confirmed writes.
+    #[doc(hidden)]
+    pub offer: Option<String>,
+    /// Why this daemon writes no marks, as words that follow "because".
+    #[doc(hidden)]
+    pub lacks_marks: Option<String>,
+    /// A failover by this daemon doesn't wait until the old primary refuses writes.
+    #[doc(hidden)]
+    pub skips_wait: bool,
 }
 
 /// A recorded node that wouldn't count in a failover.

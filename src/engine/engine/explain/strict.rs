@@ -2,8 +2,8 @@
 
 use std::cmp::Reverse;
 
-use crate::engine::monitor::lineage;
 use crate::engine::monitor::strict::{named, standing};
+use crate::engine::monitor::{lineage, marks};
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::Instance;
@@ -18,7 +18,7 @@ pub(super) fn facts(group: &Group, replicas: &mut [Replica], cx: &Context<'_>) -
     if !group.is_strict_or_wanted() {
         return None;
     }
-    let Standing { uncounted, outside, daemons, refusal, next } = standing(group, cx);
+    let Standing { uncounted, outside, daemons, refusal, offer, next } = standing(group, cx);
     let shown = |node: &Instance| node.address.shown_with_port(cx.shared.announce_hostnames);
     let named = named(group, cx.shared);
     let by_name = |name: &String| named.iter().find(|(known, ..)| known == name).map(|(.., node)| *node);
@@ -68,7 +68,21 @@ pub(super) fn facts(group: &Group, replicas: &mut [Replica], cx: &Context<'_>) -
         settings: nodes().map(|node| settings(node, shown(node))).collect(),
         daemons: daemons.into_iter().map(other).collect(),
         refusal,
+        offer,
+        lacks_marks: lacks_marks(group, shown),
+        skips_wait: group.options.durability.skips_wait,
     })
+}
+
+/// Why a group with append-only files gets no marks.
+fn lacks_marks(group: &Group, shown: impl Fn(&Instance) -> String) -> Option<String> {
+    group.copies.line.as_ref().filter(|line| line.appends)?;
+    if group.options.durability.marks == Some(false) {
+        return Some("marks are turned off".to_owned());
+    }
+    let unfit = marks::unfit_node(group).map(|node| format!("{} has no Lua functions", shown(node)));
+    unfit
+        .or_else(|| group.marker.refusal.as_ref().map(|error| format!("the primary refuses marks ({error})")))
 }
 
 /// The nearest obstacle of the default mode. [`UncountedNode`] has the exact reason.

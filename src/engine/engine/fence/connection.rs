@@ -14,6 +14,7 @@ use super::node_status;
 use crate::engine::state::addresses::Address;
 use crate::engine::state::context::words;
 use crate::engine::state::refusals::{Change, is_wrong_password};
+use crate::protocol::mark::Mark;
 use crate::protocol::resp::Reply;
 use crate::types::ids::{CallNo, ConnId};
 use crate::types::time::Time;
@@ -36,6 +37,8 @@ enum Expected {
     LoggedIn,
     /// CLIENT SETNAME. Without a name, other claims could not close this connection.
     Named,
+    /// The node's mark. An error would abort a transaction, so it is read before.
+    Mark,
     /// CLIENT LIST.
     Clients,
     /// MULTI. If it fails, the next commands would take effect at once.
@@ -95,6 +98,9 @@ pub(crate) struct FencedConnection<K> {
     strict: bool,
     /// The first error of a command in the transaction. The error of EXEC doesn't contain it.
     command_error: Option<String>,
+    /// Set if the group has marks.
+    pub(crate) mark_request: Option<Vec<Bytes>>,
+    mark: Option<Mark>,
     /// Logs in with the former password.
     pub(crate) former: bool,
     /// If the node rejects the password, the caller can try the other one on a new connection.
@@ -125,6 +131,8 @@ impl<K> FencedConnection<K> {
             change_reply: None,
             strict: false,
             command_error: None,
+            mark_request: None,
+            mark: None,
             former: false,
             may_try_other: false,
         }
@@ -154,6 +162,7 @@ impl<K> FencedConnection<K> {
             self.ask(auth, Expected::LoggedIn, &mut requests);
         }
         self.ask(words([client, "SETNAME", &self.name]), Expected::Named, &mut requests);
+        self.ask_mark(&mut requests);
         if self.cut {
             self.ask(words([client, "LIST"]), Expected::Clients, &mut requests);
         } else {
@@ -165,6 +174,12 @@ impl<K> FencedConnection<K> {
     fn ask(&mut self, request: Vec<Bytes>, expected: Expected, requests: &mut Vec<Vec<Bytes>>) {
         self.expected.push_back(expected);
         requests.push(request);
+    }
+
+    fn ask_mark(&mut self, requests: &mut Vec<Vec<Bytes>>) {
+        if let Some(request) = self.mark_request.clone() {
+            self.ask(request, Expected::Mark, requests);
+        }
     }
 
     /// Sends a command and INFO in one transaction. `until` is the deadline of the reply. `word` returns the
@@ -206,6 +221,7 @@ impl<K> FencedConnection<K> {
         self.strict = matches!(command, Command::BlockWrites(_) | Command::Demote(_));
         self.command_error = None;
         self.change = change.as_ref().map(|(_, change)| *change);
+        self.ask_mark(&mut requests);
         for (part, expected) in before.into_iter().chain([(words([multi.as_str()]), Expected::Begun)]) {
             self.ask(part, expected, &mut requests);
         }
@@ -242,11 +258,14 @@ impl<K> FencedConnection<K> {
         if expected == Some(Expected::Done) {
             refused = refused.map(|error| self.command_error.take().unwrap_or(error));
         }
+        let mark = self.mark;
         let answer = |pending: &mut Option<(CallNo, Time)>, info: Option<&Reply>| match (
             info.and_then(node_status::parse_all),
             pending.take(),
         ) {
-            (Some((status, details)), Some((call, _))) => ReplyOutcome::Answer(call, status, details),
+            (Some((status, details)), Some((call, _))) => {
+                ReplyOutcome::Answer(call, status, Details { mark, ..details })
+            }
             (None, _) | (_, None) => ReplyOutcome::Failed(refused.clone()),
         };
         match expected {
@@ -255,6 +274,10 @@ impl<K> FencedConnection<K> {
                 if self.may_try_other && refused.as_deref().is_some_and(is_wrong_password) =>
             {
                 ReplyOutcome::Failed(refused)
+            }
+            Some(Expected::Mark) => {
+                self.mark = Mark::of(reply);
+                ReplyOutcome::Nothing
             }
             Some(Expected::Named) if refused.is_some() => ReplyOutcome::Failed(refused),
             Some(Expected::Named) => {

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use crate::engine::state::copies::Evidence;
+use crate::engine::state::life::Earlier;
 use crate::protocol::copy::DataCopy;
+use crate::protocol::mark::Mark;
 use crate::types::ids::RunId;
 
 /// The role that a data node reports.
@@ -42,7 +44,7 @@ pub struct NodeStatus {
     pub was_linked: bool,
     /// `replica-priority`. A node with 0 is never promoted.
     pub priority: u32,
-    /// It holds no keys.
+    /// It holds no keys, and has no append-only file with their removal.
     pub empty: bool,
 }
 
@@ -57,6 +59,10 @@ pub(crate) struct Details {
     pub(crate) good_replicas: Option<usize>,
     /// `None` while it loads its data.
     pub(crate) evidence: Option<Evidence>,
+    pub(crate) mark: Option<Mark>,
+    pub(crate) earlier: Option<Earlier>,
+    /// This process was running when the node entered the record of a strict group.
+    pub(crate) has_just_joined: bool,
     /// `appendfsync always`. Only known in strict groups.
     pub(crate) syncs_always: bool,
     /// It was promoted while the primary was away.

@@ -25,8 +25,7 @@ pub(crate) fn parse_all(reply: &Reply) -> Option<(NodeStatus, Details)> {
             Role::Replica { of: address(host, port) }
         }
     };
-    // A replica that can't continue any stream reports the offset 1 or 0.
-    let is_emptied = info.received.is_some_and(|received| received <= 1) && info.sent > 1;
+    let is_emptied = info.is_emptied();
     let details = Details {
         fork: info.fork,
         replicas: info.connected_replicas,
@@ -48,7 +47,7 @@ pub(crate) fn parse_all(reply: &Reply) -> Option<(NodeStatus, Details)> {
         was_linked: role == Role::Primary || info.link_up || info.link_down_seconds.is_some(),
         priority: info.priority.unwrap_or(100),
         // While a server loads its file, its databases don't show all keys yet.
-        empty: info.keys == 0 && !loading,
+        empty: info.keys == 0 && !loading && (is_emptied || !info.is_drained()),
         role,
     };
     Some((status, details))

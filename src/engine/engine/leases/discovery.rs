@@ -286,6 +286,25 @@ fn take_options(
     let user = service.annotations.get(&annotation("auth-user"));
     options.auth_user = user.filter(|user| !user.is_empty()).cloned();
     take_strict(options, service, problems, out);
+    options.durability.marks = yes_or_no(service, "marks", problems, out);
+    options.durability.skips_wait = yes_or_no(service, "strict-wait", problems, out) == Some(false);
+}
+
+/// Reads `yes` or `no` from an annotation. `None` if it is missing or invalid.
+fn yes_or_no(service: &Service, directive: &str, problems: &mut Problems, out: &mut Actions) -> Option<bool> {
+    let key = annotation(directive);
+    let text = service.annotations.get(&key).map(String::as_str);
+    if let Some(text) = text.filter(|text| !matches!(*text, "yes" | "no")) {
+        problems.log(
+            &service.name,
+            &key,
+            about(service, &key, text, "is not yes or no; the default is used"),
+            out,
+        );
+        return None;
+    }
+    problems.resolved(&service.name, &key);
+    text.map(|text| text == "yes")
 }
 
 /// An invalid value keeps the present one, so that a typing error doesn't turn strict mode off.

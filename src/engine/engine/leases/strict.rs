@@ -37,7 +37,7 @@ pub(crate) fn update(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
     let facts = &mut leased.machine.strict;
     (facts.wanted, facts.daemons) = (wishes::agreed(group, cx.base), cx.config.size);
     facts.by_hand = group.promoted_by_hand();
-    facts.max_lag = strict::max_lag(group);
+    (facts.max_lag, facts.skips_wait) = (strict::max_lag(group), group.options.durability.skips_wait);
     leased.strict_work = strict::work(group, facts.wanted, cx.base).filter(|_| !is_held);
     // The nodes of a claim that is at work reconnect, and their reports are outdated.
     let refusal =

@@ -50,7 +50,12 @@ pub(crate) fn is_refusal(text: &str, tag: &Tag) -> bool {
         && !tag.is_change()
         && !matches!(
             tag,
-            Tag::Role(_) | Tag::Rules(_) | Tag::Round(..) | Tag::Coordination(_, Request::Switchover { .. })
+            Tag::Role(_)
+                | Tag::Rules(_)
+                | Tag::Mark
+                | Tag::Marker(_)
+                | Tag::Round(..)
+                | Tag::Coordination(_, Request::Switchover { .. })
         );
     no_right || is_wrong_password(text) && *tag != Tag::Password
 }

@@ -30,6 +30,7 @@ pub(crate) fn connect<K>(connection: &mut FencedConnection<K>, group: &Group, cx
     let Some(ip) = connection.address.ip else { return false };
     cx.out.push(Action::Connect { conn, ip, port, role: LinkRole::Claim, first: true });
     let auth = requests::auth(group, Kind::Replica, connection.former, cx);
+    connection.mark_request = group.has_marks().then(|| requests::mark_request(group));
     let requests = connection.open(auth, group.renamed("CLIENT"), group.renamed("INFO"));
     cx.out.extend(requests.into_iter().map(|args| Action::Send { conn, args }));
     true

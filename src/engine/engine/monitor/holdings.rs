@@ -23,6 +23,9 @@ pub(crate) struct Known {
     former: Vec<DataCopy>,
     /// The primary has restarted without data, and still has none.
     is_primary_emptied: bool,
+    /// While the primary is down: its copy, and those that replicas have read from their files. A replica that is behind
+    /// one of them was cut off.
+    ahead: Vec<DataCopy>,
 }
 
 impl Known {
@@ -30,6 +33,9 @@ impl Known {
     pub(crate) fn of(group: &Group, is_own: impl Fn(&Instance) -> bool) -> Self {
         let line = reboot::line(group);
         let replicas = group.replicas.values().filter(|replica| !replica.is_down() && is_own(replica));
+        let restarted = replicas.clone().filter_map(Instance::data).filter(|data| data.never_linked);
+        let ahead = restarted.filter_map(|data| data.copy).chain(line).filter(|_| group.primary.is_down());
+        let ahead = ahead.collect();
         let with_keys = replicas.filter_map(Instance::copy).chain(line).filter(|copy| !copy.is_empty());
         let was_promoted = |own: &DataCopy| line.map_or(own.has_origin(), |line| own.descends_from(&line));
         let strays =
@@ -38,7 +44,7 @@ impl Known {
         let former = strays.filter_map(|data| data.copy.filter(|own| !was_promoted(own) || is_apart(data)));
         let is_primary_emptied = group.primary.data().is_some_and(|data| data.restarted)
             && line.is_some_and(|line| line.is_empty() && !line.has_origin());
-        Self { line, with_keys: with_keys.collect(), former: former.collect(), is_primary_emptied }
+        Self { line, with_keys: with_keys.collect(), former: former.collect(), is_primary_emptied, ahead }
     }
 
     /// Whether there may be something to lose. A primary that this daemon has never seen may have had data.
@@ -54,7 +60,7 @@ impl Known {
         // The report of a linked replica may be older than the first key.
         let is_linked = is_replica && data.link_up && newest.is_none_or(|newest| own.has_stream_of(&newest));
         let has_line = own.descends_from(&line) && line.beyond(&own) == Excess::Nothing;
-        let is_emptied = own.is_empty()
+        let is_emptied = own.has_nothing()
             && (self.is_primary_emptied || !is_linked && !has_line)
             && self
                 .with_keys
@@ -62,15 +68,23 @@ impl Known {
                 .any(|other| matches!(other.compare_on(&line, &own), Relation::Contains | Relation::Unknown));
         let is_former =
             self.former.iter().any(|former| own.has_stream_of(former)) && (!is_replica || data.link_up);
+        let is_behind = || self.ahead.iter().filter_map(DataCopy::end).any(|end| own.ends_before(end));
         if is_emptied {
             Holding::Nothing
-        } else if is_linked || !is_former && !data.never_linked {
+        } else if is_linked || !is_former && (has_line || !data.never_linked) && !is_behind() {
             Holding::All
-        } else if !is_former && own.descends_from(&line) && !line.beyond(&own).is_certain() {
-            Holding::Reloaded
         } else {
             Holding::Part
         }
+    }
+
+    /// Whether a replica has read its files, and the primary may have gone on without it.
+    pub(crate) fn may_be_outdated(&self, replica: &Instance) -> bool {
+        let Some(data) = replica.data().filter(|data| data.never_linked || data.role == Role::Primary) else {
+            return false;
+        };
+        let is_behind = |line: DataCopy| data.copy.is_some_and(|own| line.beyond(&own).is_certain());
+        data.was_outlived || self.line.is_none_or(is_behind)
     }
 }
 
@@ -106,11 +120,11 @@ pub(crate) fn warning(group: &Group, replica: &Instance) -> Option<String> {
     let known = Known::of(group, |_| true);
     let what = match known.holding(replica) {
         Holding::Nothing => "it is empty",
-        Holding::Part if known.may_have_data() => "it has not finished a synchronization with the primary",
-        Holding::Part | Holding::Reloaded | Holding::All => return None,
+        Holding::Part if known.may_have_data() => "it may lack writes",
+        Holding::Part | Holding::All => return None,
     };
     Some(format!(
-        "Replica '{}' of '{}' is promoted although {what}: the primary has not come back with its data, and no replica has more. \
+        "Replica '{}' of '{}' is promoted although {what}: the primary has not come back with its data, and no replica is known to have all. \
          Data that only the primary has is lost when it returns",
         replica.name, group.name
     ))

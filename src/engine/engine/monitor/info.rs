@@ -41,7 +41,8 @@ pub(crate) fn on_info_reply(
     data.info_at = Some(cx.now);
     // A copy, because the received bytes are part of a larger buffer.
     data.info_text = (bytes.len() <= MAX_KEPT_INFO).then(|| Bytes::copy_from_slice(bytes));
-    data.loading = info.loading;
+    let was_loading = std::mem::replace(&mut data.loading, info.loading);
+    data.lacks_functions = info.lacks_functions();
     note_write_refusal(data, &info);
     data.replication.report(links(&info), cx.now);
     if let Some(count) = info.full_syncs {
@@ -74,7 +75,7 @@ pub(crate) fn on_info_reply(
     });
     fast_down::reported(group, which, cx);
     note_run_id(group, which, info.run_id, cx);
-    sightings::on_info_reply(group, which, &info, cx);
+    sightings::on_info_reply(group, which, (&info, was_loading), cx);
     changes::on_info_reply(group, which, info.role, cx);
     rescue::on_info_reply(group, which, asked_at);
     if note_links(group, which, &info, cx) && had_no_link {

@@ -111,8 +111,10 @@ pub(crate) fn other_group(group: &Group, replica: &Instance, cx: &Context<'_>) -
     let follows =
         || other_primary(group, replica, names).map(|(host, port)| format!("it follows {host}:{port}"));
     // A replica that was added just before the old primary stopped is unknown, and finds it again.
-    let is_old_primary = data.displaced.is_some()
-        && data.history.is_some_and(|history| is_related(&history, true, &group.histories));
+    // Without a snapshot the old primary returns with no history. Then only writes of clients speak for another group.
+    let is_idle = || group.copies.last(&replica.address).is_some_and(|last| last.life.is_as_loaded);
+    let is_own = |it: History| is_related(&it, true, &group.histories) || it.previous.is_none() && is_idle();
+    let is_old_primary = data.displaced.is_some() && data.history.is_some_and(is_own);
     let followed =
         || data.other_replica.as_ref().filter(|_| !is_old_primary).map(|at| format!("{at} is its replica"));
     heard.or_else(follows).or_else(followed)

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::reboot;
 use crate::engine::state::context::Context;
-use crate::engine::state::copies::{Evidence, Loss};
+use crate::engine::state::copies::{Loss, Sighting};
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::Instance;
 use crate::protocol::copy::{DataCopy, Excess};
@@ -49,10 +49,11 @@ pub(super) fn amount(excess: Excess) -> String {
 pub(super) fn on_synchronized(
     group: &mut Group,
     name: &str,
-    last: &Evidence,
+    seen: &Sighting,
     copy: &DataCopy,
     cx: &mut Context<'_>,
 ) {
+    let last = &seen.evidence;
     let has_changed = !copy.has_stream_of(&last.copy)
         && group.copies.of_primary().is_some_and(|it| copy.has_stream_of(&it));
     // These have their own reports.
@@ -63,6 +64,9 @@ pub(super) fn on_synchronized(
         return;
     }
     let excess = last.copy.beyond(copy);
+    if excess.bytes().is_none() && seen.is_accounted_for(copy) {
+        return;
+    }
     let was_the_groups = last.is_primary || excess.is_certain() && last.copy.is_related(copy);
     let Some(replica) = group.replicas.get(name).filter(|_| was_the_groups && excess != Excess::Nothing)
     else {
@@ -85,11 +89,17 @@ pub(super) fn on_synchronized(
 
 /// Ends the comparison of a new primary process with the one before, once it is clear that the new one stays.
 pub(crate) fn settle(group: &mut Group, cx: &mut Context<'_>) {
-    let Some(succession) = &group.copies.succession else { return };
+    let Some(since) = group.copies.succession.as_ref().map(|succession| succession.since) else { return };
+    // The replicas show this only until they have copied the primary.
+    let fresh =
+        group.replicas.values().filter(|node| node.data().is_some_and(|it| it.info_at >= Some(since)));
+    let shown = fresh.filter_map(|replica| reboot::lacks_writes(group, replica)).max();
+    let Some(succession) = &mut group.copies.succession else { return };
+    succession.lacks_writes = succession.lacks_writes.max(shown);
     let wait = if succession.is_restart { reboot::CHECK_TIME } else { ANSWER_TIME };
     let is_rebooting = group.primary.data().is_some_and(|data| data.rebooted_at.is_some());
     let may_be_replaced = group.primary.is_down() || group.failover.is_some() || is_rebooting;
-    if !cx.due(succession.since + wait, "the data of the new primary") || may_be_replaced {
+    if !cx.due(since + wait, "the data of the new primary") || may_be_replaced {
         return;
     }
     let (Some(succession), Some(line)) = (group.copies.succession.take(), &group.copies.line) else { return };
@@ -109,6 +119,10 @@ pub(crate) fn settle(group: &mut Group, cx: &mut Context<'_>) {
                 .is_some_and(|history| history.previous.is_none() || Some(history.id) != stream)
     };
     let excess = match before.copy.beyond(&line.copy) {
+        _ if succession.lacks_writes == Some(false) => return,
+        _ if succession.lacks_writes == Some(true) => Excess::Certain(None),
+        // Each clean restart from an append-only file looks like this.
+        Excess::Unknown if succession.is_restart && line.appends => return,
         // The replicas may have received more since they were last seen.
         Excess::Nothing if succession.has_sent_all && group.replicas.values().any(was_overwritten) => {
             Excess::Unknown

@@ -13,6 +13,7 @@ pub(crate) mod holdings;
 pub(crate) mod info;
 pub(crate) mod lineage;
 pub(crate) mod losses;
+pub(crate) mod marks;
 pub(crate) mod opinions;
 pub(crate) mod password;
 pub(crate) mod pause;
@@ -161,11 +162,11 @@ fn connect(group: &Group, which: &InstanceRef, id: LinkId, channel: Channel, cx:
     let (Some(ip), port) = (instance.address.ip, instance.address.port) else { return };
     let role = match (instance.kind, channel) {
         (Kind::Peer, _) => LinkRole::Peer,
-        (Kind::Primary | Kind::Replica, Channel::Command) => LinkRole::DataCommand,
+        (Kind::Primary | Kind::Replica, Channel::Command | Channel::Marks) => LinkRole::DataCommand,
         (Kind::Primary | Kind::Replica, Channel::PubSub) => LinkRole::DataPubSub,
     };
     if let Some(link) = cx.shared.links.get_mut(id) {
-        link.retry(channel).tried(cx.now);
+        link.retry(channel).into_iter().for_each(|retry| retry.tried(cx.now));
         if channel == Channel::Command {
             link.password.begin();
         }
@@ -181,7 +182,7 @@ fn connect(group: &Group, which: &InstanceRef, id: LinkId, channel: Channel, cx:
     let name = format!("sentinel-{}-{suffix}", cx.shared.my_id.chars().take(8).collect::<String>());
     first.push((words([group.renamed("CLIENT"), "SETNAME", &name]), Tag::Ignore));
     match channel {
-        Channel::Command => {
+        Channel::Command | Channel::Marks => {
             for (args, tag) in first {
                 cx.send(id, args, tag);
             }
@@ -437,7 +438,7 @@ pub(crate) fn on_disconnect(
         changes::on_disconnect(group, which, cx);
     }
     let name = match channel {
-        Channel::Command => "-cmd-link-reconnection",
+        Channel::Command | Channel::Marks => "-cmd-link-reconnection",
         Channel::PubSub => "-pubsub-link-reconnection",
     };
     cx.event(Level::Debug, name, group, which, &format!(" #{error}"));

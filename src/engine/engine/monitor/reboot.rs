@@ -2,14 +2,15 @@
 //!
 //! Its replicas reconnect once a second and copy whatever data it has. So a primary that comes back with
 //! less is replaced at once, and one that takes longer than down-after to load its data is not waited
-//! for. Both happen only while a replica still has the data of the earlier process.
+//! for. Both need proof that a replica has the data of the earlier process. Without it the primary stays, as with
+//! redis-sentinel.
 
 use std::time::Duration;
 
 use super::{requests, role};
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
-use crate::engine::state::instance::{Instance, InstanceRef};
+use crate::engine::state::instance::{DataNode, Instance, InstanceRef};
 use crate::engine::state::links::Link;
 use crate::protocol::copy::{DataCopy, Excess};
 use crate::protocol::role::Role;
@@ -20,6 +21,10 @@ const FIRST_RETRY: Duration = Duration::from_millis(20);
 /// A restarted primary is compared with its replicas for this time after it has loaded its data. Later a
 /// replica that could not reach it may still have data that clients have deleted since.
 pub(super) const CHECK_TIME: Duration = Duration::from_secs(10);
+/// A linked replica hears from its primary within this time, by the hellos and by INFO's whole seconds.
+const LONGEST_SILENCE: Duration = Duration::from_secs(4);
+/// INFO tells the end of a link in whole seconds.
+const LINK_ROUNDING: Duration = Duration::from_secs(1);
 /// The wait between two attempts is multiplied by `1 + groups / GROUPS_PER_SHARE`.
 const GROUPS_PER_SHARE: usize = 16;
 
@@ -33,21 +38,79 @@ fn holds_data(group: &Group, replica: &Instance) -> bool {
         })
 }
 
-/// Whether a replica has writes that the primary has lost at its restart, and can replace it. A replica that has
-/// restarted too replaces only an empty primary, and so does any replica after a pause: people restore backups that way.
-fn has_lost_writes(group: &Group, replica: &Instance) -> bool {
-    let primary = group.primary.data().filter(|data| data.role == Role::Primary).and_then(|data| data.copy);
-    let (Some(restart), Some(primary), Some(data)) = (group.copies.restart(), primary, replica.data()) else {
-        return false;
+/// Whether nothing shows that a replica had lost its primary at that time.
+fn was_linked_at(data: &DataNode, time: Option<Time>) -> bool {
+    let heard_until = if data.link_up {
+        data.primary_contact_at.map(|at| at + LONGEST_SILENCE)
+    } else {
+        data.info_at.map(|at| at + LINK_ROUNDING - Duration::from_millis(data.link_down_ms))
     };
-    let before = &restart.before.copy;
-    let is_empty = primary.has_known_start() && !primary.is_related(before);
+    heard_until.is_none_or(|until| Some(until) >= time)
+}
+
+/// Whether a replica can take over from a primary that loads its data: it was linked until the end, and has all that
+/// the earlier process was seen with.
+fn has_kept_up(group: &Group, replica: &Instance) -> bool {
+    let Some(data) = replica.data().filter(|_| holds_data(group, replica)) else { return false };
+    let end = group.copies.of_primary().and_then(|line| line.end());
+    was_linked_at(data, group.primary.data().and_then(|data| data.alive_at))
+        && data.copy.zip(end).is_some_and(|(own, end)| own.reaches(end))
+}
+
+/// The copy of the primary's earlier process, and that of the present one.
+fn across_restart(group: &Group) -> Option<(&DataCopy, DataCopy)> {
+    let present = group.primary.data().filter(|data| data.role == Role::Primary)?.copy?;
+    Some((&group.copies.restart()?.before.copy, present))
+}
+
+/// Whether the restarted primary lacks writes, if this replica kept running and shows that.
+pub(super) fn lacks_writes(group: &Group, replica: &Instance) -> Option<bool> {
+    let (before, primary) = across_restart(group).filter(|_| holds_data(group, replica))?;
+    let (own, life) = (replica.copy()?, group.copies.last(&replica.address)?.life);
+    let has_all = before.beyond(&own) == Excess::Nothing;
+    match own.beyond_on(before, &primary) {
+        Excess::Nothing => None,
+        // Pings and hellos raise the offset too.
+        Excess::Certain(_) if life.quiet_since.is_some_and(|since| primary.reaches(since)) => {
+            has_all.then_some(false)
+        }
+        Excess::Certain(_) => Some(true),
+        Excess::Unknown if own.has_later_mark(&primary, before) => Some(true),
+        // The replica may take over, but a failover after each clean restart would cost more than it saves.
+        Excess::Unknown => {
+            let loaded = group.copies.last(&group.primary.address)?.life.most_keys?;
+            let was_linked = was_linked_at(replica.data()?, group.copies.alive_until);
+            (has_all && was_linked && loaded < life.keys).then_some(true)
+        }
+    }
+}
+
+/// Whether a restarted replica has read files that it kept up to date. One without persistence still has the snapshot of
+/// its first synchronization, with keys that were deleted since.
+fn has_persisted(group: &Group, replica: &Instance, before: &DataCopy) -> bool {
+    let Some(last) = group.copies.last(&replica.address) else { return false };
+    let (own, earlier) = (last.evidence.copy, last.life.earlier);
+    last.evidence.appends
+        || before.beyond(&own) == Excess::Nothing
+        || earlier.is_some_and(|it| it.has_saved || own.reaches(it.end) && own.offset() > it.end.offset)
+}
+
+/// Whether a replica has writes that the primary has lost at its restart, and can replace it. A replica that has
+/// restarted too replaces only a primary without data, and so does any replica after a pause: people restore backups
+/// that way.
+fn has_lost_writes(group: &Group, replica: &Instance) -> bool {
+    let (Some((before, primary)), Some(data)) = (across_restart(group), replica.data()) else { return false };
+    if before.beyond(&primary) == Excess::Nothing {
+        return false;
+    }
+    if !primary.has_known_start() || primary.is_related(before) {
+        let is_intended = group.copies.restart().is_some_and(|restart| restart.is_intended);
+        return !is_intended && lacks_writes(group, replica) == Some(true);
+    }
     let has_restarted = data.never_linked && !data.linked_run_id.is_empty() && data.priority != 0;
-    let counts = holds_data(group, replica) && (is_empty || !restart.is_intended)
-        || is_empty && has_restarted && !replica.is_down();
-    counts
-        && before.beyond(&primary) != Excess::Nothing
-        && data.copy.is_some_and(|own| own.beyond_on(before, &primary).is_certain())
+    let counts = holds_data(group, replica)
+        || has_restarted && !replica.is_down() && has_persisted(group, replica, before);
+    counts && data.copy.is_some_and(|own| own.beyond_on(before, &primary).is_certain())
 }
 
 /// A replica for which the restarted primary is replaced.
@@ -70,7 +133,7 @@ pub(crate) fn line(group: &Group) -> Option<DataCopy> {
 /// When a primary that loads its data counts as down. `None` while no replica has the data.
 pub(crate) fn loading_deadline(group: &Group) -> Option<Time> {
     let since = group.primary.data()?.loading_since.filter(|_| group.duties.compare_data)?;
-    let held = group.replicas.values().any(|replica| holds_data(group, replica));
+    let held = group.replicas.values().any(|replica| has_kept_up(group, replica));
     held.then(|| since + group.options.down_after)
 }
 
@@ -81,7 +144,7 @@ pub(crate) fn lacks_data_at_stake(group: &Group, replica: &Instance) -> bool {
         return !has_lost_writes(group, replica);
     }
     let loads = group.primary.data().is_some_and(|data| data.loading_since.is_some());
-    loads && !holds_data(group, replica) && group.replicas.values().any(|other| holds_data(group, other))
+    loads && !has_kept_up(group, replica) && group.replicas.values().any(|other| has_kept_up(group, other))
 }
 
 /// Why a primary that replies counts as down, for the log.

@@ -34,6 +34,12 @@ pub(crate) fn set(group: &mut Group, record: Option<Record>, cx: &mut Context<'_
     cx.event(Level::Notice, "+strict-record", group, &InstanceRef::Primary, &rest);
     // No primary lists a parked node. A node that an administrator has removed here isn't added again.
     let is_new = |name: &&String| before.as_ref().is_none_or(|before| !before.nodes.contains_key(*name));
+    for name in record.nodes.keys().filter(is_new).filter(|_| before.is_some()) {
+        let node = instance(group, name, cx).and_then(|which| group.get_mut(&which));
+        if let Some((run_id, Some(data))) = node.map(|node| (node.run_id.clone(), node.data_mut())) {
+            data.joined_run_id = run_id;
+        }
+    }
     for name in record.nodes.keys().filter(is_new).filter(|_| group.duties.discover).collect::<Vec<_>>() {
         let at = address_in(name, cx.shared).filter(|at| at.is_literal() || cx.shared.names.enabled);
         if let Some(key) = at.and_then(|at| registry::add_replica(group, &at, cx)) {

@@ -10,6 +10,7 @@ use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef, Kind};
 use crate::engine::state::links::{LinkId, Tag};
 use crate::protocol::hello::CHANNEL;
+use crate::protocol::mark;
 use crate::types::input::Secret;
 use crate::types::time::Time;
 
@@ -138,11 +139,21 @@ pub(crate) fn ping(group: &Group, id: LinkId, cx: &mut Context<'_>) {
     }
 }
 
+/// The request for a node's mark.
+pub(crate) fn mark_request(group: &Group) -> Vec<Bytes> {
+    words([group.renamed("FCALL_RO"), mark::FUNCTION, "0"])
+}
+
 /// Sends INFO at once.
 pub(crate) fn ask_info(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>) {
     let args = words([group.renamed("INFO")]);
     let Some(instance) = group.get(which).filter(|instance| instance.kind != Kind::Peer) else { return };
     let link = instance.link;
+    if group.has_marks() && instance.data().is_some_and(|data| !data.lacks_functions) {
+        cx.send(link, mark_request(group), Tag::Mark);
+    } else if let Some(data) = group.get_mut(which).and_then(Instance::data_mut) {
+        data.mark = None;
+    }
     if cx.send(link, args, Tag::Info(cx.now))
         && let Some(data) = group.get_mut(which).and_then(Instance::data_mut)
     {

@@ -216,6 +216,11 @@ pub(crate) fn report(group: &mut Group, cx: &mut Context<'_>) {
             continue;
         }
         let saved = demotion.saved.take();
+        let address = group.replicas.values().map(|replica| &replica.address).find(|at| key(at) == node);
+        let seen = address.and_then(|at| group.copies.last(at)).zip(primary.and_then(|it| it.copy));
+        if excess.bytes().is_none() && seen.is_some_and(|(seen, primary)| seen.is_accounted_for(&primary)) {
+            continue;
+        }
         let fate = match (&saved, last) {
             (Some(saved), Some(last)) if last.offset > saved.offset => {
                 format!(". Its snapshot lacks up to {} of these bytes", grouped(last.offset - saved.offset))
@@ -238,8 +243,7 @@ pub(crate) fn report(group: &mut Group, cx: &mut Context<'_>) {
             group.name,
             losses::amount(excess)
         );
-        let shown = group.replicas.values().map(|replica| &replica.address).find(|at| key(at) == node);
-        let node = shown.map_or(node, |at| at.shown_with_port(cx.shared.announce_hostnames));
+        let node = address.map_or(node, |at| at.shown_with_port(cx.shared.announce_hostnames));
         losses::report(group, node, (excess, saved.map(|saved| saved.arguments)), text, cx);
     }
 }

@@ -9,41 +9,53 @@ use crate::engine::state::context::Context;
 use crate::engine::state::copies::{Evidence, Line, Sighting, Succession};
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef};
-use crate::engine::state::links::Link;
+use crate::engine::state::life::Life;
 use crate::protocol::copy::{DataCopy, Excess};
 use crate::protocol::info::Info;
 use crate::types::time::Time;
 
 /// No machine restarts within this time after its last reply.
 const SHORTEST_BOOT: Duration = Duration::from_secs(2);
+/// A node that is tried once a second has at most this uptime at its first report.
+const YOUNG_SECONDS: u64 = 2;
 
-fn key(group: &Group, at: &Address) -> String {
-    let pod = group.copies.pods.iter().find(|(_, address)| address.same(at));
-    pod.map_or_else(|| at.shown_with_port(false), |(name, _)| name.clone())
-}
-
-pub(super) fn on_info_reply(group: &mut Group, which: &InstanceRef, info: &Info<'_>, cx: &mut Context<'_>) {
-    let Some(node) = group.get(which).map(|node| key(group, &node.address)) else { return };
-    let evidence = Evidence::of(info).map(|evidence| group.copies.trace(&node, info.run_id, evidence));
+/// `was_loading`: the node's previous reply said that it loads its data.
+pub(super) fn on_info_reply(
+    group: &mut Group,
+    which: &InstanceRef,
+    (info, was_loading): (&Info<'_>, bool),
+    cx: &mut Context<'_>,
+) {
+    let Some(instance) = group.get(which) else { return };
+    let node = group.copies.key(&instance.address);
+    let mark = instance.data().and_then(|data| data.mark);
+    let evidence = Evidence::of(info).map(|it| group.copies.trace(&node, info.run_id, it.marked(mark)));
     if let Some(data) = group.get_mut(which).and_then(Instance::data_mut) {
         data.copy = evidence.map(|evidence| evidence.copy);
         data.was_outlived &= !info.link_up;
     }
     let Some(evidence) = evidence else { return };
+    let end = evidence.copy.end();
+    let life = match group.copies.sighting(&node) {
+        Some(last) if last.run_id == info.run_id => last.life.continued(info, end, evidence.has_synchronized),
+        last => {
+            let is_young = was_loading || info.uptime.is_none_or(|seconds| seconds <= YOUNG_SECONDS);
+            Life::new(info, end, last.and_then(|last| last.as_earlier()), is_young)
+        }
+    };
     let (run_id, generation) = (info.run_id.to_owned(), group.generation);
-    let sighting = Sighting { run_id, at: cx.now, generation, evidence, left_at: None, has_closed: false };
+    let sighting = Sighting { run_id, at: cx.now, generation, evidence, life, has_closed: false };
     let last = group.copies.note(node, sighting, group.replicas.len() + 1);
     match (which, last) {
         (InstanceRef::Primary, _) if evidence.is_primary => {
             note_line(group, evidence.copy, info, cx);
-            note_lost_replicas(group, info, cx);
             reboot::note_outlived(group, cx);
         }
         (InstanceRef::Replica(name), Some(last)) => {
             stand_in::note(group, name, &last, info, cx);
             note_received(group, &evidence.copy);
             if info.link_up && last.run_id == info.run_id {
-                losses::on_synchronized(group, name, &last.evidence, &evidence.copy, cx);
+                losses::on_synchronized(group, name, &last, &evidence.copy, cx);
             }
         }
         (
@@ -70,6 +82,7 @@ fn note_line(group: &mut Group, copy: DataCopy, info: &Info<'_>, cx: &Context<'_
             is_restart,
             is_intended,
             has_sent_all: false,
+            lacks_writes: None,
         }));
         for copy in group.replicas.values().filter_map(Instance::copy).collect::<Vec<_>>() {
             note_received(group, &copy);
@@ -91,49 +104,36 @@ fn note_received(group: &mut Group, copy: &DataCopy) {
     }
 }
 
-/// A replica that neither this daemon nor its primary reaches receives nothing more.
-fn note_lost_replicas(group: &mut Group, info: &Info<'_>, cx: &Context<'_>) {
-    let is_away = |node: &&Instance| {
-        node.is_down() || !cx.shared.links.get(node.link).is_some_and(Link::is_established)
-    };
-    let is_listed =
-        |at: &Address| info.replicas.iter().any(|it| cx.shared.names.equals(at, it.host, it.port));
-    let away = group
-        .replicas
-        .values()
-        .filter(is_away)
-        .map(|node| (key(group, &node.address), is_listed(&node.address)));
-    let line = group.copies.of_primary().unwrap_or_default();
-    for (node, is_listed) in away.collect::<Vec<_>>() {
-        if let Some(last) =
-            group.copies.sighting(&node).filter(|last| last.evidence.copy.has_stream_of(&line))
-        {
-            last.left_at = last.left_at.or(Some(info.sent)).filter(|_| !is_listed);
-        }
-    }
-}
-
 /// The command connection to a node has ended.
 pub(super) fn on_disconnect(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>) {
+    if *which == InstanceRef::Primary {
+        group.copies.alive_until = group.primary.data().and_then(|data| data.alive_at);
+    }
     let has_just_replied = |node: &&Instance| {
         node.data().and_then(|data| data.alive_at).is_some_and(|at| cx.now.since(at) < SHORTEST_BOOT)
     };
-    let Some(node) = group.get(which).filter(has_just_replied).map(|node| key(group, &node.address)) else {
+    let Some(node) = group.get(which).filter(has_just_replied).map(|node| group.copies.key(&node.address))
+    else {
         return;
     };
     let Some(last) = group.copies.sighting(&node).filter(|last| !last.has_closed) else { return };
     last.has_closed = true;
     if *which != InstanceRef::Primary && group.primary_works() {
         requests::ask_info(group, &InstanceRef::Primary, cx);
+        group.marker.next_at = cx.now;
     }
 }
 
 /// Adds what monitoring knows to the answer that a claim has received from the node at this address.
 pub(crate) fn complete(details: &mut Details, status: &NodeStatus, at: &Address, group: &Group, now: Time) {
     let run_id = status.run_id.as_str();
-    details.evidence = details.evidence.map(|evidence| group.copies.trace(&key(group, at), run_id, evidence));
+    let (key, mark) = (group.copies.key(at), details.mark);
+    details.evidence = details.evidence.map(|it| group.copies.trace(&key, run_id, it.marked(mark)));
+    let last = group.copies.last(at);
+    details.earlier = last.and_then(|it| if it.run_id == run_id { it.life.earlier } else { it.as_earlier() });
     let node = group.replicas.values().chain([&group.primary]).find(|node| node.run_id == run_id);
     details.syncs_always = node.and_then(Instance::data).is_some_and(|data| data.rules_poll.syncs_always);
+    details.has_just_joined = node.and_then(Instance::data).is_some_and(|data| data.joined_run_id == run_id);
     details.cannot_save = node.is_some_and(|node| node.cannot_save(now));
     details.is_left_alone = node.is_some_and(stand_in::was_promoted_in_pause);
     details.stands_in = stand_in::find(group).is_some_and(|node| node.run_id == run_id);

@@ -91,6 +91,7 @@ pub(super) fn reported(group: &Group, is_fresh: bool, cx: &Context<'_>) -> Vec<N
             text.and_then(|text| node_status::parse_all(&Reply::Bulk(text)))
         {
             respell(&mut status.role, group, cx.shared);
+            details.mark = data.and_then(|data| data.mark);
             sightings::complete(&mut details, &status, &instance.address, group, cx.now);
             (node.status, node.details) = (Some(status), details);
         }
@@ -146,7 +147,10 @@ pub(crate) fn standing(group: &Group, cx: &Context<'_>) -> Standing {
             standing.next =
                 chosen.filter(|(_, which, _)| *which != InstanceRef::Primary).map(|(.., it)| it.name.clone());
         }
-        Err(refusal) => standing.refusal = Some(refusal.text(group.name.as_str(), record)),
+        Err(refusal) => {
+            standing.refusal = Some(refusal.text(group.name.as_str(), record));
+            standing.offer = refusal.offer;
+        }
     }
     standing
 }

@@ -27,9 +27,9 @@ use super::timers::Timers;
 use crate::protocol::resp::Reply;
 use crate::protocol::signature;
 use crate::types::action::{Action, Actions, Event, Level, Observation};
-use crate::types::ids::{ClientId, GroupId, SaveNo};
+use crate::types::ids::{ClientId, GroupId, GroupName, SaveNo};
 use crate::types::input::Secret;
-use crate::types::settings::Node;
+use crate::types::settings::{Durability, Node};
 use crate::types::time::Time;
 use crate::types::warning_history::WarningHistory;
 
@@ -60,6 +60,8 @@ pub(crate) enum Saved {
 pub(crate) struct Shared {
     pub(crate) my_id: String,
     pub(crate) node: Node,
+    /// The directives of that kind, by group.
+    pub(crate) durability: BTreeMap<GroupName, Durability>,
     pub(crate) current_epoch: u64,
     /// The highest epoch that is on the disk, or whose save failed. Hellos carry no later one.
     pub(crate) durable_epoch: u64,
@@ -307,7 +309,7 @@ impl Context<'_> {
     pub(crate) fn close_conns(&mut self, link: LinkId) {
         let Some(state) = self.shared.links.get(link) else { return };
         let conns: Vec<_> =
-            [&state.command, &state.pubsub].into_iter().flatten().map(|conn| conn.id).collect();
+            [&state.command, &state.pubsub, &state.marks].into_iter().flatten().map(|conn| conn.id).collect();
         for conn in conns {
             self.shared.links.forget_conn(conn);
             self.out.push(Action::Close { conn });

@@ -1,49 +1,59 @@
 //! Where each data node was last seen. This outlasts a restart of the node, a switch, and SENTINEL RESET.
 
 use std::collections::BTreeMap;
-use std::ops::RangeInclusive;
 
 use super::addresses::Address;
+use super::life::{Earlier, Life};
 use crate::protocol::copy::{DataCopy, Excess};
-use crate::protocol::info::{Files, Info};
+use crate::protocol::info::Info;
+use crate::protocol::mark::Mark;
 use crate::protocol::role::Role;
 use crate::types::time::Time;
 
 /// How many nodes are remembered besides the listed ones.
 const SPARE: usize = 8;
-/// The bytes of a snapshot without keys, by the server's version.
-const EMPTY_SNAPSHOT: RangeInclusive<u64> = 80..=100;
 
 /// What one reply to INFO says about a node's data, and where they can have come from.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[allow(clippy::struct_excessive_bools)] // independent facts
 pub(crate) struct Evidence {
     pub(crate) copy: DataCopy,
     pub(crate) is_primary: bool,
     pub(crate) appends: bool,
     /// A replica that has finished a synchronization. Its data don't come from its own files.
-    has_synchronized: bool,
-    /// A primary that continues no stream, and has loaded no snapshot with keys.
+    pub(crate) has_synchronized: bool,
+    /// Its replication ids say nothing about what it has loaded.
+    has_no_origin: bool,
+    /// A primary that continues no stream, and has loaded no data.
     has_loaded_nothing: bool,
-    files: Files,
 }
 
 impl Evidence {
     /// `None` while the node loads its data.
     pub(crate) fn of(info: &Info<'_>) -> Option<Self> {
-        let is_primary = info.role == Some(Role::Primary);
+        let (copy, is_primary) = (DataCopy::of(info)?, info.role == Some(Role::Primary));
         // Servers before Redis 7 don't say what they have loaded.
         let is_all_new = info.files.changes.is_some_and(|changes| changes >= info.keys);
         let has_no_snapshot = !info.appends && info.files.loaded_keys.map_or(is_all_new, |keys| keys == 0);
+        // Redis 8 derives an offset from an append-only file, and keeps it when it is parked.
+        let has_no_stream = info.offset() <= 1 || info.appends && info.has_backlog == Some(false);
+        let has_no_origin =
+            info.previous_id.is_empty() && (is_primary || info.was_never_linked() && has_no_stream);
         Some(Self {
-            copy: DataCopy::of(info)?,
+            copy,
             is_primary,
             appends: info.appends,
             has_synchronized: !is_primary && !info.was_never_linked(),
-            has_loaded_nothing: is_primary
-                && info.previous_id.is_empty()
-                && (info.keys == 0 || has_no_snapshot),
-            files: info.files,
+            has_no_origin,
+            has_loaded_nothing: is_primary && has_no_origin && (copy.has_nothing() || has_no_snapshot),
         })
+    }
+
+    /// Adds the mark that the node has reported just before.
+    pub(crate) fn marked(self, mark: Option<Mark>) -> Self {
+        let Some(copy) = mark.map(|mark| self.copy.marked(mark.place)) else { return self };
+        let copy = if self.has_no_origin { copy.placed_by_mark(self.is_primary) } else { copy };
+        Self { copy, has_loaded_nothing: self.has_loaded_nothing && !copy.has_origin(), ..self }
     }
 }
 
@@ -55,35 +65,27 @@ pub(crate) struct Sighting {
     /// [`super::group::Group::generation`] at that time.
     pub(crate) generation: u64,
     pub(crate) evidence: Evidence,
-    /// The primary's offset when it had lost this replica.
-    pub(crate) left_at: Option<u64>,
-    /// Its machine has closed the connection, so it was running when the process ended, and kept the files whole.
+    pub(crate) life: Life,
+    /// Its machine has closed the connection, so the machine outlived the process.
     pub(crate) has_closed: bool,
 }
 
 impl Sighting {
-    /// What the next process has read from an append-only file. Such a file has no replication id.
-    fn reloaded(&self, files: &Files) -> DataCopy {
-        let Evidence { copy, is_primary, files: before, .. } = self.evidence;
-        let limit = self.left_at.unwrap_or(u64::MAX).max(copy.offset());
-        let has_shrunk = files.append_size < before.append_size;
-        let has_empty_base = files.loaded_keys == Some(0)
-            && files.append_base.is_some_and(|size| size == 0 || EMPTY_SNAPSHOT.contains(&size));
-        // A server's first base counts as 0 bytes until it restarts. Before Redis 7, all that it loads counts as the base.
-        let has_same_base = files.append_base == before.append_base
-            || has_empty_base && before.append_base == Some(0)
-            || files.loaded_keys.is_none() && !has_shrunk;
-        let is_earlier = if has_same_base { has_shrunk } else { has_empty_base && !copy.is_empty() };
-        if is_earlier {
-            copy.reaching(0, copy.offset().saturating_sub(1))
-        } else if !has_same_base {
-            // It was rewritten since, or is an old file.
-            copy.reaching(0, limit)
-        } else if is_primary && self.has_closed {
-            copy.whole()
-        } else {
-            copy.reaching(copy.offset(), limit)
-        }
+    /// This report, for the node's next process. A process that only held its files passes on the report before it.
+    pub(crate) fn as_earlier(&self) -> Option<Earlier> {
+        let is_idle = self.life.is_as_loaded && !self.evidence.has_synchronized && !self.evidence.is_primary;
+        let own = || {
+            let end = self.evidence.copy.end()?;
+            Some(Earlier { end, has_closed: self.has_closed, has_saved: self.life.has_saved })
+        };
+        self.life.earlier.filter(|_| is_idle).or_else(own)
+    }
+
+    /// Whether it is a restarted process without writes of its own, and `primary` has all that the process before it was
+    /// seen with.
+    pub(crate) fn is_accounted_for(&self, primary: &DataCopy) -> bool {
+        let Life { earlier, most_keys, is_as_loaded, .. } = self.life;
+        is_as_loaded && most_keys.is_some() && earlier.is_some_and(|earlier| primary.reaches(earlier.end))
     }
 }
 
@@ -110,6 +112,8 @@ pub(crate) struct Succession {
     pub(crate) is_intended: bool,
     /// It has started from a snapshot, and has sent a replica all its data.
     pub(crate) has_sent_all: bool,
+    /// Whether it lacks writes, if a replica that kept running has shown that.
+    pub(crate) lacks_writes: Option<bool>,
 }
 
 /// The last time that writes were or may have been discarded.
@@ -131,6 +135,8 @@ pub(crate) struct Copies {
     pub(crate) pods: Vec<(String, Address)>,
     /// What the primary held when it last reported.
     pub(crate) line: Option<Line>,
+    /// The primary's last reply before its connection last ended.
+    pub(crate) alive_until: Option<Time>,
     pub(crate) succession: Option<Box<Succession>>,
     pub(crate) loss: Option<Loss>,
     /// The run id of the primary that was last promoted again, whatever it had lost.
@@ -147,6 +153,17 @@ impl Copies {
     /// The primary's copy, by its last report.
     pub(crate) fn of_primary(&self) -> Option<DataCopy> {
         self.line.as_ref().map(|line| line.copy)
+    }
+
+    /// The name under which the node at this address is remembered.
+    pub(crate) fn key(&self, at: &Address) -> String {
+        let pod = self.pods.iter().find(|(_, address)| address.same(at));
+        pod.map_or_else(|| at.shown_with_port(false), |(name, _)| name.clone())
+    }
+
+    /// The last report of the node at this address.
+    pub(crate) fn last(&self, at: &Address) -> Option<&Sighting> {
+        self.seen.get(&self.key(at)).map(Box::as_ref)
     }
 
     pub(crate) fn sighting(&mut self, node: &str) -> Option<&mut Sighting> {
@@ -169,9 +186,6 @@ impl Copies {
                 if is_renamed { copy.based_on(&last.evidence.copy.whole(), true) } else { copy }
             }
             Some(_) if evidence.has_loaded_nothing => copy.begun_empty(),
-            Some(last) if evidence.appends && last.evidence.appends && !copy.is_empty() => {
-                evidence.copy.based_on(&last.reloaded(&evidence.files), evidence.is_primary)
-            }
             Some(_) | None => copy,
         };
         Evidence { copy, ..evidence }

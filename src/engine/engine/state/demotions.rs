@@ -27,7 +27,7 @@ impl Position {
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.copy.is_some_and(|copy| copy.is_empty())
+        self.copy.is_some_and(|copy| copy.has_nothing())
     }
 
     /// What this node has and `primary` lacks.

@@ -56,6 +56,8 @@ pub(crate) struct Failover {
     pub(crate) phase_at: Time,
     /// It has ended by its time-out, before all replicas followed the new primary.
     pub(crate) timed_out: bool,
+    /// The old primary answers, and was told to block writes.
+    pub(crate) has_stopped_primary: bool,
     /// The state of a planned switchover, if this is one.
     pub(crate) switchover: Option<Switchover>,
 }
@@ -76,6 +78,7 @@ impl Failover {
             committing: None,
             phase_at: now,
             timed_out: false,
+            has_stopped_primary: false,
             switchover: None,
         }
     }

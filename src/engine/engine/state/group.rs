@@ -15,6 +15,7 @@ use super::forwarders::Forwarders;
 use super::instance::{DataNode, Instance, InstanceRef, Kind};
 use super::instances::Instances;
 use super::maintenance::{Pause, Rounds};
+use super::marker::Marker;
 use super::newer_config::{Inquiry, Outvoted};
 use super::refusals::Refusals;
 use super::reply_cache::CachedReply;
@@ -25,7 +26,7 @@ use crate::engine::switchover::Order;
 use crate::protocol::history::ReplId;
 use crate::protocol::role::Role;
 use crate::types::ids::{GroupId, GroupName};
-use crate::types::settings::HostPort;
+use crate::types::settings::{Durability, HostPort};
 use crate::types::time::Time;
 
 /// The period of redis-sentinel's timer.
@@ -64,6 +65,7 @@ pub(crate) struct Options {
     pub(crate) empty_replica_wait: Option<Duration>,
     /// `vedette strict`: what this daemon wants. The record decides what is in force.
     pub(crate) strict: u32,
+    pub(crate) durability: Durability,
     /// Commands in lower case, with the word to send instead.
     pub(crate) renamed: Vec<(String, String)>,
 }
@@ -81,6 +83,7 @@ pub(crate) struct Group {
     /// Replication ids that the group's primaries have had.
     pub(crate) histories: Vec<ReplId>,
     pub(crate) copies: Copies,
+    pub(crate) marker: Marker,
     /// Hellos have named its primary as that of another group, too. So such hellos show no other owner of a node.
     pub(crate) has_second_name: bool,
     /// Objectively down since.
@@ -172,6 +175,11 @@ impl Group {
 
     pub(crate) const fn is_strict_or_wanted(&self) -> bool {
         self.is_strict() || self.options.strict > 0
+    }
+
+    /// Whether this daemon writes and reads marks.
+    pub(crate) fn has_marks(&self) -> bool {
+        !self.duties.observe && self.options.durability.marks.unwrap_or(self.is_strict_or_wanted())
     }
 
     /// The nodes of a strict group that people have made primaries.

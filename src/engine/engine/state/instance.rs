@@ -7,6 +7,7 @@ use bytes::Bytes;
 use super::addresses::Address;
 use super::ballot::Ballot;
 use super::copies::Promotion;
+use super::displaced::Displaced;
 use super::freshness::Freshness;
 use super::links::{Link, LinkId};
 use super::newer_config::{NewerConfig, PeerConfig};
@@ -17,6 +18,7 @@ use super::signs::Sign;
 use super::strict::{RulesPoll, WriteRules};
 use crate::protocol::copy::DataCopy;
 use crate::protocol::history::{History, ReplId};
+use crate::protocol::mark::Mark;
 use crate::protocol::role::Role;
 use crate::types::explanation::WriteRefusal;
 use crate::types::time::Time;
@@ -54,48 +56,6 @@ pub(crate) enum Reconf {
     InProgress,
     /// Its link to the new primary is up.
     Done,
-}
-
-/// A primary that was replaced since this process started, and that has not reported itself as a replica
-/// since.
-#[derive(Clone, Debug)]
-pub(crate) struct Displaced {
-    /// When it was replaced.
-    pub(crate) at: Time,
-    /// The run id of its process. Empty if unknown.
-    pub(crate) run_id: String,
-    /// The replication id that it had as a primary, if known.
-    pub(crate) history: Option<ReplId>,
-    /// Since when it is seen to report itself as a primary again.
-    pub(crate) reports_primary_since: Option<Time>,
-    /// When it was last sent SLAVEOF.
-    pub(crate) slaveof_sent_at: Option<Time>,
-}
-
-impl Displaced {
-    /// Whether the node is still the old primary, or a restart of it, and was not promoted since. `now` is
-    /// its history, `successor` that of the primary that replaced it. A promoted replica starts a new history
-    /// and names the one that it continues. This tells the order of events without a clock:
-    /// - The successor continues the history that this node still writes: the successor was promoted later.
-    /// - The history continues no other one: this process was never a replica, so nothing promoted it.
-    /// - Another process than before continues the history that the node wrote itself: it loaded its own
-    ///   data.
-    pub(crate) fn is_stale_primary(&self, run_id: &str, now: &History, successor: &History) -> bool {
-        let still_written = successor.previous == Some(now.id);
-        let continues_none = now.id != successor.id && now.previous.is_none();
-        let another_process = !self.run_id.is_empty() && self.run_id != run_id;
-        let own_data = another_process && now.previous.is_some() && now.previous == self.history;
-        still_written || continues_none || own_data
-    }
-
-    /// Whether this is certainly the node that was replaced, and not another node at the same address: it is
-    /// the same process, or writes or continues the same history.
-    pub(crate) fn is_same_node(&self, run_id: &str, now: &History, successor: &History) -> bool {
-        let same_process = !self.run_id.is_empty() && self.run_id == run_id;
-        let same_history =
-            successor.previous == Some(now.id) || self.history.is_some_and(|id| now.continues(id));
-        same_process || same_history
-    }
 }
 
 /// What only data nodes have.
@@ -144,6 +104,11 @@ pub(crate) struct DataNode {
     pub(crate) history: Option<History>,
     /// `None` while it loads its data.
     pub(crate) copy: Option<DataCopy>,
+    /// What it replied just before its last INFO.
+    pub(crate) mark: Option<Mark>,
+    pub(crate) lacks_functions: bool,
+    /// The run id that it had when it entered the record of a strict group. Empty if this daemon didn't see that.
+    pub(crate) joined_run_id: String,
     pub(crate) promotion: Option<Promotion>,
     /// The primary has worked without it, and it has not been linked since.
     pub(crate) was_outlived: bool,
@@ -217,6 +182,9 @@ impl DataNode {
             rules_poll: RulesPoll::default(),
             history: None,
             copy: None,
+            mark: None,
+            lacks_functions: false,
+            joined_run_id: String::new(),
             promotion: None,
             was_outlived: false,
             reported_in_pause: false,
@@ -433,59 +401,4 @@ pub(crate) enum InstanceRef {
     Peer(String),
     /// A replica that SENTINEL RESET removed from the list.
     Former(String),
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn history(id: u8) -> History {
-        History { id: [id; 20], previous: None, offset: 0 }
-    }
-
-    #[test]
-    fn stale_primary_is_recognized_by_its_replication_history() {
-        let displaced = Displaced {
-            at: Time::from_millis(1),
-            run_id: "a".to_owned(),
-            history: Some([1; 20]),
-            reports_primary_since: None,
-            slaveof_sent_at: None,
-        };
-        let from = |id: u8, previous: u8| History { previous: Some([previous; 20]), ..history(id) };
-        let successor = from(2, 1);
-        assert!(displaced.is_stale_primary("a", &history(1), &successor), "resumed after a freeze");
-        assert!(
-            displaced.is_stale_primary("a", &from(1, 8), &successor),
-            "resumed after a freeze; it had been promoted before"
-        );
-        assert!(displaced.is_stale_primary("b", &history(3), &successor), "restarted without data");
-        assert!(displaced.is_stale_primary("b", &from(3, 1), &successor), "restarted with its data");
-        assert!(
-            !displaced.is_stale_primary("a", &from(3, 1), &successor),
-            "the same process was a replica in between"
-        );
-        assert!(
-            !displaced.is_stale_primary("b", &from(3, 2), &successor),
-            "it was a replica of the successor"
-        );
-        assert!(
-            !displaced.is_stale_primary("b", &from(3, 8), &successor),
-            "it was a replica of another node"
-        );
-        assert!(
-            !displaced.is_stale_primary("a", &history(2), &successor),
-            "it is a replica of the successor"
-        );
-        let later = History { previous: None, ..successor };
-        assert!(
-            !displaced.is_stale_primary("a", &from(1, 8), &later),
-            "the order of the promotions is unknown"
-        );
-        let unknown_history = Displaced { history: None, ..displaced };
-        assert!(
-            !unknown_history.is_stale_primary("b", &from(3, 1), &successor),
-            "its own history is unknown"
-        );
-    }
 }

@@ -53,7 +53,7 @@ impl Instances {
         self.values().map(|instance| &instance.name)
     }
 
-    pub(crate) fn values(&self) -> impl DoubleEndedIterator<Item = &Instance> {
+    pub(crate) fn values(&self) -> impl DoubleEndedIterator<Item = &Instance> + Clone {
         self.0.iter()
     }
 

@@ -1,9 +1,11 @@
-//! Connections to instances, and the clock of the PINGs. A data node has two connections, a peer has one.
+//! Connections to instances, and the clock of the PINGs. A data node has two connections, a peer has one. A primary
+//! that gets marks has a third.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
 use std::time::Duration;
 
+use super::marker::MarkStep;
 use super::recent::{Delays, Longest};
 use super::refusals::Change;
 use super::retry::Retry;
@@ -36,6 +38,10 @@ pub(crate) enum Tag {
     Password,
     /// INFO, sent at that time.
     Info(Time),
+    /// `FCALL_RO` for the node's mark, right before INFO.
+    Mark,
+    /// A request on the connection for marks.
+    Marker(MarkStep),
     /// ROLE, sent at that time.
     Role(Time),
     /// CONFIG GET, for a strict group.
@@ -84,11 +90,12 @@ pub(crate) enum Request {
     Switchover { epoch: u64, ask: Ask },
 }
 
-/// One of the two connections of a link.
+/// One of the connections of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Channel {
     Command,
     PubSub,
+    Marks,
 }
 
 /// A connection. It exists here from the moment when it is requested, as in Sentinel.
@@ -142,6 +149,7 @@ pub(crate) struct Link {
     pub(crate) data_node: bool,
     pub(crate) command: Option<Conn>,
     pub(crate) pubsub: Option<Conn>,
+    pub(crate) marks: Option<Conn>,
     /// How many instances (one per group) share the link.
     pub(crate) users: usize,
     pub(crate) command_retry: Retry,
@@ -176,6 +184,7 @@ impl Link {
             data_node,
             command: None,
             pubsub: None,
+            marks: None,
             users: 1,
             command_retry: Retry::default(),
             pubsub_retry: Retry::default(),
@@ -201,14 +210,16 @@ impl Link {
         match channel {
             Channel::Command => &mut self.command,
             Channel::PubSub => &mut self.pubsub,
+            Channel::Marks => &mut self.marks,
         }
     }
 
-    /// The retries of that connection.
-    pub(crate) const fn retry(&mut self, channel: Channel) -> &mut Retry {
+    /// The retries of that connection. Marks have their own pace.
+    pub(crate) const fn retry(&mut self, channel: Channel) -> Option<&mut Retry> {
         match channel {
-            Channel::Command => &mut self.command_retry,
-            Channel::PubSub => &mut self.pubsub_retry,
+            Channel::Command => Some(&mut self.command_retry),
+            Channel::PubSub => Some(&mut self.pubsub_retry),
+            Channel::Marks => None,
         }
     }
 
@@ -347,7 +358,9 @@ impl Links {
             && let Some((opened_at, established)) =
                 link.slot(channel).as_ref().map(|conn| (conn.opened_at, conn.local.is_some()))
         {
-            link.retry(channel).ended(opened_at, established, now);
+            if let Some(retry) = link.retry(channel) {
+                retry.ended(opened_at, established, now);
+            }
             if channel == Channel::Command && link.refused_on != Some(conn) {
                 link.refused_on = None;
             }
@@ -394,7 +407,7 @@ impl Links {
             return Vec::new();
         }
         let conns: Vec<ConnId> =
-            [&link.command, &link.pubsub].into_iter().flatten().map(|conn| conn.id).collect();
+            [&link.command, &link.pubsub, &link.marks].into_iter().flatten().map(|conn| conn.id).collect();
         for conn in &conns {
             self.by_conn.remove(conn);
         }

@@ -8,6 +8,7 @@ pub(crate) mod copies;
 pub(crate) mod decisions;
 pub(crate) mod demotions;
 pub(crate) mod disk;
+pub(crate) mod displaced;
 pub(crate) mod duties;
 pub(crate) mod epoch;
 pub(crate) mod failover;
@@ -21,8 +22,10 @@ pub(crate) mod instance;
 pub(crate) mod instances;
 pub(crate) mod introductions;
 pub(crate) mod jitter;
+pub(crate) mod life;
 pub(crate) mod links;
 pub(crate) mod maintenance;
+pub(crate) mod marker;
 pub(crate) mod newer_config;
 pub(crate) mod outages;
 pub(crate) mod owners;
@@ -119,6 +122,7 @@ impl State {
             owners: BTreeMap::new(),
             timers: Timers::default(),
             duties: Duties::SENTINEL,
+            durability: BTreeMap::new(),
             peer_links: BTreeMap::new(),
             introductions: Introductions::default(),
             own_id_at: None,

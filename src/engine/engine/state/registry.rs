@@ -8,14 +8,16 @@ use super::ballot::Ballot;
 use super::context::Context;
 use super::copies::Copies;
 use super::decisions::Decisions;
+use super::displaced::Displaced;
 use super::fast_down::FastDown;
 use super::faults::Mistake;
 use super::forwarders::Forwarders;
 use super::group::{Group, Options};
-use super::instance::{DataNode, Displaced, Instance, InstanceRef, Kind};
+use super::instance::{DataNode, Instance, InstanceRef, Kind};
 use super::instances::Instances;
 use super::links::LinkId;
 use super::maintenance::{Pause, Rounds};
+use super::marker::Marker;
 use super::owners::Owner;
 use super::refusals::Refusals;
 use super::strict::Strict;
@@ -77,6 +79,7 @@ pub(crate) fn add_group(state: &mut State, settings: GroupSettings, now: Time) -
             fast_down_after: fast_down_after.unwrap_or_default(),
             empty_replica_wait,
             strict,
+            durability: state.shared.durability.get(&settings.name).copied().unwrap_or_default(),
             renamed: settings.renamed_commands,
         },
         primary: Instance::new(Kind::Primary, settings.name.as_str().to_owned(), primary, link, now),
@@ -85,6 +88,7 @@ pub(crate) fn add_group(state: &mut State, settings: GroupSettings, now: Time) -
         former: Instances::default(),
         histories: Vec::new(),
         copies: Copies::default(),
+        marker: Marker::default(),
         has_second_name: false,
         odown_since: None,
         fast: FastDown::default(),
@@ -389,13 +393,9 @@ pub(crate) fn accept_primary(group: &mut Group, cx: &mut Context<'_>) {
 /// Makes the instance at `to` the group's primary. All others become its replicas.
 pub(crate) fn switch(group: &mut Group, to: Address, cx: &mut Context<'_>) {
     let was_primary = group.primary.data().filter(|data| data.role == Role::Primary);
-    let displaced = Displaced {
-        at: cx.now,
-        run_id: group.primary.run_id.clone(),
-        history: was_primary.and_then(|data| data.history).map(|history| history.id),
-        reports_primary_since: None,
-        slaveof_sent_at: None,
-    };
+    let history = was_primary.and_then(|data| data.history).map(|history| history.id);
+    let had_restarted = group.copies.restart().is_some() || was_primary.is_some_and(|data| data.loading);
+    let displaced = Displaced::new(cx.now, group.primary.run_id.clone(), history, had_restarted);
     // What stays true of a node, although all instances are made anew.
     let kept = |node: &Instance, displaced: Option<Displaced>, now: Time| {
         let data = node.data()?;

@@ -165,6 +165,8 @@ pub(crate) struct Standing {
     pub(crate) daemons: Vec<(String, Wish)>,
     /// Why a failover is refused now, or would be refused if the working primary were lost.
     pub(crate) refusal: Option<String>,
+    /// The address of the node that this refusal offers.
+    pub(crate) offer: Option<String>,
     /// The replica that would be promoted, by its name in SENTINEL REPLICAS.
     pub(crate) next: Option<String>,
 }

@@ -82,6 +82,13 @@ fn counted(record: &Record, node: Option<&Node>) -> Result<Position, Why> {
     }
 }
 
+/// Whether a node has confirmed no write: it has had no link, and no other process, since it entered the record.
+fn is_newcomer(record: &Record, node: &Node) -> bool {
+    node.details.has_just_joined
+        && record.nodes.get(&node.name).is_some_and(String::is_empty)
+        && node.status.as_ref().is_some_and(|status| status.empty && !status.was_linked)
+}
+
 /// The recorded nodes that don't count.
 pub(crate) fn uncounted(record: &Record, nodes: &[Node]) -> Vec<(String, Why)> {
     let why = |name: &String| Some((name.clone(), counted(record, node::find(nodes, name)).err()?));
@@ -96,7 +103,8 @@ pub(crate) fn choose(record: &Record, nodes: &[Node], target: Option<&Target>) -
         members().filter_map(|node| Some((node, counted(record, Some(node)).ok()?))).collect();
     // A replica takes the id of a new primary before it has the data.
     let best = all.iter().map(|(_, at)| *at).filter(|at| at.offset >= record.fork).max();
-    let parked = all.iter().filter(|(node, _)| !is_uncommitted(record, node)).count();
+    let parked = all.iter().filter(|(node, _)| !is_uncommitted(record, node)).count()
+        + members().filter(|node| is_newcomer(record, node)).count();
     let count = |chosen: &Node| parked + usize::from(is_uncommitted(record, chosen));
     let foremost = || all.iter().filter(|(_, at)| Some(*at) == best).map(|(node, _)| *node);
     let is_target = |node: &Node| target.is_some_and(|target| target.name == node.name);

@@ -341,6 +341,7 @@ impl Run {
         let stop = match (old, view.has_ended) {
             (Some(_), _) => Stop::Parked,
             (None, true) => Stop::Ended,
+            (None, false) if view.skips_wait => Stop::Unconfirmed,
             (None, false) => Stop::Starved,
         };
         let is_first = self.stopped.is_none();

@@ -32,6 +32,8 @@ pub(crate) struct View<'a> {
     pub(crate) is_paused: bool,
     /// The primary's `min-replicas-max-lag`.
     pub(crate) max_lag: Duration,
+    /// The old primary may go on accepting writes that nobody confirms.
+    pub(crate) skips_wait: bool,
     pub(crate) parallel_syncs: usize,
 }
 
@@ -55,6 +57,8 @@ pub(crate) enum Stop {
     Parked,
     /// It has had too few replicas for longer than `min-replicas-max-lag`.
     Starved,
+    /// It may still accept writes, but has too few replicas to confirm one.
+    Unconfirmed,
 }
 
 /// Progress, for events and the log.

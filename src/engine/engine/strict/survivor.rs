@@ -3,97 +3,192 @@
 use std::cmp::Reverse;
 
 use super::node::Node;
-use crate::protocol::copy::{DataCopy, Excess, Relation};
+use crate::protocol::copy::{DataCopy, Excess, Place, Relation};
 use crate::types::strict::Record;
+
+type Loaded<'n> = (&'n Node, DataCopy);
 
 /// The most promising of the nodes that have loaded their data, and whether it may be promoted without an administrator.
 ///
-/// It may if no other node can have a confirmed write that it lacks. After a power cut no node can show that. Then the
-/// primary's own files count, because they received each write first.
+/// It may if no other node can have a confirmed write that it lacks, or if it wins a tie of the last marks.
 pub(super) fn find<'n>(record: &Record, nodes: impl Iterator<Item = &'n Node>) -> Option<(&'n Node, bool)> {
     let line =
         DataCopy::new(&record.id, record.fork, false).continuing(&record.earlier_id, Some(record.fork));
-    let all: Vec<(&Node, DataCopy)> =
-        nodes.filter_map(|node| Some((node, copy(record, node, &line)?))).collect();
-    let with_data = || all.iter().filter(|(_, copy)| !copy.is_empty()).map(|(node, _)| *node);
-    let is_power_cut = !with_data().any(|node| node.is_recorded(record));
+    let all: Vec<Loaded<'n>> =
+        nodes.filter_map(|node| Some((node, node.details.copy(node.status.as_ref()?)))).collect();
+    let others =
+        |node: &'n Node| all.iter().filter(move |(it, _)| it.name != node.name).map(|(_, copy)| copy);
+    let is_foremost = |(node, own): &&Loaded<'n>| {
+        // The previous primary can have got a mark after the promotion of the recorded one.
+        let is_on_line =
+            |mark| node.name == record.primary || own.has_stream_of(&line) || is_of(&record.id, mark);
+        others(node).all(|other| match other.beyond_on(&line, own) {
+            Excess::Nothing => true,
+            Excess::Certain(_) => false,
+            Excess::Unknown => own.mark().zip(other.mark()).is_some_and(|(own, theirs)| {
+                own == theirs || is_on_line(own) && order(record, own) > order(record, theirs)
+            }),
+        })
+    };
+    // Each confirmed write has passed through this process.
+    let source = all.iter().find(|(node, copy)| {
+        node.name == record.primary && node.is_recorded(record) && copy.has_stream_of(&line)
+    });
+    let foremost: Vec<&Loaded<'n>> = all.iter().filter(is_foremost).collect();
+    let primary = all.iter().find(|(node, _)| node.name == record.primary);
+    let winner = source.map(|(node, _)| *node).or_else(|| break_tie(record, &foremost, primary?));
     let ranked = all.iter().map(|(node, own)| {
-        let others = || all.iter().filter(|(other, _)| other.name != node.name).map(|(_, copy)| copy);
-        let has_all = others().all(|other| other.beyond_on(&line, own) == Excess::Nothing);
-        let has_less = others().any(|other| other.compare_on(&line, own) == Relation::Contains);
-        let is_source =
-            node.name == record.primary && !has_less && (appends(node) || !with_data().any(appends));
-        let rank =
-            (has_all, !has_less, is_source, own.within(&line).map(|it| it.offset()), Reverse(&node.name));
-        (rank, (*node, has_all || is_source && is_power_cut))
+        let has_all = others(node).all(|other| other.beyond_on(&line, own) == Excess::Nothing);
+        let has_less = others(node).any(|other| other.compare_on(&line, own) == Relation::Contains);
+        let wins = winner.is_some_and(|winner| winner.name == node.name);
+        let is_left_behind = |mark: &Place| is_of(&record.earlier_id, *mark) && mark.offset >= record.fork;
+        let mark = own.mark().filter(|mark| !is_left_behind(mark)).map(|mark| order(record, mark));
+        let offset = own.within(&line).map(|it| it.offset());
+        let rank = (has_all, wins, !has_less, mark, node.name == record.primary, offset, Reverse(&node.name));
+        (rank, (*node, has_all || wins))
     });
     ranked.max_by_key(|(rank, _)| *rank).map(|(_, found)| found)
+}
+
+fn is_of(id: &str, place: Place) -> bool {
+    Place::new(id, place.offset) == place
+}
+
+/// A later mark has a higher value. Marks of streams that the record has forgotten have no order.
+fn order(record: &Record, mark: Place) -> [Option<u64>; 2] {
+    [&record.id, &record.earlier_id].map(|id| is_of(id, mark).then_some(mark.offset))
+}
+
+/// Chooses among the nodes with the last mark. Nothing shows what each has after it, but the primary's file received each
+/// write first.
+fn break_tie<'n>(record: &Record, tied: &[&Loaded<'n>], primary: &Loaded<'n>) -> Option<&'n Node> {
+    let (primary, file) = *primary;
+    let nodes = || tied.iter().map(|(node, _)| *node);
+    let is_tied = nodes().any(|node| node.name == primary.name);
+    let home = Some(primary).filter(|_| is_tied && (appends(primary) || !nodes().any(appends)));
+    if home.is_some() && appends(primary) && primary.details.syncs_always {
+        return home;
+    }
+    let running = tied.iter().filter(|(node, _)| node.is_recorded(record)).max_by_key(|(_, it)| it.offset());
+    let Some((running, copy)) = running else {
+        // After a power cut, the primary's file can lack the last mark. The nodes that have it are ahead of that file.
+        let last_seen =
+            |node: &&Node| (node.details.earlier.map(|it| it.end.offset), Reverse(node.name.clone()));
+        return home.or_else(|| nodes().filter(|_| !is_tied && !file.has_nothing()).max_by_key(last_seen));
+    };
+    let last = primary.details.earlier.filter(|earlier| is_of(&record.id, earlier.end))?;
+    let running = copy.reaches(last.end).then_some(*running);
+    // A machine that fails takes the end of the file with it.
+    if last.has_closed { home.or(running) } else { running.or(home) }
 }
 
 fn appends(node: &Node) -> bool {
     node.details.evidence.is_some_and(|evidence| evidence.appends)
 }
 
-/// A node's copy. The record shows whose stream an append-only file holds, also if this daemon has not seen the node.
-fn copy(record: &Record, node: &Node, line: &DataCopy) -> Option<DataCopy> {
-    let copy = node.details.copy(node.status.as_ref()?);
-    let was_seen = copy.descends_from(line);
-    let has_begun_anew = copy.has_known_start() && !copy.is_related(line);
-    if !appends(node) || node.is_recorded(record) || copy.is_empty() || has_begun_anew {
-        return Some(copy);
-    }
-    let seen = if was_seen { copy.within(line)? } else { line.reaching(0, u64::MAX) };
-    // An offset of 0 means that the file is not the one that was seen.
-    if node.name != record.primary || was_seen && seen.offset() == 0 {
-        return Some(seen);
-    }
-    // With other settings the server replies before it writes, while its disk is busy.
-    Some(if node.details.syncs_always { seen.whole() } else { seen.reaching(seen.offset(), u64::MAX) })
-}
-
 #[cfg(test)]
 mod tests {
     use super::super::choose::choose;
     use super::super::tests::{PARKED, RESTARTED, node, record};
+    use super::*;
+    use crate::engine::state::life::Earlier;
+    use crate::protocol::mark::Mark;
 
+    /// A replica at the offset 50.
     const RUNNING: &str = "db0:keys=3 master_link_down_since_seconds:1";
     const SNAPSHOT: &str = "run_id:new db0:keys=99 repl_backlog_active:0";
+    const FILE: &str = "run_id:new master_replid:made-up master_repl_offset:0 aof_enabled:1 db0:keys=3";
+    const PARKED_FILE: &str = "run_id:new master_replid:made-up slave_repl_offset:1880 repl_backlog_active:0 \
+                               aof_enabled:1 db0:keys=3";
+    const DRAINED: &str =
+        "run_id:new master_replid:made-up master_repl_offset:0 aof_enabled:1 aof_current_size:900";
 
-    #[test]
-    fn after_restarts_the_better_copy_is_chosen_or_none() {
-        let file = |id| format!("{RESTARTED} master_replid:{id} aof_enabled:1 db0:keys=3");
-        let [file_a, file_b, file_p] = ["fa", "fb", "fp"].map(file);
-        let older_stream = format!("{SNAPSHOT} master_replid:w master_repl_offset:900");
-        let [earlier, later] = [40, 60].map(|offset| format!("{SNAPSHOT} master_repl_offset:{offset}"));
-        for (a, b, p, syncs_always, expected) in [
-            (RUNNING, RESTARTED, older_stream.as_str(), false, Some("a")),
-            (RUNNING, RESTARTED, &earlier, false, Some("a")),
-            (RUNNING, &later, &earlier, false, Some("b")),
-            ("master_link_down_since_seconds:1", &earlier, &earlier, false, Some("a")),
-            (RUNNING, &file_b, &file_p, true, Some("p")),
-            (RUNNING, &file_b, &file_p, false, None),
-            (&file_a, &file_b, &file_p, false, Some("p")),
-            (&file_a, &file_b, RESTARTED, true, None),
-            (&file_a, RESTARTED, RESTARTED, true, Some("a")),
-            (RESTARTED, RESTARTED, RESTARTED, false, Some("p")),
-        ] {
-            let mut nodes =
-                [("a", a), ("b", b), ("p", p)].map(|(name, fields)| node(name, &[PARKED, fields]));
-            nodes[2].details.syncs_always = syncs_always;
-            let choice = choose(&record(&["a", "b", "p"]), &nodes, None).ok();
-            let choice = choice.as_ref().map(|choice| (choice.name.as_str(), choice.is_void));
-            assert_eq!(choice, expected.map(|name| (name, true)), "{a}; {b}; {p}");
+    /// The nodes `a`, `b` and the primary `p`, each with the offset of its mark, or 0.
+    fn nodes(all: [(&str, u64); 3]) -> [Node; 3] {
+        let mut names = ["a", "b", "p"].into_iter();
+        all.map(|(fields, offset)| {
+            let name = names.next().unwrap();
+            let mut node = node(name, &[PARKED, &fields.replace("made-up", name)]);
+            let mark =
+                (offset > 0).then(|| Mark { place: Place::new("x", offset), activity: 0, replicas: 2 });
+            node.details.evidence = node.details.evidence.map(|evidence| evidence.marked(mark));
+            node
+        })
+    }
+
+    /// The node that is promoted, or else the one that the refusal offers.
+    fn outcome(nodes: &[Node]) -> String {
+        match choose(&record(&["a", "b", "p"]), nodes, None) {
+            Ok(choice) if choice.is_void => choice.name,
+            Ok(choice) => panic!("no promise holds for {choice:?}"),
+            Err(refusal) => format!("offers {}", refusal.offer.unwrap()),
         }
     }
 
     #[test]
-    fn a_primary_that_began_a_new_file_is_not_taken_for_complete() {
-        let file = format!("{RESTARTED} master_replid:fp aof_enabled:1 db0:keys=1");
-        let mut nodes = [("a", RUNNING), ("b", RESTARTED), ("p", &file)]
-            .map(|(name, fields)| node(name, &[PARKED, fields]));
-        nodes[2].details.syncs_always = true;
-        let evidence = nodes[2].details.evidence.as_mut().unwrap();
-        evidence.copy = evidence.copy.begun_empty();
-        assert_eq!(choose(&record(&["a", "b", "p"]), &nodes, None).unwrap().name, "a");
+    fn snapshots_are_compared_by_their_offsets() {
+        let older_stream = format!("{SNAPSHOT} master_replid:w master_repl_offset:900");
+        let [earlier, later] = [40, 60].map(|offset| format!("{SNAPSHOT} master_repl_offset:{offset}"));
+        for (a, b, p, expected) in [
+            (RUNNING, RESTARTED, older_stream.as_str(), "a"),
+            (RUNNING, RESTARTED, &earlier, "a"),
+            (RUNNING, &later, &earlier, "b"),
+            ("master_link_down_since_seconds:1", &earlier, &earlier, "a"),
+            (RESTARTED, RESTARTED, RESTARTED, "p"),
+        ] {
+            assert_eq!(outcome(&nodes([(a, 0), (b, 0), (p, 0)])), expected, "{a}; {b}; {p}");
+        }
+    }
+
+    #[test]
+    fn append_only_files_are_compared_by_their_marks() {
+        for (all, expected, case) in [
+            ([(FILE, 40), (FILE, 40), (FILE, 40)], "p", "a power cut"),
+            (
+                [(FILE, 40), (FILE, 30), (FILE, 10)],
+                "a",
+                "the primary's file is from before its synchronization",
+            ),
+            ([(RUNNING, 40), (FILE, 30), (FILE, 30)], "a", "both files lack their end"),
+            ([(RUNNING, 40), (FILE, 70), (FILE, 70)], "p", "the running node was cut off"),
+            ([(RUNNING, 40), (DRAINED, 70), (DRAINED, 70)], "p", "the queue was drained since"),
+            ([(FILE, 40), (FILE, 40), (FILE, 30)], "a", "only the primary's file lacks the last mark"),
+            ([(FILE, 30), (FILE, 40), (PARKED_FILE, 10)], "b", "Redis 8 has parked the primary"),
+            ([(FILE, 30), (FILE, 40), (RESTARTED, 0)], "b", "the primary has a new disk"),
+            ([(FILE, 40), (FILE, 40), (RESTARTED, 0)], "offers a:1", "and the others tie"),
+            ([(FILE, 0), (RESTARTED, 0), (RESTARTED, 0)], "a", "only one node has data"),
+            ([(RUNNING, 0), (FILE, 0), (FILE, 0)], "offers p:1", "no marks"),
+        ] {
+            assert_eq!(outcome(&nodes(all)), expected, "{case}");
+        }
+    }
+
+    #[test]
+    fn a_mark_that_the_previous_primary_got_after_the_promotion_decides_nothing() {
+        let mut record = record(&["a", "b", "p"]);
+        (record.id, record.earlier_id, record.fork) = ("y".to_owned(), "x".to_owned(), 150);
+        let refusal = choose(&record, &nodes([(FILE, 200), (FILE, 100), (FILE, 100)]), None).unwrap_err();
+        assert_eq!(refusal.offer.unwrap(), "p:1");
+        assert_eq!(choose(&record, &nodes([(FILE, 50), (FILE, 100), (FILE, 100)]), None).unwrap().name, "p");
+    }
+
+    #[test]
+    fn a_running_node_wins_a_tie_only_against_a_file_whose_machine_has_failed() {
+        let seen =
+            |offset, has_closed| Some(Earlier { end: Place::new("x", offset), has_closed, has_saved: false });
+        for (syncs_always, earlier, expected) in [
+            (true, None, "p"),
+            (false, seen(50, true), "p"),
+            (false, seen(50, false), "a"),
+            (false, seen(51, false), "p"),
+            (false, None, "offers p:1"),
+        ] {
+            let mut nodes = nodes([(RUNNING, 40), (FILE, 40), (FILE, 40)]);
+            (nodes[2].details.syncs_always, nodes[2].details.earlier) = (syncs_always, earlier);
+            assert_eq!(outcome(&nodes), expected, "{syncs_always} {earlier:?}");
+        }
+        let mut nodes = nodes([(FILE, 40), (RUNNING, 40), (FILE, 10)]);
+        nodes[2].details.earlier = seen(50, true);
+        assert_eq!(outcome(&nodes), "b", "the primary's file is an old one");
     }
 }

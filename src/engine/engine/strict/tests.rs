@@ -56,6 +56,7 @@ fn view<'a>(record: &'a Record, nodes: &'a [Node]) -> View<'a> {
         has_ended: false,
         is_paused: false,
         max_lag: Duration::ZERO,
+        skips_wait: false,
         parallel_syncs: 1,
     }
 }
@@ -104,5 +105,20 @@ fn a_node_stays_in_the_record_while_the_primary_has_a_replica_that_is_not_listed
             Time::from_millis(1000),
         );
         assert_eq!(step, expected);
+    }
+}
+
+#[test]
+fn a_node_that_is_being_added_counts_unless_it_may_have_confirmed_a_write() {
+    let mut record = record(&["a", "b", "new", "p"]);
+    record.nodes.insert("new".to_owned(), String::new());
+    for (has_just_joined, fields, is_chosen) in
+        [(true, "", true), (false, "", false), (true, "master_link_down_since_seconds:1", false)]
+    {
+        let mut nodes =
+            [node("a", &[PARKED]), node("b", &[PARKED]), node("new", &[PARKED, RESTARTED, fields])];
+        nodes[2].details.has_just_joined = has_just_joined;
+        let choice = choose(&record, &nodes, None).ok().map(|choice| (choice.name, choice.is_void));
+        assert_eq!(choice, is_chosen.then(|| ("a".to_owned(), false)), "{has_just_joined} {fields}");
     }
 }

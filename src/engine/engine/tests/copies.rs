@@ -75,17 +75,18 @@ fn group(fields: &str) -> World {
 
 #[test]
 fn a_restarted_primary_is_replaced_only_on_evidence() {
-    let new_file = format!("{APPENDS} db1:keys=99 aof_current_size:90");
-    let [rewritten, first, other] = [300, 88, 400].map(|base| format!("{APPENDS} aof_base_size:{base}"));
+    let fewer = format!("{APPENDS} db0:keys=0 aof_current_size:400").replace("db0:keys=10 ", "");
+    let busy = format!("{fewer} total_commands_processed:10");
+    let quiet = format!("{KEYS} rdb_changes_since_last_save:7");
     for (before, earlier, offset, after, primary, loss) in [
         (KEYS, '1', 40, OLD_SNAPSHOT, REPLICA_A, ""),
         (KEYS, '1', 100, "db0:keys=1 second_repl_offset:101", PRIMARY, ""),
+        (&quiet, '1', 40, OLD_SNAPSHOT, REPLICA_A, ""),
         (KEYS, '0', 900, "db0:keys=99 rdb_last_load_keys_loaded:0", REPLICA_A, ""),
         (APPENDS, '0', 0, APPENDS, PRIMARY, ""),
-        (&rewritten, '0', 0, &first, REPLICA_A, ""),
-        (&rewritten, '0', 0, &other, PRIMARY, "as with redis-sentinel"),
-        (APPENDS, '0', 5, &new_file, REPLICA_A, ""),
-        (KEYS, '0', 0, "db0:keys=1 rdb_last_load_keys_loaded:1", PRIMARY, "as with redis-sentinel"),
+        (APPENDS, '0', 0, &fewer, REPLICA_A, ""),
+        (APPENDS, '0', 0, &busy, PRIMARY, ""),
+        (KEYS, '0', 0, "db0:keys=99 rdb_last_load_keys_loaded:99", PRIMARY, "as with redis-sentinel"),
     ] {
         let mut world = group(before);
         world.lose_primary();
@@ -95,6 +96,79 @@ fn a_restarted_primary_is_replaced_only_on_evidence() {
             let said = world.loss();
             assert!(said.contains(loss) && said.is_empty() == loss.is_empty(), "{after}: {said}");
         }
+    }
+}
+
+#[test]
+fn a_replica_that_was_cut_off_does_not_undo_deletions_by_its_keys() {
+    let mut world = group(APPENDS);
+    world.kill(PRIMARY);
+    for port in [REPLICA_A, REPLICA_B] {
+        world.fake(port).linked = false;
+        world.show(port, &format!("{APPENDS} master_link_down_since_seconds:60"));
+    }
+    world.start_node(PRIMARY, '0', 0, &APPENDS.replace("keys=10", "keys=1"));
+    assert_eq!(world.primary_after(11, true), PRIMARY);
+}
+
+#[test]
+fn replicas_that_are_ahead_only_by_hellos_replace_no_primary() {
+    for (changes, primary) in [(7, PRIMARY), (8, REPLICA_A)] {
+        let mut world = group(&format!("{KEYS} rdb_changes_since_last_save:7"));
+        for port in [PRIMARY, REPLICA_A, REPLICA_B] {
+            world.fake(port).offset = 500;
+            world.show(port, &format!("{KEYS} rdb_changes_since_last_save:{changes}"));
+        }
+        world.run(11_000);
+        world.lose_primary();
+        world.start_node(PRIMARY, '1', 200, &format!("{KEYS} second_repl_offset:201"));
+        assert_eq!(world.primary_after(11, true), primary, "{changes}");
+        assert!(primary != PRIMARY || world.loss().is_empty(), "{:#?}", world.logs);
+    }
+}
+
+#[test]
+fn a_primary_that_answers_is_stopped_before_its_successor_is_promoted() {
+    let mut world = group(KEYS);
+    world.lose_primary();
+    world.start_node(PRIMARY, '1', 40, OLD_SNAPSHOT);
+    assert_eq!(world.primary_after(2, true), REPLICA_A);
+    let at = |start: &str| world.sent.iter().position(|line| line.starts_with(start)).expect(start);
+    let steps = ["6379: CLIENT PAUSE", "6380: SLAVEOF NO ONE", "6379: SLAVEOF", "6379: CLIENT UNPAUSE"];
+    assert!(steps.map(at).is_sorted(), "{:#?}", world.sent);
+}
+
+#[test]
+fn a_loading_primary_is_replaced_only_by_a_replica_that_has_kept_up() {
+    for (offset, link_down, primary) in [(100, 0, REPLICA_A), (90, 0, PRIMARY), (100, 9, PRIMARY)] {
+        let mut world = group(KEYS);
+        world.kill(PRIMARY);
+        for port in [REPLICA_A, REPLICA_B] {
+            (world.fake(port).linked, world.fake(port).offset) = (false, offset);
+            world.show(port, &format!("{KEYS} master_link_down_since_seconds:{link_down}"));
+        }
+        world.fake(PRIMARY).pong = "LOADING";
+        world.start_node(PRIMARY, '0', 0, "loading:1");
+        assert_eq!(world.primary_after(5, true), primary, "{offset} {link_down}");
+    }
+}
+
+#[test]
+fn an_old_primary_with_its_append_only_file_is_reported_only_if_it_may_have_more() {
+    for (uptime, is_reported) in [(0, false), (60, true)] {
+        let mut world = group(APPENDS);
+        world.lose_primary();
+        world.fake(REPLICA_A).extra.push_str("second_repl_offset:101\r\n");
+        assert_eq!(world.primary_after(5, true), REPLICA_A);
+        world.peers_report(REPLICA_A, 1);
+        let fields =
+            format!("{APPENDS} aof_base_size:88 rdb_changes_since_last_save:9 uptime_in_seconds:{uptime}");
+        world.start_node(PRIMARY, '0', 0, &fields);
+        // It keeps its data until the report.
+        world.fake(PRIMARY).ignores_slaveof = true;
+        world.primary_after(15, false);
+        assert!(world.saw("+convert-to-slave"), "{:#?}", world.events);
+        assert_eq!(world.loss().contains("old primary"), is_reported, "{:#?}", world.logs);
     }
 }
 
@@ -125,12 +199,12 @@ fn a_primary_that_is_restored_during_a_pause_stays() {
 }
 
 #[test]
-fn a_restarted_replica_waits_if_the_primary_went_on_without_it() {
+fn a_replica_that_returns_late_waits_if_the_primary_went_on_without_it() {
     // Twice failover-timeout is 20 s.
-    for (alone, last_offset, primaries) in [
-        (0, 100, [REPLICA_A, REPLICA_A]),
-        (300, 100, [PRIMARY, REPLICA_A]),
-        (11_000, 200, [PRIMARY, PRIMARY]),
+    for (alone, away, primaries) in [
+        (0, 3_000, [REPLICA_A, REPLICA_A]),
+        (600, 3_000, [PRIMARY, REPLICA_A]),
+        (600, 0, [REPLICA_A, REPLICA_A]),
     ] {
         let mut world = group(APPENDS);
         world.run(11_000);
@@ -140,11 +214,10 @@ fn a_restarted_replica_waits_if_the_primary_went_on_without_it() {
         world.kill(REPLICA_A);
         world.kill(REPLICA_B);
         world.run(alone);
-        world.fake(PRIMARY).offset = last_offset;
-        world.run(alone);
         world.lose_primary();
+        world.run(away);
         world.start_node(REPLICA_A, '0', 0, APPENDS);
-        assert_eq!([10, 40].map(|seconds| world.primary_after(seconds, true)), primaries, "{alone}");
+        assert_eq!([10, 40].map(|seconds| world.primary_after(seconds, true)), primaries, "{alone} {away}");
     }
 }
 
@@ -152,10 +225,12 @@ fn a_restarted_replica_waits_if_the_primary_went_on_without_it() {
 fn a_primary_with_files_is_awaited_as_long_as_by_sentinel_unless_a_person_asks() {
     let mut world = group(APPENDS);
     world.ask(&["SENTINEL", "SET", "mymaster", "failover-timeout", "60000"]);
-    world.lose_primary();
     world.kill(REPLICA_A);
     world.kill(REPLICA_B);
-    world.start_node(REPLICA_A, '0', 0, KEYS);
+    world.run(600);
+    world.lose_primary();
+    world.run(3_000);
+    world.start_node(REPLICA_A, '1', 40, KEYS);
     assert_eq!(world.primary_after(100, true), PRIMARY);
     world.send_command(&["SENTINEL", "FAILOVER", "mymaster"]);
     assert_eq!(world.primary_after(3, true), REPLICA_A);
@@ -321,8 +396,16 @@ fn a_daemon_that_has_lost_a_replica_lets_the_others_lead() {
 }
 
 #[test]
-fn an_old_primary_with_its_snapshot_is_demoted_despite_an_unknown_replica() {
-    for (earlier, follows) in [('1', Some(REPLICA_A)), ('5', None)] {
+fn an_old_primary_is_demoted_despite_an_unknown_replica() {
+    let file = format!("{APPENDS} aof_base_size:88 rdb_changes_since_last_save:9");
+    let written = |changes| format!("{KEYS} rdb_saves:0 rdb_changes_since_last_save:{changes}");
+    for (earlier, fields, follows) in [
+        ('1', OLD_SNAPSHOT, Some(REPLICA_A)),
+        ('5', OLD_SNAPSHOT, None),
+        ('0', &file, Some(REPLICA_A)),
+        ('0', &written(0), Some(REPLICA_A)),
+        ('0', &written(10), None),
+    ] {
         let mut world = group(KEYS);
         world.lose_primary();
         assert_eq!(world.primary_after(5, true), REPLICA_A);
@@ -331,9 +414,9 @@ fn an_old_primary_with_its_snapshot_is_demoted_despite_an_unknown_replica() {
             PRIMARY,
             earlier,
             40,
-            &format!("{OLD_SNAPSHOT} slave0:ip=127.0.0.1,port=7000,state=online,offset=40,lag=0"),
+            &format!("{fields} slave0:ip=127.0.0.1,port=7000,state=online,offset=40,lag=0"),
         );
         world.primary_after(30, false);
-        assert_eq!(world.fake(PRIMARY).follows, follows);
+        assert_eq!(world.fake(PRIMARY).follows, follows, "{earlier} {fields}");
     }
 }

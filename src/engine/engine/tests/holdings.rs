@@ -84,21 +84,23 @@ fn a_replica_of_an_empty_former_primary_is_not_preferred() {
 }
 
 #[test]
-fn an_incomplete_replica_does_not_overwrite_one_that_may_not_be_promoted() {
-    for info in INCOMPLETE {
+fn a_replica_that_may_not_be_promoted_delays_only_an_empty_one() {
+    for (info, chosen) in INCOMPLETE.into_iter().zip([None, None, Some(REPLICA_A), None]) {
         let mut world = world(info);
         world.fake(REPLICA_B).priority = 0;
-        assert_eq!(chosen_within(&mut world, 100), None, "{info}");
+        assert_eq!(chosen_within(&mut world, if chosen.is_some() { 5 } else { 100 }), chosen, "{info}");
     }
 }
 
 #[test]
-fn the_only_replica_is_promoted_with_a_warning_after_the_wait() {
-    for info in INCOMPLETE {
+fn the_only_replica_is_promoted_with_a_warning_and_an_empty_one_after_the_wait() {
+    for info in INCOMPLETE.into_iter().filter(|info| !info.starts_with("loading")) {
         let mut world = world(info);
         world.kill(REPLICA_B);
-        assert_eq!(chosen_within(&mut world, 60), None, "{info}");
-        assert!(world.logs.iter().any(|line| line.contains("one is promoted in 5")), "{:#?}", world.logs);
+        if info != INCOMPLETE[2] {
+            assert_eq!(chosen_within(&mut world, 60), None, "{info}");
+            assert!(world.logs.iter().any(|line| line.contains("one is promoted in 5")), "{:#?}", world.logs);
+        }
         assert_eq!(chosen_within(&mut world, 5), Some(REPLICA_A), "{info}");
         assert!(world.logs.iter().any(|line| line.contains("is promoted although")), "{:#?}", world.logs);
     }
@@ -148,7 +150,6 @@ fn a_replica_that_has_copied_a_former_primary_does_not_block_it() {
         (fake.follows, fake.priority, fake.history, fake.extra) =
             (follows, priority, ('e', '0'), KEYS.to_owned());
     }
-    assert_eq!(elect(&mut world, 60), None);
     assert_eq!(elect(&mut world, 5), Some(REPLICA_A));
 }
 
@@ -242,14 +243,15 @@ fn a_primary_that_only_a_replica_reaches_is_replaced() {
     assert_eq!(elect(&mut replica_finds_the_primary(), 5), Some(REPLICA_A));
 }
 
-/// Replica B has started again from an append-only file, and the primary with this INFO. Replica A copies the primary.
-fn chosen_after_both_restarted(earlier: &str, present: &str) -> Option<u16> {
+/// Replica B has started again with this INFO, and so has the primary. Replica A copies the primary.
+fn chosen_after_both_restarted(replica: &str, earlier: &str, present: &str) -> Option<u16> {
     let mut world = world("");
     world.fake(PRIMARY).extra = earlier.to_owned();
     world.run(11_000);
     world.kill(PRIMARY);
     let b = world.fake(REPLICA_B);
     (b.run_id, b.history, b.offset, b.linked) = (id('7'), ('7', '0'), 0, false);
+    b.extra = replica.to_owned();
     world.reset(REPLICA_B);
     world.run(200);
     for port in [PRIMARY, REPLICA_A] {
@@ -263,7 +265,9 @@ fn chosen_after_both_restarted(earlier: &str, present: &str) -> Option<u16> {
 
 #[test]
 fn a_primary_that_restarts_empty_is_replaced_by_a_replica_that_restarted_with_the_data() {
-    assert_eq!(chosen_after_both_restarted(KEYS, ""), Some(REPLICA_B));
-    assert_eq!(chosen_after_both_restarted(KEYS, KEYS), None, "the primary has read its data");
-    assert_eq!(chosen_after_both_restarted("", ""), None, "clients had deleted the keys");
+    let file = format!("{KEYS}aof_enabled:1\r\n");
+    assert_eq!(chosen_after_both_restarted(&file, KEYS, ""), Some(REPLICA_B));
+    assert_eq!(chosen_after_both_restarted(&file, KEYS, KEYS), None, "the primary has read its data");
+    assert_eq!(chosen_after_both_restarted(&file, "", ""), None, "clients had deleted the keys");
+    assert_eq!(chosen_after_both_restarted(KEYS, KEYS, ""), None, "the file of its first synchronization");
 }

@@ -1,7 +1,8 @@
 //! A failover attempt that this daemon leads: its states, its commit and its end.
 
 use super::turns;
-use crate::engine::monitor::{changes, requests, stand_in};
+use crate::engine::manual;
+use crate::engine::monitor::{changes, requests, rescue, stand_in};
 use crate::engine::state::context::{Context, Deferred, Saved, words};
 use crate::engine::state::failover::{Failover, FailoverState};
 use crate::engine::state::faults::Mistake;
@@ -89,6 +90,11 @@ pub(crate) fn committed(group: &mut Group, epoch: u64, cx: &mut Context<'_>) {
     let (from, to) = (group.primary.address.clone(), group.current().address.clone());
     registry::queue_reconfig_script(group, "leader", &from, &to, cx);
     requests::publish_everywhere(group, cx);
+    // If the old primary's snapshot is saved first, the pause ends by itself.
+    let is_stopped = group.failover.as_ref().is_some_and(|failover| failover.has_stopped_primary);
+    if is_stopped && rescue::demote(group, &InstanceRef::Primary, &to, cx) {
+        release_writes(group, cx);
+    }
     disconnect_clients(group, cx);
     cx.shared.marked.insert(group.id);
 }
@@ -132,6 +138,20 @@ pub(crate) fn observe_end(failover: &Failover, result: FailoverResult, cx: &mut 
 pub(crate) fn crash(cx: &mut Context<'_>) {
     cx.log(Level::Warning, None, "Sentinel CRASH because of SENTINEL simulate-failure".to_owned());
     cx.out.push(Action::Crash);
+}
+
+/// Blocks the writes of a primary that answers, and is replaced for its data. The commit makes it a replica, also if it
+/// refuses this.
+pub(crate) fn stop_primary(group: &mut Group, cx: &mut Context<'_>) {
+    let pause = manual::write_pause(group, cx);
+    let request = words([group.renamed("CLIENT"), "PAUSE", &pause.as_millis().to_string(), "WRITE"]);
+    if cx.local_ip(group.primary.link).is_some()
+        && cx.send(group.primary.link, request, Tag::Ignore)
+        && let Some(failover) = &mut group.failover
+    {
+        failover.has_stopped_primary = true;
+        group.writes_held_until = Some(cx.now + pause);
+    }
 }
 
 /// Lets the primary accept writes again, if they are blocked.

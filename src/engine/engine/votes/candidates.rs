@@ -38,13 +38,13 @@ const REFUSAL_COUNTS_FOR: Duration = Duration::from_secs(60);
 struct DataRule {
     known: Known,
     least: Holding,
-    /// Also a replica that has read its files is excluded, if it stopped before the primary.
+    /// The primary is awaited rather than a replica that came back late with old files.
     awaits_primary: bool,
 }
 
 impl DataRule {
-    /// A candidate must hold as much as any replica that is up, also one that can't be promoted: that replica would
-    /// copy it. Until the wait for the primary is over, it must hold all.
+    /// A replica that may lack writes is a candidate only while the primary is down, and no complete one is up. An empty
+    /// one must also wait for the primary, and must be copied by no replica with data.
     fn new(group: &Group, accepts_loss: bool, cx: &Context<'_>) -> Self {
         let is_own = |replica: &Instance| lineage::other_group(group, replica, cx).is_none();
         let known = Known::of(group, is_own);
@@ -55,17 +55,21 @@ impl DataRule {
         let has_reported = |replica: &Instance| replica.data().is_some_and(|data| data.info_at.is_some());
         let up = group.replicas.values().filter(|replica| !replica.is_down() && has_reported(replica));
         let up = up.filter(|replica| is_own(replica) && !reboot::lacks_data_at_stake(group, replica));
-        // A replica that lost the primary long ago is never promoted, and may have less than one that has restarted.
-        let held = |replica: &Instance| {
-            let is_outdated = last_resort(group, replica, cx) == Some(false);
-            known.holding(replica).max(if is_outdated { Holding::Part } else { Holding::Reloaded })
+        let is_complete = |replica: &Instance| {
+            known.holding(replica) == Holding::All
+                && replica.data().is_some_and(|data| data.priority != 0)
+                && last_resort(group, replica, cx) != Some(false)
         };
-        let least = match (known.may_have_data(), has_waited) {
-            (false, _) => Holding::Nothing,
-            (true, false) => Holding::Reloaded,
-            (true, true) => up.map(held).min().unwrap_or(Holding::Reloaded),
+        let least = if !known.may_have_data()
+            || has_waited && up.clone().all(|replica| known.holding(replica) == Holding::Nothing)
+        {
+            Holding::Nothing
+        } else if !has_waited && !group.primary.is_down() || up.clone().any(is_complete) {
+            Holding::All
+        } else {
+            Holding::Part
         };
-        let awaits_primary = least == Holding::Reloaded
+        let awaits_primary = least != Holding::Nothing
             && !has_waited
             && holdings::sentinels_next_attempt(group).is_none_or(|at| cx.now < at);
         Self { known, least, awaits_primary }
@@ -78,11 +82,12 @@ impl DataRule {
     }
 
     fn excludes(&self, group: &Group, replica: &Instance) -> bool {
-        let holding = self.known.holding(replica);
-        let may_lack_writes =
-            holding == Holding::Reloaded && replica.data().is_some_and(|data| data.was_outlived);
-        let lacks_data = holding > self.least
-            || self.awaits_primary && may_lack_writes
+        // redis-sentinel would have found no replica, and a primary that returns before its next attempt keeps its data.
+        let is_late = group.primary.is_down() && replica.last_up_at > group.primary.down_since;
+        let is_loading = replica.data().is_some_and(|data| data.loading);
+        let lacks_data = self.known.holding(replica) > self.least
+            || is_loading && self.least != Holding::Nothing
+            || self.awaits_primary && is_late && self.known.may_be_outdated(replica)
             || reboot::lacks_data_at_stake(group, replica);
         lacks_data && stand_in::find(group).is_none_or(|node| node.name != replica.name)
     }
@@ -240,9 +245,10 @@ fn lags_behind(group: &Group, replica: &Instance, rival: &Instance, line: &DataC
     data.role == Role::Replica
         && is_final
         && theirs.compare_on(line, &own) == Relation::Contains
-        && theirs.beyond_on(line, &own).is_certain()
+        && (theirs.beyond_on(line, &own).is_certain() || theirs.has_later_mark(&own, line))
         && (was_cut_earlier
             || data.never_linked
+            || other.never_linked
             || group.options.strict > 0
             || line.beyond(&own).is_certain())
 }
@@ -275,7 +281,7 @@ fn candidates(
         let candidate = Candidate {
             name: replica.name.clone(),
             run_id: replica.run_id.clone(),
-            holding: if lags { holding.max(Holding::Reloaded) } else { holding },
+            holding: if lags { holding.max(Holding::Part) } else { holding },
             stray: replica.data().is_some_and(|data| data.role == Role::Primary),
             followed: followed.is_some_and(|followed| followed.name == replica.name),
             lags,

@@ -82,6 +82,9 @@ pub(crate) fn select_replica(group: &mut Group, cx: &mut Context<'_>) -> bool {
     if let Some(text) = loss {
         cx.log(Level::Warning, Some(group), text);
     }
+    if order(group).is_none() && reboot::primary_lost_data(group) {
+        attempt::stop_primary(group, cx);
+    }
     cx.event(Level::Warning, "+selected-slave", group, &which, "");
     attempt::end_phase(group, Phase::Select, cx);
     cx.event(Level::Notice, "+failover-state-send-slaveof-noone", group, &which, "");

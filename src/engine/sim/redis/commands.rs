@@ -100,7 +100,13 @@ impl FakeRedis {
         match words.split(' ').next().unwrap_or_default() {
             "PING" => Reply::Simple("PONG".into()),
             "AUTH" => self.auth(client, args),
+            "INFO" if words.ends_with("COMMANDSTATS") => {
+                Reply::bulk(format!("{}cmdstat_set:calls={}\r\n", self.info(now), self.data.len()))
+            }
             "INFO" => Reply::bulk(self.info(now)),
+            "COMMAND" => Reply::Array(vec![Reply::bulk("set")]),
+            "FCALL_RO" => self.read_mark(),
+            "FUNCTION" => self.change_mark(args, now, effects),
             "ROLE" => self.role_reply(),
             "SLAVEOF" => self.slaveof(args, now, effects),
             "CONFIG" if words.starts_with("CONFIG GET") => {
@@ -288,8 +294,12 @@ impl FakeRedis {
 }
 
 /// The commands that Sentinel's documentation lists for its user on data nodes, and those that planned
-/// switchovers, failovers by Leases and strict mode need.
-const LISTED: [&str; 17] = [
+/// switchovers, failovers by Leases, strict mode and marks need.
+const LISTED: [&str; 21] = [
+    "FCALL_RO VEDETTE_MARK",
+    "FUNCTION LOAD",
+    "FUNCTION DELETE",
+    "COMMAND LIST",
     "MULTI",
     "SLAVEOF",
     "PING",

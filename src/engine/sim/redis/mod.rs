@@ -7,6 +7,7 @@
 mod commands;
 pub(crate) mod files;
 mod info;
+mod marks;
 mod replication;
 #[cfg(test)]
 mod tests;
@@ -18,6 +19,7 @@ use bytes::Bytes;
 
 use self::files::{Base, Persistence};
 use super::rng::Rng;
+use crate::protocol::mark::Mark;
 use crate::protocol::resp::Reply;
 use crate::types::time::Time;
 
@@ -50,7 +52,7 @@ pub(crate) enum ReplMsg {
     /// From the primary: a full copy follows.
     FullStart,
     /// From the primary: the full copy.
-    FullData { history: String, offset: u64, data: Vec<u32> },
+    FullData { history: String, offset: u64, data: Vec<u32>, mark: Option<Mark> },
     /// From the primary: the stream continues at the requested offset, under the id `history`.
     Continue { history: String },
     /// From the primary: one item of the stream, and the offset after it.
@@ -62,6 +64,8 @@ pub(crate) enum ReplMsg {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Item {
     Write(u32),
+    /// FUNCTION LOAD or DELETE.
+    Mark(Option<Mark>),
     /// The primary's PING.
     Ping,
 }
@@ -70,6 +74,7 @@ impl Item {
     const fn bytes(self) -> u64 {
         match self {
             Self::Write(_) => 30,
+            Self::Mark(_) => 120,
             Self::Ping => 14,
         }
     }
@@ -108,6 +113,7 @@ pub(crate) struct Durable {
     pub(crate) history: String,
     pub(crate) offset: u64,
     pub(crate) data: Vec<u32>,
+    pub(crate) mark: Option<Mark>,
     pub(crate) base: Base,
     /// For checks only, not on the disk: when the process became a primary and when it ended, if it was a
     /// primary.
@@ -131,6 +137,7 @@ pub(crate) struct FakeRedis {
     old_history: Option<(String, u64)>,
     offset: u64,
     data: Vec<u32>,
+    mark: Option<Mark>,
     backlog: VecDeque<(u64, Item)>,
     /// Without a backlog, writes don't raise the offset.
     has_backlog: bool,
@@ -254,6 +261,7 @@ impl FakeRedis {
             old_history: None,
             offset: durable.offset,
             data: durable.data,
+            mark: durable.mark,
             backlog: VecDeque::new(),
             has_backlog: true,
             persistence: None,
@@ -284,6 +292,7 @@ impl FakeRedis {
             history: self.history.clone(),
             offset: self.offset,
             data: self.data.clone(),
+            mark: self.mark,
             base: self.base,
             primary_period: None,
             demoted: false,

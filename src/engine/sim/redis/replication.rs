@@ -79,13 +79,13 @@ impl FakeRedis {
                 self.primary_gone(now);
             }
             ReplMsg::FullStart => f.link = Link::Transfer,
-            ReplMsg::FullData { history, offset, data } => {
+            ReplMsg::FullData { history, offset, data, mark } => {
                 f.link = Link::Up;
                 f.down_since = None;
                 self.history = history;
                 self.old_history = None;
                 self.offset = offset;
-                self.data = data;
+                (self.data, self.mark) = (data, mark);
                 self.base = Base { writes: self.data.len(), offset };
                 (self.has_backlog, self.has_position) = (true, true);
                 self.backlog.clear();
@@ -104,8 +104,10 @@ impl FakeRedis {
                 }
             }
             ReplMsg::Item { item, offset } => {
-                if let Item::Write(id) = item {
-                    self.data.push(id);
+                match item {
+                    Item::Write(id) => self.data.push(id),
+                    Item::Mark(mark) => self.mark = mark,
+                    Item::Ping => {}
                 }
                 self.feed(item, effects);
                 debug_assert_eq!(self.offset, offset, "the stream has a hole");
@@ -250,7 +252,7 @@ impl FakeRedis {
         };
         (replica.copy_at, replica.acknowledged) = (None, (0, now));
         let (history, offset, data) = (self.history.clone(), self.offset, self.data.clone());
-        effects.push(Effect::ToReplica(key, ReplMsg::FullData { history, offset, data }));
+        effects.push(Effect::ToReplica(key, ReplMsg::FullData { history, offset, data, mark: self.mark }));
     }
 
     /// Adds an item to the stream, and sends it to the replicas that don't wait for a copy.

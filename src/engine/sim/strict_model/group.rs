@@ -1,8 +1,10 @@
 //! Data nodes and claims. The count and the choice are the engine's own.
 //!
 //! There is no time: any step may be late or never happen, which covers cuts, crashes and frozen processes. A primary
-//! accepts writes while enough replicas are linked to it, so the wait for that to end is assumed. A planned switchover
-//! is a failover that parks the primary too. The record is one value that only the newest claim can write.
+//! accepts writes while enough replicas are linked to it, so the wait for that to end is assumed for the second
+//! promise. The first needs no wait: here a promotion can follow the parking at once, while the old primary goes on
+//! writing, as with `vedette strict-wait NAME no`. A planned switchover is
+//! a failover that parks the primary too. The record is one value that only the newest claim can write.
 
 use super::search;
 use super::state::{Claim, Recorded, Role, Server, State, UNRECORDED, Write};

@@ -177,3 +177,14 @@ fn a_group_is_not_protected_if_its_next_primary_would_refuse_writes() {
         );
     }
 }
+
+#[test]
+fn missing_marks_are_advice_and_a_skipped_wait_is_named() {
+    let explanation = explained(|_, strict| {
+        (strict.lacks_marks, strict.skips_wait) = (Some("NOPERM".to_owned()), true);
+    });
+    let protection = explanation.protection.as_ref().unwrap();
+    assert_eq!(protection.state, ProtectionState::Protected);
+    assert!(protection.text.ends_with("two primaries can accept unconfirmed writes"), "{protection:?}");
+    assert!(serde_json::to_string(&explanation).unwrap().contains("compare append-only files: NOPERM"));
+}

@@ -118,6 +118,7 @@ fn optional_fields_are_in_the_order_of_sentinel() {
         committing: None,
         phase_at: now,
         timed_out: false,
+        has_stopped_primary: false,
     });
     let replica = group.replicas.values_mut().next().unwrap();
     replica.down_since = Some(now);

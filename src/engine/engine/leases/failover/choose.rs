@@ -97,6 +97,7 @@ fn obstacle(status: &NodeStatus, lease: &GroupLease, data: bool) -> Option<Obsta
 /// restarted or have another history; and empty nodes, if any node has data.
 ///
 /// A node that was promoted while the primary was away comes first. A restarted node is chosen if it certainly has more.
+/// The old primary keeps its role if its files may have more, and all replicas were cut off before it stopped.
 fn choose_replica(machine: &FailoverMachine, hold: &HeldLease, from: Option<&Instance>) -> Option<Instance> {
     let (fences, nodes, line) = (&hold.fences, &machine.nodes, recorded_line(hold.lease.primary.as_ref()));
     let is_old = |uid: &PodUid, status: &NodeStatus| {
@@ -137,7 +138,16 @@ fn choose_replica(machine: &FailoverMachine, hold: &HeldLease, from: Option<&Ins
     let restarted = usable().filter(|(uid, it)| !it.was_linked && fences.copy(uid).descends_from(&line));
     let is_passed =
         |uid: &PodUid| fences.is_surpassed(uid, &line) || !whole().all(|(other, _)| has_more(uid, other));
-    best(restarted, nodes, |uid, _| is_passed(uid)).or(Some(replica))
+    let may_have_more = |uid: &PodUid, status: &NodeStatus| {
+        let is_home = from.zip(nodes.get(uid)).is_some_and(|(from, node)| from.pod == node.pod);
+        let is_cut_off = |other: &PodUid| {
+            fences.details(uid).earlier.is_some_and(|earlier| fences.copy(other).ends_before(earlier.end))
+        };
+        is_home && !status.empty && !fences.is_surpassed(uid, &line) && whole().all(|(it, _)| is_cut_off(it))
+    };
+    best(restarted, nodes, |uid, _| is_passed(uid))
+        .or_else(|| best(usable(), nodes, |uid, status| !may_have_more(uid, status)))
+        .or(Some(replica))
 }
 
 /// The stream of the recorded primary.

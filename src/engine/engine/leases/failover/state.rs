@@ -362,6 +362,7 @@ pub(crate) struct StrictFacts {
     pub(crate) is_set: bool,
     pub(crate) daemons: usize,
     pub(crate) max_lag: Duration,
+    pub(crate) skips_wait: bool,
     /// Too few nodes would count, so no claim for an automatic failover begins.
     pub(crate) is_refused: bool,
     /// The Pods that people have made primaries.

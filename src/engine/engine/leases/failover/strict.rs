@@ -99,6 +99,7 @@ pub(super) fn step(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Outpu
         has_ended: has_restarted || gathered.is_some_and(|gathered| gathered.fence == Fence::Dead),
         is_paused: machine.is_paused,
         max_lag: machine.strict.max_lag,
+        skips_wait: machine.strict.skips_wait,
         parallel_syncs: machine.config.parallel_syncs,
     };
     let step = run.next(&view, now);
@@ -177,6 +178,7 @@ fn promotion(
         Stop::Ended => Fence::Dead,
         Stop::Parked => Fence::Acknowledged,
         Stop::Starved => Fence::Starved,
+        Stop::Unconfirmed => Fence::None,
     });
     Some(held.committed(&machine.nodes, status, chosen, now).with_strict_record(Some(record)))
 }

@@ -289,6 +289,7 @@ fn next_step(claim: &mut Claim, nodes: &[Node], group: &Group, cx: &Context<'_>)
         has_ended,
         is_paused: group.pause.holds(cx.now),
         max_lag: strict::max_lag(group),
+        skips_wait: group.options.durability.skips_wait,
         parallel_syncs: usize::try_from(group.options.parallel_syncs).unwrap_or(usize::MAX),
     };
     claim.run.next(&view, cx.now)
