@@ -8,6 +8,8 @@ use crate::operator::types::{BUS_PORT, PLAIN_PORT, RedisGroup, ServiceType, TLS_
 use crate::types::hang;
 use crate::types::objects::{AWAIT_PRIMARY, FALL_BACK, TLS_CA, TLS_CLIENT_FILE};
 
+const MARKS: &str = "vedette.dev/marks";
+
 /// The Service that leads to the primary. The fleet adds the primary's Pod to its selector, and server-side apply
 /// treats a selector as one value. So the operator sets the selector only at creation.
 pub(super) fn primary_service(group: &RedisGroup, inputs: &Inputs<'_>) -> Wanted {
@@ -30,6 +32,10 @@ pub(super) fn primary_service(group: &RedisGroup, inputs: &Inputs<'_>) -> Wanted
         // The primary's volume has the data, and an empty successor would overwrite it. So only a person decides that.
         service["metadata"]["annotations"]["vedette.dev/empty-replica-wait-milliseconds"] =
             u32::MAX.to_string().into();
+        // They show which volume is ahead after a restart.
+        if !group.spec.service.annotations.contains_key(MARKS) {
+            service["metadata"]["annotations"][MARKS] = "yes".into();
+        }
     }
     if inputs.strict_replicas > 0 {
         service["metadata"]["annotations"][strict::WANTED] = inputs.strict_replicas.to_string().into();

@@ -109,6 +109,8 @@ pub(in crate::operator) struct Passwords {
     pub(in crate::operator) is_cluster: bool,
     /// Whether the fleet needs the right for the checks of strict mode.
     pub(in crate::operator) is_strict: bool,
+    /// Whether the fleet needs the rights for marks.
+    pub(in crate::operator) has_marks: bool,
 }
 
 impl Passwords {
@@ -163,7 +165,8 @@ impl Passwords {
     /// The ACL rules of the user `vedette`.
     pub(in crate::operator) fn fleet_rules(&self) -> String {
         let checks = if self.is_strict { " +config|get" } else { "" };
-        let rules = format!("on {} {FLEET_RIGHTS}{checks}", self.fleet.hashes());
+        let marks = if self.has_marks { MARK_RIGHTS } else { "" };
+        let rules = format!("on {} {FLEET_RIGHTS}{checks}{marks}", self.fleet.hashes());
         self.with_cluster_rights(rules, redis_cluster::REPLICA_RIGHTS)
     }
 }
@@ -182,6 +185,8 @@ pub(in crate::operator) fn publisher_password(operator: &str) -> String {
 const FLEET_RIGHTS: &str = "resetchannels &* -@all +multi +slaveof +ping +exec +subscribe +config|rewrite +role \
     +publish +info +client|setname +client|kill +client|list +script|kill +client|pause +client|unpause \
     +failover +sync +psync +replconf";
+/// What it needs for marks.
+const MARK_RIGHTS: &str = " +fcall_ro +function|load +function|delete +command|list";
 
 /// What a backup of a Redis Cluster needs.
 const CLUSTER_BACKUP_RIGHTS: &str = "+cluster|nodes +cluster|info";

@@ -125,6 +125,7 @@ pub(in crate::operator) fn passwords(group: &RedisGroup, seen: &Observed, fleet:
         is_open: !group.spec.auth.enabled,
         is_cluster: group.is_cluster(),
         is_strict: strict::is_concerned(group, seen),
+        has_marks: strict::is_concerned(group, seen) || group.spec.storage.is_some() && !group.is_cluster(),
         users: group.spec.users.iter().map(of_user).collect(),
         fleet: fleet.clone(),
         operator: text(render::OPERATOR).unwrap_or_else(|| seen.new_passwords.operator.clone()),
