@@ -194,9 +194,9 @@ impl<'a> Info<'a> {
     }
 
     /// Whether it may be a version that skips the transactions of its append-only file while the default user has no
-    /// rights. Redis 7.0 does.
+    /// rights. Redis 7.0 and 8.0 do.
     pub fn may_skip_transactions(&self) -> bool {
-        self.version < Some((8, 0)) && self.valkey < Some((9, 1))
+        self.version < Some((8, 8)) && self.valkey < Some((9, 1))
     }
 
     /// `None` if the text is too long.
