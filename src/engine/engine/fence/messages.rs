@@ -44,7 +44,7 @@ pub struct NodeStatus {
     pub was_linked: bool,
     /// `replica-priority`. A node with 0 is never promoted.
     pub priority: u32,
-    /// It holds no keys, and has no append-only file with their removal.
+    /// It holds no keys.
     pub empty: bool,
 }
 

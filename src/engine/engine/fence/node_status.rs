@@ -47,7 +47,7 @@ pub(crate) fn parse_all(reply: &Reply) -> Option<(NodeStatus, Details)> {
         was_linked: role == Role::Primary || info.link_up || info.link_down_seconds.is_some(),
         priority: info.priority.unwrap_or(100),
         // While a server loads its file, its databases don't show all keys yet.
-        empty: info.keys == 0 && !loading && (is_emptied || !info.is_drained()),
+        empty: info.keys == 0 && !loading,
         role,
     };
     Some((status, details))

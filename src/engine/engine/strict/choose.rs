@@ -121,7 +121,7 @@ pub(crate) fn choose(record: &Record, nodes: &[Node], target: Option<&Target>) -
     // No further node can answer, as after a power cut.
     let is_final = safe.is_none() && loaded().count() == record.nodes.len() && is_best == Some(true);
     // Data are never replaced by none.
-    let keeps_data = |node: &&Node| has_data(node) || !loaded().any(has_data);
+    let keeps_data = |node: &&Node| node.has_data() || !loaded().any(Node::has_data);
     let void = match insistence {
         Insistence::AcceptsLoss => loaded().find(|node| is_target(node)).filter(keeps_data),
         Insistence::Prefers => likeliest.filter(|_| is_final),
@@ -145,10 +145,6 @@ pub(crate) fn choose(record: &Record, nodes: &[Node], target: Option<&Target>) -
         .extend(members().filter(|node| passed_over(node)).map(|node| (node.name.clone(), Why::Uncommitted)));
     let offer = safe.or(likeliest).map(|node| node.address.clone());
     Err(Refusal { lack, missing, offer, answering: loaded().count() })
-}
-
-fn has_data(node: &Node) -> bool {
-    node.status.as_ref().is_some_and(|status| !status.empty)
 }
 
 /// Decides between nodes with the same data.

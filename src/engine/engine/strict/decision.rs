@@ -7,14 +7,10 @@ use super::refusal::{Lack, Refusal};
 use crate::protocol::copy::Excess;
 use crate::types::strict::{MOST_NODES, Record};
 
-fn has_data(node: &Node) -> bool {
-    node.status.as_ref().is_some_and(|status| !status.empty)
-}
-
 /// Whether the node answers, and its promotion wouldn't replace data by none.
 fn keeps_data(node: &Node, nodes: &[Node]) -> bool {
     node.status.is_some()
-        && (has_data(node) || !nodes.iter().any(|other| !other.is_foreign && has_data(other)))
+        && (node.has_data() || !nodes.iter().any(|other| !other.is_foreign && other.has_data()))
 }
 
 pub(crate) fn promoted_by_hand(nodes: &[Node]) -> Option<&Node> {
@@ -76,7 +72,7 @@ pub(crate) fn is_due_in_pause(record: &Record, nodes: &[Node]) -> bool {
     let Some(primary) = node::find(nodes, &record.primary).filter(is_loaded) else { return false };
     let undoes_nothing = |choice: Choice| !choice.is_void || choice.name == record.primary;
     primary.is_recorded(record)
-        || !has_data(primary)
+        || !primary.has_data()
         || !primary.is_primary() && choose(record, nodes, None, true).is_ok_and(undoes_nothing)
 }
 

@@ -64,6 +64,11 @@ impl Node {
             .is_some_and(|status| matches!(&status.role, Role::Replica { of } if of == address))
     }
 
+    /// Whether it has keys, or a file with their removal.
+    pub(crate) fn has_data(&self) -> bool {
+        self.status.as_ref().is_some_and(|status| !status.empty || !self.details.copy(status).has_nothing())
+    }
+
     pub(crate) fn is_parked(&self) -> bool {
         self.follows(PARKED)
     }
