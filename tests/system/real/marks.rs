@@ -119,6 +119,37 @@ fn without_marks_explain_offers_the_primary_and_not_the_node_that_was_cut_off() 
 }
 
 #[test]
+fn a_file_with_a_later_mark_is_reported_when_it_is_overwritten() {
+    let mut group = with_files(Spec::default(), "vedette marks NAME yes").start();
+    let old = group.primary_port();
+    write_marked(&group, &[1, 2], &["SET", "key", "old"]);
+    group.nodes[1..].iter_mut().for_each(Node::shut_down);
+    write_marked(&group, &[], &["SET", "key", "new"]);
+    group.sentinels.iter_mut().for_each(Sentinel::kill);
+    group.nodes[0].shut_down();
+    group.nodes[1..].iter_mut().for_each(Node::restart);
+    group.sentinels.iter_mut().for_each(Sentinel::restart);
+    let new = group.wait_for_switch_from(old);
+    let first = mark(group.node(new));
+    eventually("the new primary's stream has a mark", || {
+        let primary = group.node(new);
+        !primary.call(&["SET", "other", "1"]).is_error() && mark(primary) != first
+    });
+
+    start_parked(&mut group.nodes[0]);
+    let run_id = group.nodes[0].info("run_id");
+    for sentinel in group.running() {
+        eventually("the daemon knows the new process", || {
+            sentinel.replica(NAME, old).is_some_and(|row| row["runid"] == run_id)
+        });
+    }
+    assert_eq!(group.nodes[0].call(&["REPLICAOF", "127.0.0.1", &new.to_string()]).text(), "OK");
+    group.wait_for_log(&format!(
+        "'127.0.0.1:{old}' of '{NAME}' has copied the primary, and may have discarded"
+    ));
+}
+
+#[test]
 fn an_idle_group_gets_no_further_marks_and_one_value_removes_the_last() {
     let mut group = with_files(Spec::default(), "vedette marks NAME yes").start();
     write_marked(&group, &[1, 2], &["SET", "key", "value"]);
@@ -143,6 +174,23 @@ fn an_idle_group_gets_no_further_marks_and_one_value_removes_the_last() {
     fs::write(&conf, text.replace(&format!("marks {NAME} yes"), &format!("marks {NAME} no"))).unwrap();
     group.sentinels[0].restart();
     eventually("no node has a mark", || group.nodes.iter().all(|node| mark(node).is_none()));
+}
+
+#[test]
+fn a_file_keeps_its_last_mark_although_the_default_user_has_no_rights() {
+    let mut spec = with_files(Spec::default(), "vedette marks NAME yes");
+    spec.node_lines.push("user vedette on >secret allchannels +@all".to_owned());
+    spec.group_lines = vec![format!("auth-user {NAME} vedette"), format!("auth-pass {NAME} secret")];
+    let mut group = spec.start();
+    write_marked(&group, &[1, 2], &["SET", "key", "old"]);
+    write_marked(&group, &[1, 2], &["SET", "key", "new"]);
+    group.sentinels.iter_mut().for_each(Sentinel::kill);
+    let node = &mut group.nodes[0];
+    let last = mark(node);
+    node.shut_down();
+    // The test needs only these commands.
+    node.restart_with(&["user default on nopass -@all +ping +fcall_ro"]);
+    assert_eq!(mark(node).unwrap(), last.unwrap());
 }
 
 #[test]

@@ -67,7 +67,12 @@ pub(super) fn on_synchronized(
     if excess.bytes().is_none() && seen.is_accounted_for(copy) {
         return;
     }
-    let was_the_groups = last.is_primary || excess.is_certain() && last.copy.is_related(copy);
+    // The primary has started from a file with an earlier mark.
+    let has_later_mark = group.copies.of_primary().zip(last.copy.mark()).is_some_and(|(line, mark)| {
+        last.copy.end() == Some(mark) && last.copy.is_related(&line) && !line.reaches(mark)
+    });
+    let was_the_groups =
+        last.is_primary || has_later_mark || excess.is_certain() && last.copy.is_related(copy);
     let Some(replica) = group.replicas.get(name).filter(|_| was_the_groups && excess != Excess::Nothing)
     else {
         return;

@@ -1,4 +1,4 @@
-//! Writes a new [mark](crate::protocol::mark) to the primary when its data, its replication id or its number of
+//! Writes a new [mark] to the primary when its data, its replication id or its number of
 //! replicas has changed.
 //!
 //! A mark is a write, and CLIENT PAUSE blocks it. So marks have a connection of their own.
@@ -175,7 +175,7 @@ fn replace(group: &mut Group, found: Found, text: &[u8], cx: &mut Context<'_>) {
             activity: mark::activity(text, |command| writes.split(' ').any(|write| write == command)),
             replicas: info.replicas.iter().filter(|replica| replica.online).count(),
         };
-        if writes.is_empty() || !may_mark(group, &info) {
+        if writes.is_empty() || !may_mark(group, &info, last) {
             return;
         }
         if !is_due(last, next, is_foreign) {
@@ -206,16 +206,17 @@ fn replace(group: &mut Group, found: Found, text: &[u8], cx: &mut Context<'_>) {
 
 /// A restarted primary keeps the mark of its file until it was compared. In a strict group only the recorded stream gets
 /// marks, so no mark is later than those of that stream.
-fn may_mark(group: &Group, info: &Info<'_>) -> bool {
+fn may_mark(group: &Group, info: &Info<'_>, last: Option<Mark>) -> bool {
     let is_settled = match &group.strict.record {
         Some(record) => record.id == info.replication_id,
         None => group.copies.restart().is_none(),
     };
     let is_writable = group.primary.data().is_some_and(|data| data.write_refusal.is_none());
-    is_settled
-        && is_writable
-        && group.failover.is_none()
-        && info.replicas.iter().any(|replica| replica.online)
+    // A daemon that has just started doesn't know of a restart. A linked replica shows that the comparison is over.
+    let is_marked = last.is_some_and(|last| Place::new(info.replication_id, last.place.offset) == last.place);
+    let is_in_use =
+        info.replicas.iter().any(|replica| replica.online) || is_marked && info.good_replicas.is_none();
+    is_settled && is_writable && is_in_use && group.failover.is_none()
 }
 
 /// `is_foreign`: another daemon has written the last mark since the previous look. That one goes on writing them.
