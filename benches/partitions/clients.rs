@@ -172,7 +172,7 @@ impl Writer {
 }
 
 /// The second value changes the timeouts of the first.
-fn connect(address: &SocketAddr) -> Option<(Client, TcpStream)> {
+pub(crate) fn connect(address: &SocketAddr) -> Option<(Client, TcpStream)> {
     let socket = TcpStream::connect_timeout(address, SEARCH_TIMEOUT).ok()?;
     socket.set_read_timeout(Some(SEARCH_TIMEOUT)).ok()?;
     Some((Client::over(socket.try_clone().ok()?).ok()?, socket))

@@ -8,6 +8,7 @@ use std::time::Duration;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, civil};
 
+use crate::Options;
 use crate::common::forwarder;
 use crate::scenarios::Scenario;
 use crate::support::forwarder::Forwarder;
@@ -74,7 +75,7 @@ impl Lab {
     /// Site 0 has the primary. Returns when the daemons know the whole group, and strict mode is in force.
     pub(crate) fn start(
         scenario: &Scenario,
-        subject: Subject,
+        (subject, options): (Subject, &Options),
         vedette: &Path,
         logs: Option<PathBuf>,
     ) -> Self {
@@ -83,13 +84,17 @@ impl Lab {
         let mut spec = Spec {
             host: network.host(node(0)).address().to_owned(),
             quorum: scenario.quorum.unwrap_or(sites / 2 + 1),
-            down_after: Duration::from_secs(2),
+            down_after: scenario.down_after,
             failover_timeout: Duration::from_secs(10),
             node_lines: vec!["appendonly yes".to_owned(), "appendfsync no".to_owned()],
             ..Spec::default()
         };
+        if options.marks && subject == Subject::Vedette {
+            spec.head.push(format!("vedette marks {NAME} yes"));
+        }
         if subject == Subject::Strict {
             spec.head.push(format!("vedette strict {NAME} {replicas}"));
+            spec.head.extend(options.no_strict_wait.then(|| format!("vedette strict-wait {NAME} no")));
             spec.node_lines.push(format!("min-replicas-to-write {replicas}"));
             spec.node_lines.extend(["min-replicas-max-lag 2", "repl-backlog-ttl 0"].map(str::to_owned));
         }

@@ -10,9 +10,11 @@ mod clients;
 #[path = "../common/mod.rs"]
 mod common;
 mod lab;
+mod matrix;
 mod run;
 mod scenarios;
 mod sequences;
+mod servers;
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -32,6 +34,7 @@ use scenarios::{SCENARIOS, Scenario};
 /// Counts the writes that partitions lose. Exits with 1 if strict vedette loses a confirmed write or doesn't settle, or if a
 /// run can't be completed.
 #[derive(Parser)]
+#[allow(clippy::struct_excessive_bools)] // flags
 struct Options {
     /// Only these scenarios, separated by commas
     #[arg(long, value_delimiter = ',', value_parser = PossibleValuesParser::new(SCENARIOS.iter().map(|one| one.name)))]
@@ -39,16 +42,24 @@ struct Options {
     /// Instead of the scenarios, play this many seeded sequences, and exit with 1 if one ends worse than with redis-sentinel
     #[arg(long, conflicts_with = "scenarios", value_parser = clap::value_parser!(u64).range(1..))]
     sequences: Option<u64>,
+    #[command(flatten)]
+    matrix: matrix::Options,
     /// Only these daemons, separated by commas
     #[arg(long, value_delimiter = ',')]
     subjects: Vec<Subject>,
     /// Only strict vedette, with clients that use neither Sentinel nor WAIT: they write through `vedette forward --confirm`
     #[arg(long, conflicts_with_all = ["sequences", "subjects"])]
     forward: bool,
-    /// Chooses the faults of the mix, and the moment of each scenario's first fault. The seed of the first sequence
+    /// In the scenarios, strict vedette has `vedette strict-wait NAME no`, and only a confirmed write ends an outage
+    #[arg(long, conflicts_with = "sequences")]
+    no_strict_wait: bool,
+    /// In the scenarios, vedette's default mode has marks
+    #[arg(long, conflicts_with = "sequences")]
+    marks: bool,
+    /// Chooses the faults of the mix, and the moment of each scenario's first fault. The seed of the first sequence, or of the matrix
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Runs at the same time [default: 3], or sequences [default: 11]
+    /// Runs at the same time [default: 3], sequences [default: 11], or plans of the matrix [default: 5]
     #[arg(long)]
     jobs: Option<NonZeroUsize>,
     /// The planned length of the mix
@@ -85,6 +96,9 @@ fn main() -> ExitCode {
     let subjects = Subject::value_variants().iter().copied();
     let subjects: Vec<Subject> =
         subjects.filter(|one| options.subjects.is_empty() || options.subjects.contains(one)).collect();
+    if options.matrix.is_wanted() {
+        return matrix::compare(&program, &options);
+    }
     if let Some(count) = options.sequences {
         return sequences::compare(count, &subjects, &program, &options);
     }

@@ -43,7 +43,7 @@ pub(crate) fn run(scenario: &Scenario, subject: Subject, vedette: &Path, options
         .logs
         .as_ref()
         .map(|folder| folder.join(format!("{}-{}-{}", scenario.name, subject.name(), options.seed)));
-    let mut lab = Lab::start(scenario, subject, vedette, logs);
+    let mut lab = Lab::start(scenario, (subject, options), vedette, logs);
     if options.forward {
         lab.add_forwarders(vedette);
     }
@@ -76,6 +76,8 @@ pub(crate) fn run(scenario: &Scenario, subject: Subject, vedette: &Path, options
     for write in lost.iter().filter(|write| write.is_confirmed || is_late(write)) {
         lab.note(&format!("lost: {write:?}"));
     }
+    let kept: Vec<Write> =
+        kept.into_iter().filter(|write| write.is_confirmed || !options.no_strict_wait).collect();
     let outages: Vec<f64> = rounds.into_iter().map(|round| outage_ms(&kept, round)).collect();
     lab.note(&format!("outages in ms: {outages:.0?}"));
     Counts {

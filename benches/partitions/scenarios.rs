@@ -28,10 +28,20 @@ pub(crate) struct Scenario {
     pub(crate) preferred: Option<usize>,
     /// The clients of site 0 wait a minute for a reply.
     pub(crate) is_patient: bool,
+    pub(crate) down_after: Duration,
 }
 
 const fn scenario(name: &'static str, sites: usize, play: fn(&mut Lab, &Options)) -> Scenario {
-    Scenario { name, sites, play, rounds: 1, quorum: None, preferred: None, is_patient: false }
+    Scenario {
+        name,
+        sites,
+        play,
+        rounds: 1,
+        quorum: None,
+        preferred: None,
+        is_patient: false,
+        down_after: Duration::from_secs(2),
+    }
 }
 
 pub(crate) const SCENARIOS: &[Scenario] = &[
@@ -77,6 +87,16 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
     Scenario { quorum: Some(1), ..scenario("split-vote", 3, split_vote) },
     scenario("mix", 5, mix),
     Scenario { rounds: 9, ..scenario("switchover", 3, switchover) },
+    Scenario {
+        rounds: 9,
+        down_after: Duration::from_secs(1),
+        ..scenario("kill", 3, |lab, _| {
+            let primary = lab.last_promoted();
+            lab.kill(primary);
+            wait_for_promotion(lab, primary);
+            sleep(Duration::from_secs(1));
+        })
+    },
     Scenario {
         rounds: 3,
         ..scenario("restart", 3, |lab, _| {

@@ -1,8 +1,8 @@
 //! Plays seeded sequences of faults and administrators' commands with each subject, and compares the results.
 
+mod journal;
 mod plan;
 mod player;
-mod servers;
 mod verdict;
 
 use std::num::NonZeroUsize;

@@ -6,9 +6,8 @@ use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 
+use crate::servers::DAEMONS;
 use Role::{A, B, C, First, Named};
-
-pub(super) const DAEMONS: usize = 3;
 
 /// A data node. Each run finds out which one it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,14 +6,14 @@ use std::path::{Path, PathBuf};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use super::plan::{Change, DAEMONS, Party, Persistence, Plan, Role, Step};
-use super::servers::{DOWN_AFTER, SECOND_FLEET, Servers, Writes, host_of};
+use super::journal::Writes;
+use super::plan::{Change, Party, Persistence, Plan, Role, Step};
 use super::verdict::{Check, Outcome, State};
 use crate::lab::{PARKED, Subject};
+use crate::servers::{DAEMONS, DOWN_AFTER, SPARE_HOST, Servers, host_of, within};
 use crate::support::group::NAME;
 use crate::support::{eventually, poll};
 
-const POLL_PERIOD: Duration = Duration::from_millis(500);
 /// After this time every daemon has noticed a fault.
 const NOTICE_TIME: Duration = DOWN_AFTER.saturating_add(Duration::from_secs(2));
 /// How long a refused write or command is repeated.
@@ -29,6 +29,7 @@ const STEADY: Duration = Duration::from_secs(3);
 
 struct Player {
     servers: Servers,
+    persistence: Persistence,
     /// The file of each node's last SAVE, and the writes in it.
     snapshots: BTreeMap<usize, (Vec<u8>, Writes)>,
     /// The writes in the files of each stopped node.
@@ -43,6 +44,7 @@ pub(super) fn play(plan: &Plan, subject: Subject, vedette: &Path, logs: PathBuf)
     let servers = Servers::start(subject, plan.persistence, vedette);
     let mut player = Player {
         servers,
+        persistence: plan.persistence,
         snapshots: BTreeMap::new(),
         disks: BTreeMap::new(),
         outcome: Outcome::default(),
@@ -63,18 +65,6 @@ pub(super) fn play(plan: &Plan, subject: Subject, vedette: &Path, logs: PathBuf)
         }
     }
     player.outcome.clone()
-}
-
-/// The first result within the limit.
-fn within<T>(limit: Duration, mut attempt: impl FnMut() -> Option<T>) -> Option<T> {
-    let start = Instant::now();
-    loop {
-        let result = attempt();
-        if result.is_some() || start.elapsed() > limit {
-            return result;
-        }
-        sleep(POLL_PERIOD);
-    }
 }
 
 impl Player {
@@ -127,7 +117,7 @@ impl Player {
         match party {
             Party::Node(role) => host_of(self.node(role)),
             Party::Daemon(daemon) => daemon,
-            Party::SecondFleet => SECOND_FLEET,
+            Party::SecondFleet => SPARE_HOST,
         }
     }
 
@@ -196,7 +186,7 @@ impl Player {
                 saved.clone()
             } else {
                 remove(&path);
-                if self.servers.persistence == Persistence::Aof { held } else { Writes::new() }
+                if self.persistence == Persistence::Aof { held } else { Writes::new() }
             };
             self.disks.insert(node, kept);
         }

@@ -1,6 +1,6 @@
 //! What a run has shown, and whether that is worse than with redis-sentinel.
 
-use super::servers::Writes;
+use super::journal::Writes;
 use crate::lab::Subject;
 
 /// The group after the end of all faults.

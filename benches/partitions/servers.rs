@@ -1,97 +1,92 @@
 //! The processes of one run, and what they report. Each data node and each daemon has its own host.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::Path;
-use std::time::Duration;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
 use std::{fs, io};
 
-use super::plan::{Change, DAEMONS, Persistence};
 use crate::lab::Subject;
 use crate::support::group::NAME;
-use crate::support::node::{NodeSpec, redis_8_8};
+use crate::support::node::NodeSpec;
 use crate::support::sentinel::SentinelSpec;
-use crate::support::{Network, Node, Program, Sentinel, Value, eventually};
+use crate::support::{Network, Node, Program, Sentinel, Value};
 
 /// A shorter time costs CPU time for pings, and a restart on a busy machine could take longer.
-pub(super) const DOWN_AFTER: Duration = Duration::from_secs(5);
-/// The hosts of the daemons come before this one, and those of the data nodes after it.
-pub(super) const SECOND_FLEET: usize = DAEMONS;
+pub(crate) const DOWN_AFTER: Duration = Duration::from_secs(5);
+pub(crate) const DAEMONS: usize = 3;
+/// For a client or a second fleet. The hosts of the daemons come before this one, and those of the data nodes after it.
+pub(crate) const SPARE_HOST: usize = DAEMONS;
 const MOST_NODES: usize = 4;
-/// The set to which each write adds the number of its step.
-const JOURNAL: &str = "journal";
+const POLL_PERIOD: Duration = Duration::from_millis(500);
 
-/// Writes, by the numbers of their steps.
-pub(super) type Writes = BTreeSet<usize>;
-
-pub(super) const fn host_of(node: usize) -> usize {
-    SECOND_FLEET + 1 + node
+pub(crate) const fn host_of(node: usize) -> usize {
+    SPARE_HOST + 1 + node
 }
 
 /// The processes end before their hosts.
-pub(super) struct Servers {
+pub(crate) struct Servers {
     /// Those of the second fleet come last, as in `nodes`.
-    pub(super) daemons: Vec<Sentinel>,
-    pub(super) nodes: Vec<Node>,
-    pub(super) network: Network,
+    pub(crate) daemons: Vec<Sentinel>,
+    pub(crate) nodes: Vec<Node>,
+    pub(crate) network: Network,
     /// The nodes of the group, the most recent primary first.
-    pub(super) members: Vec<usize>,
+    pub(crate) members: Vec<usize>,
     /// The first configuration file of each host.
-    pub(super) first_files: BTreeMap<usize, String>,
-    pub(super) subject: Subject,
-    pub(super) persistence: Persistence,
+    pub(crate) first_files: BTreeMap<usize, String>,
+    pub(crate) subject: Subject,
+    /// The program of the data nodes.
+    server: &'static str,
+    /// Further lines for the nodes and the daemons that are added next.
+    pub(crate) node_lines: Vec<&'static str>,
+    pub(crate) daemon_lines: Vec<String>,
     program: Program,
 }
 
+/// The first result within the limit.
+pub(crate) fn within<T>(limit: Duration, mut attempt: impl FnMut() -> Option<T>) -> Option<T> {
+    let start = Instant::now();
+    loop {
+        let result = attempt();
+        if result.is_some() || start.elapsed() > limit {
+            return result;
+        }
+        sleep(POLL_PERIOD);
+    }
+}
+
 impl Servers {
-    pub(super) fn start(subject: Subject, persistence: Persistence, vedette: &Path) -> Self {
+    /// Only the hosts.
+    pub(crate) fn new(subject: Subject, server: &'static str, vedette: &Path) -> Self {
         let is_sentinel = subject == Subject::RedisSentinel;
-        let mut servers = Self {
+        Self {
             daemons: Vec::new(),
             nodes: Vec::new(),
             network: Network::new(host_of(MOST_NODES)),
             members: Vec::new(),
             first_files: BTreeMap::new(),
             subject,
-            persistence,
+            server,
+            node_lines: Vec::new(),
+            daemon_lines: Vec::new(),
             program: if is_sentinel { Program::redis_8_8() } else { Program::subject_at(vedette) },
-        };
-        for primary in [None, Some(0), Some(0)] {
-            servers.add_member(primary);
         }
-        eventually("the replicas are linked", || servers.is_followed(0));
-        let fill = "for key = 0, 1499 do redis.call('SET', 'key:' .. key, 0) end";
-        eventually("the primary accepts writes", || servers.ask(0, &["EVAL", fill, "0"]).is_some());
-        (0..DAEMONS).for_each(|host| servers.add_daemon(host, NAME, 0, 2));
-        servers
     }
 
-    pub(super) fn add_member(&mut self, primary: Option<usize>) {
+    pub(crate) fn add_member(&mut self, primary: Option<usize>) {
         let node = self.add_node(host_of(self.nodes.len()), primary);
         self.members.push(node);
     }
 
-    pub(super) fn add_second_fleet(&mut self, source: usize) {
-        let first = self.add_node(SECOND_FLEET, Some(source));
-        eventually("the second fleet has the data", || self.follows(first, source));
-        self.add_node(SECOND_FLEET, Some(first));
-        self.add_daemon(SECOND_FLEET, "standby", first, 1);
-    }
-
-    fn add_node(&mut self, host: usize, primary: Option<usize>) -> usize {
-        // The server's default, which the tests' nodes don't have.
-        let mut lines = vec!["repl-diskless-sync-delay 5"];
-        match self.persistence {
-            Persistence::Rdb => lines.push("save 3600 1"),
-            Persistence::Aof => lines.extend(["appendonly yes", "appendfsync always"]),
-            Persistence::Nothing => {}
-        }
+    pub(crate) fn add_node(&mut self, host: usize, primary: Option<usize>) -> usize {
+        let mut lines = self.node_lines.clone();
         if self.subject == Subject::Strict {
             lines.extend(["min-replicas-to-write 1", "min-replicas-max-lag 2", "repl-backlog-ttl 0"]);
         }
         let primary = primary.map(|node| format!("replicaof {}", self.address(node).join(" ")));
         let place = self.network.host(host);
         let node = Node::start(&NodeSpec {
-            program: redis_8_8(),
+            program: self.server,
             host: place.address().to_owned(),
             place: Some(place.clone()),
             lines: lines.into_iter().map(str::to_owned).chain(primary).collect(),
@@ -102,7 +97,7 @@ impl Servers {
         self.nodes.len() - 1
     }
 
-    fn add_daemon(&mut self, host: usize, name: &str, primary: usize, quorum: usize) {
+    pub(crate) fn add_daemon(&mut self, host: usize, name: &str, primary: usize, quorum: usize) {
         let mut lines = vec![
             format!("sentinel monitor {name} {} {quorum}", self.address(primary).join(" ")),
             format!("sentinel down-after-milliseconds {name} {}", DOWN_AFTER.as_millis()),
@@ -111,6 +106,7 @@ impl Servers {
         if self.subject == Subject::Strict && name == NAME {
             lines.push(format!("vedette strict {name} 1"));
         }
+        lines.extend(self.daemon_lines.iter().cloned());
         let place = self.network.host(host);
         let mut daemon = Sentinel::prepare(&SentinelSpec {
             program: self.program.clone(),
@@ -124,39 +120,33 @@ impl Servers {
         self.daemons.push(daemon);
     }
 
-    pub(super) fn address(&self, node: usize) -> [String; 2] {
+    pub(crate) fn address(&self, node: usize) -> [String; 2] {
         [self.nodes[node].host().to_owned(), self.nodes[node].port().to_string()]
     }
 
     /// The group's own daemons.
-    pub(super) fn fleet(&self) -> &[Sentinel] {
+    pub(crate) fn fleet(&self) -> &[Sentinel] {
         &self.daemons[..DAEMONS]
     }
 
     /// `None` if the node doesn't answer, or replies with an error.
-    pub(super) fn ask(&self, node: usize, words: &[&str]) -> Option<Value> {
+    pub(crate) fn ask(&self, node: usize, words: &[&str]) -> Option<Value> {
         self.nodes[node].connect().ok()?.command(words).ok().filter(|reply| !reply.is_error())
     }
 
-    pub(super) fn is_primary(&self, node: usize) -> bool {
+    pub(crate) fn is_primary(&self, node: usize) -> bool {
         self.ask(node, &["ROLE"]).is_some_and(|role| role.items()[0].text() == "master")
     }
 
     /// The port that a replica follows, and the state of its link.
-    pub(super) fn link(&self, node: usize) -> Option<(String, String)> {
+    pub(crate) fn link(&self, node: usize) -> Option<(String, String)> {
         let role = self.ask(node, &["ROLE"])?;
         let [_, _, port, state, _] = role.items() else { return None };
         Some((port.text(), state.text()))
     }
 
-    fn follows(&self, node: usize, primary: usize) -> bool {
+    pub(crate) fn follows(&self, node: usize, primary: usize) -> bool {
         self.link(node).is_some_and(|(port, state)| port == self.address(primary)[1] && state == "connected")
-    }
-
-    /// Whether all other members follow this node, and have its writes.
-    pub(super) fn is_followed(&self, primary: usize) -> bool {
-        let mut others = self.members.iter().filter(|node| **node != primary);
-        others.all(|&node| self.follows(node, primary) && self.writes(node) == self.writes(primary))
     }
 
     fn names(&self) -> Vec<Option<usize>> {
@@ -165,13 +155,13 @@ impl Servers {
     }
 
     /// The node that most daemons name.
-    pub(super) fn named(&self) -> Option<usize> {
+    pub(crate) fn named(&self) -> Option<usize> {
         let names: Vec<usize> = self.names().into_iter().flatten().collect();
         names.iter().copied().max_by_key(|node| names.iter().filter(|other| *other == node).count())
     }
 
     /// Whether a majority of the daemons reaches the same primary, and sees no reason for a failover.
-    pub(super) fn is_calm(&self) -> bool {
+    pub(crate) fn is_calm(&self) -> bool {
         let Some(node) = self.named().filter(|node| self.is_primary(*node)) else { return false };
         let is_content = |daemon: &&Sentinel| {
             daemon.master_field(NAME, "flags") == "master"
@@ -181,7 +171,7 @@ impl Servers {
     }
 
     /// The group's only primary, if all daemons name it and it accepts a write.
-    pub(super) fn only_primary(&self) -> Option<usize> {
+    pub(crate) fn only_primary(&self) -> Option<usize> {
         let primaries: Vec<usize> =
             self.members.iter().copied().filter(|node| self.is_primary(*node)).collect();
         let [primary] = primaries[..] else { return None };
@@ -191,7 +181,7 @@ impl Servers {
     }
 
     /// Whether each daemon is connected to all others, and knows the present process of each member.
-    pub(super) fn is_known(&self) -> bool {
+    pub(crate) fn is_known(&self) -> bool {
         let run_ids: Vec<String> = self.members.iter().map(|node| self.nodes[*node].info("run_id")).collect();
         self.fleet().iter().all(|daemon| {
             let mut rows = daemon.rows("REPLICAS", NAME);
@@ -205,7 +195,7 @@ impl Servers {
     }
 
     /// Whether there is no primary, and a daemon says that strict mode refuses to choose one.
-    pub(super) fn is_refused(&self) -> bool {
+    pub(crate) fn is_refused(&self) -> bool {
         let refuses = |daemon: &Sentinel| {
             daemon.call(&["SENTINEL", "EXPLAIN", NAME]).text().contains("Strict mode refuses")
         };
@@ -213,7 +203,7 @@ impl Servers {
             && self.fleet().iter().any(refuses)
     }
 
-    pub(super) fn summary(&self) -> String {
+    pub(crate) fn summary(&self) -> String {
         let describe = |node: usize| match self.link(node) {
             None if self.is_primary(node) => format!("node {node} is a primary"),
             None => format!("node {node} is down"),
@@ -227,38 +217,7 @@ impl Servers {
         format!("{}; the daemons name {names:?}", nodes.join(", "))
     }
 
-    /// `None` while the node is down or loads its data.
-    pub(super) fn writes(&self, node: usize) -> Option<Writes> {
-        Some(
-            self.ask(node, &["SMEMBERS", JOURNAL])?
-                .texts()
-                .iter()
-                .map(|step| step.parse().unwrap())
-                .collect(),
-        )
-    }
-
-    /// Whether WAIT confirms the write. `None` if it isn't acknowledged.
-    pub(super) fn write(&self, node: usize, step: usize, change: Change) -> Option<bool> {
-        let mut client = self.nodes[node].connect().ok()?;
-        let number = step.to_string();
-        client.command(&["MULTI"]).ok().filter(|reply| !reply.is_error())?;
-        client.command(&["SADD", JOURNAL, &number]).ok()?;
-        for key in 10 * step..10 * (step + 1) {
-            let reply = match change {
-                Change::Add => client.command(&["SET", &format!("new:{key}"), &number]),
-                Change::Overwrite => client.command(&["SET", &format!("key:{key}"), &number]),
-                Change::Delete => client.command(&["DEL", &format!("key:{key}")]),
-            };
-            reply.ok()?;
-        }
-        let Value::Array(_) = client.command(&["EXEC"]).ok()? else { return None };
-        // One replica confirms it. The wait for all lets the next step begin with no write in transit.
-        let replicas = (self.members.len() - 1).to_string();
-        Some(matches!(client.command(&["WAIT", &replicas, "500"]), Ok(Value::Int(1..))))
-    }
-
-    pub(super) fn keep_logs(&self, folder: &Path) -> io::Result<()> {
+    pub(crate) fn keep_logs(&self, folder: &Path) -> io::Result<()> {
         fs::create_dir_all(folder)?;
         for (index, node) in self.nodes.iter().enumerate() {
             fs::copy(node.dir().join("log.txt"), folder.join(format!("node-{index}.log")))?;
