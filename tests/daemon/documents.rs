@@ -246,14 +246,14 @@ fn the_readme_has_the_figures_of_the_benchmarks() {
     let (readme, benchmarks) = (read("README.md"), read("docs/internals/benchmarks.md"));
     let (_, table) = readme.split_once(" ---: |\n").unwrap();
     let rows: Vec<&str> = table.lines().take_while(|line| line.starts_with('|')).collect();
-    let (sequences, rows) = rows.split_last().unwrap();
-    let (_, section) = benchmarks.split_once("### Sequences").unwrap();
-    let [sentinel, default, strict] = ["redis-sentinel 8.8", "vedette", "strict vedette"].map(|daemon| {
-        section.split_once(&format!("| {daemon} |")).unwrap().1.split('|').nth(2).unwrap().trim()
+    let (matrix, rows) = rows.split_last().unwrap();
+    let (_, section) = benchmarks.split_once("### The matrix of restarts").unwrap();
+    let [sentinel, default, strict] = ["redis-sentinel", "vedette", "strict"].map(|daemon| {
+        section.split_once(&format!("| {daemon} |")).unwrap().1.split('|').nth(1).unwrap().trim()
     });
     assert!(
-        sequences
-            .ends_with(&format!("| {sentinel} (version 8.8) | not run | {default}; strict mode {strict} |"))
+        matrix
+            .contains(&format!("| {sentinel} (version 8.8) | not run | {default}; strict mode {strict} of"))
     );
     let (forwarder, rows) = rows.split_last().unwrap();
     let (_, measured) = benchmarks.split_once("commands executed twice; longest reply |").unwrap();

@@ -73,6 +73,11 @@ impl Place {
         let mix = |digest: u64, byte: u8| (digest ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
         Self { stream: id.bytes().fold(0xcbf2_9ce4_8422_2325, mix), offset }
     }
+
+    /// Whether it is in the stream with this replication id.
+    pub fn is_of(self, id: &str) -> bool {
+        Self::new(id, self.offset) == self
+    }
 }
 
 /// How far a copy reaches into one stream.
@@ -114,6 +119,8 @@ pub struct DataCopy {
     has_keys: bool,
     /// It has no keys, and its append-only file has their removal.
     is_drained: bool,
+    /// Its process has changed data, or has got them with a stream. If it has no keys, they may have been deleted.
+    has_past: bool,
     mark: Option<Place>,
     /// Only its mark says where its data come from. They end somewhere before the next mark, maybe in a later stream.
     is_from_file: bool,
@@ -162,16 +169,19 @@ impl DataCopy {
         let has_snapshot = !info.appends && info.files.loaded_keys != Some(0);
         copy.is_unchanged = is_author && has_snapshot && info.is_unchanged();
         copy.is_drained = info.is_drained();
+        let has_written = info.files.changes > Some(0) || info.has_saved() || info.fork.is_some();
+        copy.has_past = if is_primary { has_written } else { has_position && offset > 1 };
         copy.is_snapshot =
             has_snapshot && has_position && is_uncounted && !is_author && info.was_never_linked();
         Some(copy)
     }
 
-    /// It has this mark.
+    /// It has this mark. A Valkey that has loaded a snapshot over a second channel can still report its earlier offset.
     #[must_use]
-    pub const fn marked(mut self, mark: Place) -> Self {
+    pub fn marked(mut self, mark: Place) -> Self {
         self.mark = Some(mark);
-        self
+        let is_beyond = self.end().is_some_and(|end| end.stream == mark.stream) && self.ends_before(mark);
+        if is_beyond { self.reaching(mark.offset, u64::MAX) } else { self }
     }
 
     /// Its replication ids say nothing about the data that it has loaded, so its mark does.
@@ -313,6 +323,11 @@ impl DataCopy {
         self.has_nothing() || self.used().any(|part| part.is_first)
     }
 
+    /// Whether it has no keys, and may have had some that another copy still has.
+    fn may_be_drained(&self) -> bool {
+        !self.has_keys && self.has_past && !self.used().any(|part| part.is_first)
+    }
+
     /// The newest stream that both have. For each copy, how many newer streams it has, and its part.
     fn common(&self, other: &Self) -> Option<[(usize, Part); 2]> {
         self.used().enumerate().find_map(|own| {
@@ -326,6 +341,7 @@ impl DataCopy {
             self.common(other).filter(|_| self.has_keys || other.has_keys)
         else {
             return match (self.has_keys || self.is_drained && other.has_keys, other.has_known_start()) {
+                (false, false) if other.has_keys && self.may_be_drained() => Excess::Unknown,
                 (false, _) => Excess::Nothing,
                 (true, true) => Excess::Certain(None),
                 (true, false) => Excess::Unknown,
@@ -385,7 +401,9 @@ impl DataCopy {
         match (self.within(line), other.within(line)) {
             (Some(_), Some(_)) if self.has_stream_of(other) && self.descends_from(line) => self.beyond(other),
             (Some(own), Some(theirs)) => own.beyond(&theirs),
-            (None, Some(_)) if self.is_snapshot || self.has_known_start() => Excess::Nothing,
+            (None, Some(_)) if self.is_snapshot || self.has_known_start() && !self.may_be_drained() => {
+                Excess::Nothing
+            }
             (None, _) | (_, None) => self.beyond(other),
         }
     }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::coordination::{Coordination, Plan};
-use super::monitor::{changes, losses, password, requests};
+use super::monitor::{changes, password, reports, requests};
 use super::select::Candidate;
 use super::state::State;
 use super::state::addresses::Address;
@@ -54,7 +54,7 @@ pub(crate) fn explain(
     groups
         .map(|group| {
             let explanation = Explanation::new(facts(group, coordination, &cx));
-            losses::explain(explanation.with_observations(&observations(group, &cx)), group, &cx)
+            reports::explain(explanation.with_observations(&observations(group, &cx)), group, &cx)
         })
         .collect()
 }

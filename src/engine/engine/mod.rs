@@ -297,6 +297,7 @@ impl Engine {
         holds::advance(group, &mut *self.coordination, &mut cx);
         monitor::rescue::report(group, &mut cx);
         monitor::losses::settle(group, &mut cx);
+        monitor::reports::share(group, &mut cx);
         cx.shared.timers.set(Key::Group(id), cx.wake);
     }
 

@@ -1,8 +1,11 @@
-//! Which replica is promoted: a pure function of what is known about each.
+//! Which node is promoted: a pure function of what is known about each.
+//!
+//! Votes, Leases, strict mode and `explain` decide which nodes they may promote. All order them by [`Candidate::rank`].
 
 use std::cmp::Reverse;
 use std::time::Duration;
 
+use crate::protocol::copy::{DataCopy, Excess, Relation};
 use crate::types::explanation::Preference;
 
 /// How long the primary's return is awaited if no replica has all data, unless `empty-replica-wait-milliseconds` sets
@@ -21,7 +24,57 @@ pub(crate) enum Holding {
     Nothing,
 }
 
-/// What decides whether a replica is chosen.
+/// What the evidence says about a copy, compared with those of the other candidates. The best comes first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Standing {
+    /// No other copy can have a write that it lacks.
+    Foremost,
+    Unknown,
+    /// Another copy has all its writes, and may have more.
+    Surpassed,
+}
+
+impl Standing {
+    /// For nodes that have restarted. `line` is the copy of the last primary.
+    pub(crate) fn of(own: &DataCopy, line: &DataCopy, others: impl Iterator<Item = DataCopy>) -> Self {
+        let against = |other: DataCopy| match (other.beyond_on(line, own), own.beyond_on(line, &other)) {
+            (Excess::Nothing, _) => Self::Foremost,
+            (_, Excess::Nothing) => Self::Surpassed,
+            _ => Self::Unknown,
+        };
+        others.map(against).max().unwrap_or(Self::Foremost)
+    }
+
+    /// For running replicas, where only proof outweighs `replica-priority`. The `rivals` are ahead by more than the
+    /// usual delay of replication, if they are ahead.
+    pub(crate) fn by_proof(
+        own: &DataCopy,
+        line: &DataCopy,
+        mut rivals: impl Iterator<Item = DataCopy>,
+    ) -> Self {
+        let has_more = |rival: DataCopy| {
+            rival.compare_on(line, own) == Relation::Contains
+                && (rival.beyond_on(line, own).is_certain() || rival.has_later_mark(own, line))
+        };
+        if rivals.any(has_more) { Self::Surpassed } else { Self::Unknown }
+    }
+}
+
+/// Decides between copies that the evidence doesn't order. The best comes first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Origin {
+    /// The files of the last primary, which received each write first. In strict mode, the winner of a tie.
+    Source,
+    /// Another node that is or was a primary.
+    Primary,
+    Replica,
+    /// It is known to have left the last primary early.
+    Apart,
+    /// The running primary that is to be replaced.
+    Replaced,
+}
+
+/// What decides whether a node is chosen.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Candidate {
     pub(crate) name: String,
@@ -34,9 +87,9 @@ pub(crate) struct Candidate {
     /// leads. Also set for a replica that was promoted while the primary was away.
     pub(crate) followed: bool,
     pub(crate) holding: Holding,
-    /// Another replica has writes that it lacks, and the priority must not outweigh that.
-    pub(crate) lags: bool,
-    /// It has lately refused to change its role.
+    pub(crate) standing: Standing,
+    pub(crate) origin: Origin,
+    /// It has lately refused to change its role, or is unfit for another reason that costs no data.
     pub(crate) refuses: bool,
     pub(crate) priority: u32,
     pub(crate) offset: u64,
@@ -51,24 +104,36 @@ pub(crate) fn best(candidates: &[Candidate]) -> Option<&Candidate> {
     candidates.iter().filter(|candidate| candidate.is_eligible()).min_by_key(|candidate| candidate.rank())
 }
 
+/// The best of these nodes, whatever excludes them.
+pub(crate) fn first<T>(nodes: impl Iterator<Item = (T, Candidate)>) -> Option<T> {
+    nodes.min_by_key(|(_, candidate)| candidate.rank()).map(|(node, _)| node)
+}
+
 /// What is compared, in this order. The smallest comes first.
-type Rank = (bool, (Holding, bool), (bool, bool), u32, Reverse<u64>, (bool, String, String));
+type Rank =
+    (bool, (Holding, Standing, Origin), (bool, bool), u32, Reverse<u64>, (bool, String, usize, String));
 
 impl Candidate {
-    /// A node that has reported nothing.
-    pub(crate) const fn unknown(name: String) -> Self {
+    /// A replica with all data, and nothing else that distinguishes it.
+    pub(crate) const fn named(name: String) -> Self {
         Self {
             name,
             run_id: String::new(),
             stray: false,
             followed: false,
-            holding: Holding::Nothing,
-            lags: false,
+            holding: Holding::All,
+            standing: Standing::Unknown,
+            origin: Origin::Replica,
             refuses: false,
             priority: 100,
             offset: 0,
-            is_excluded: true,
+            is_excluded: false,
         }
+    }
+
+    /// A node that has reported nothing.
+    pub(crate) fn unknown(name: String) -> Self {
+        Self { holding: Holding::Nothing, is_excluded: true, ..Self::named(name) }
     }
 
     pub(crate) const fn is_eligible(&self) -> bool {
@@ -77,10 +142,11 @@ impl Candidate {
 
     pub(crate) fn rank(&self) -> Rank {
         let run_id = self.run_id.to_ascii_lowercase();
-        let name = (run_id.is_empty(), run_id, self.name.clone());
+        // Pods are in the order of their numbers.
+        let name = (run_id.is_empty(), run_id, self.name.len(), self.name.clone());
         (
             !self.followed,
-            (self.holding, self.lags),
+            (self.holding, self.standing, self.origin),
             (self.refuses, self.stray),
             self.priority,
             Reverse(self.offset),
@@ -108,18 +174,7 @@ mod tests {
     use super::*;
 
     fn candidate(name: &str, priority: u32, offset: u64, run_id: &str) -> Candidate {
-        Candidate {
-            name: name.to_owned(),
-            run_id: run_id.to_owned(),
-            stray: false,
-            followed: false,
-            holding: Holding::All,
-            lags: false,
-            refuses: false,
-            priority,
-            offset,
-            is_excluded: false,
-        }
+        Candidate { run_id: run_id.to_owned(), priority, offset, ..Candidate::named(name.to_owned()) }
     }
 
     fn choice(candidates: &[Candidate]) -> Option<&str> {

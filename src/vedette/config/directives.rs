@@ -12,7 +12,7 @@ pub use crate::sql::Place as HistoryPlace;
 use crate::telemetry::LogFormat;
 use crate::types::ids::GroupName;
 use crate::types::input::Secret;
-use crate::types::settings::{MAX_STRICT, parse_strict};
+use crate::types::settings::{MAX_STRICT, Settings, parse_strict};
 
 /// Limit for `switchover-pause-milliseconds`, because clients can't write for that time.
 const MAX_PAUSE: u64 = 60_000;
@@ -240,6 +240,14 @@ impl Directives {
         })?;
         self.strict.insert(GroupName::from(*group), replicas);
         Ok(())
+    }
+
+    /// A warning for each group that `marks` or `strict-wait` names, and that isn't monitored.
+    pub(super) fn unknown_groups(&self, settings: &Settings) -> impl Iterator<Item = String> {
+        let is_unknown = |name: &&GroupName| settings.groups.iter().all(|group| group.name != **name);
+        self.fleet.durability.keys().filter(is_unknown).map(|name| {
+            format!("'vedette marks' or 'strict-wait' names the group '{name}', but no 'sentinel monitor' line does")
+        })
     }
 
     fn set_durability(&mut self, name: &str, words: &[&str]) -> Result<(), String> {

@@ -198,6 +198,9 @@ impl<'a> Reader<'a> {
         }
         self.apply_strict(&mut settings);
         let mut coordination = self.coordination()?;
+        // On Kubernetes a Service can add a group.
+        let unknown = self.own.unknown_groups(&settings).filter(|_| coordination.is_none());
+        self.notes.extend(unknown.map(|warning| (Level::Warning, warning)));
         match (self.check_state_file(path.as_deref()), &mut coordination) {
             (Ok(()), _) => {}
             (Err((_, reason)), Some(coordination)) => {

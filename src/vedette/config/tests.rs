@@ -67,6 +67,15 @@ fn every_form_of_a_file_is_read_and_rewritten_without_loss() {
 }
 
 #[test]
+fn a_directive_for_a_group_that_is_not_monitored_gets_a_warning() {
+    let folder = TempDir::new().unwrap();
+    for directive in ["strict other 1", "marks other yes", "strict-wait other no"] {
+        let loaded = load_text(&folder, format!("{GROUP}vedette {directive}\n")).unwrap();
+        assert!(matches!(warnings(&loaded)[..], [line] if line.contains("the group 'other'")), "{directive}");
+    }
+}
+
+#[test]
 fn directives_for_data_nodes_get_a_warning_and_stay_but_misspelled_ones_are_refused() {
     let folder = TempDir::new().unwrap();
     let lines = "appendonly no\nsearch-timeout 500\nslowlog-entry-max-argc 32\nts-encoding COMPRESSED\n";

@@ -26,6 +26,8 @@ fn a_flushed_group_gets_its_data_back_and_keeps_its_roles() {
     let [primary, replica] = &group.nodes[..] else { unreachable!() };
     wait_until_equal(replica, primary);
     let at = format!("--at 127.0.0.1:{}", group.sentinels[0].port());
+    let mark = "#!lua name=vedette_mark_0000000000000001_2_3_4\nredis.register_function('vedette_mark', function() end)";
+    assert!(!primary.call(&["FUNCTION", "LOAD", mark]).is_error(), "a restore must not bring this mark back");
     site.run(&format!("backup take {NAME} {at}")).ok();
     primary.call(&["FLUSHALL"]);
     primary.call(&["FUNCTION", "FLUSH"]);

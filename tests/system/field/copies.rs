@@ -25,6 +25,13 @@ fn a_primary_that_restarts_from_an_older_snapshot_is_replaced() {
         restart_from_snapshot(&["repl-diskless-sync yes", "repl-diskless-sync-delay 120"], |_| {});
     group.wait_for_replicas(group.wait_for_switch_from(old));
     assert_eq!(group.node(old).call(&["GET", "key"]).text(), "new");
+    group.sentinels[0].kill();
+    group.sentinels[0].restart();
+    for sentinel in group.running() {
+        eventually("each daemon reports it", || {
+            sentinel.call(&["SENTINEL", "EXPLAIN", NAME]).text().contains("the restore is undone")
+        });
+    }
 }
 
 #[test]

@@ -6,7 +6,7 @@ use k8s_openapi::api::core::v1::{Pod, Service};
 use kube::Api;
 use kube::api::{Patch, PatchParams};
 use rustix::process::Signal;
-use serde_json::json;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::k8s::container::{Container, Launch};
@@ -30,6 +30,73 @@ fn replace_all_pods(world: &World, primary: &str) -> String {
             None => Err(format!("{} Pods", now.len())),
         }
     })
+}
+
+fn annotate(world: &World, annotations: &Value) {
+    let own = world.service().metadata;
+    let patch = Patch::Merge(json!({"metadata": {"annotations": annotations}}));
+    world.admin().run(|client| async move {
+        let services = Api::<Service>::namespaced(client, &own.namespace.unwrap());
+        services.patch(&own.name.unwrap(), &PatchParams::default(), &patch).await.unwrap();
+    });
+}
+
+/// Turns marks on, and returns the Pods of the primary and the replicas.
+fn with_marks(world: &World) -> (String, Vec<String>) {
+    let first = world.wait_for_primary();
+    annotate(
+        world,
+        &json!({"vedette.dev/marks": "yes", "vedette.dev/empty-replica-wait-milliseconds": "3600000"}),
+    );
+    world.put_a_key_everywhere(&first);
+    wait_for_links(world, 3);
+    let replicas = world.pods().into_iter().map(|(pod, ..)| pod).filter(|pod| *pod != first).collect();
+    (first, replicas)
+}
+
+fn wait_for_links(world: &World, count: usize) {
+    poll("the Lease names the linked Pods", || {
+        let linked =
+            world.group_lease().and_then(|lease| lease.metadata.annotations?.remove("vedette.dev/linked"));
+        let pods: Vec<String> = linked.map(|text| serde_json::from_str(&text).unwrap()).unwrap_or_default();
+        if pods.len() == count { Ok(()) } else { Err(pods) }
+    });
+}
+
+#[test]
+fn replicas_that_had_stopped_earlier_wait_for_the_volume_of_the_primary() {
+    let world = World::with_cold_start_wait(Duration::from_millis(500));
+    let (first, replicas) = with_marks(&world);
+    replicas.iter().for_each(|pod| world.kubelet.kill_and_hold(pod));
+    wait_for_links(&world, 1);
+    assert_eq!(world.kubelet.connect(&first).unwrap().call(&["SET", "key", "newer"]).text(), "OK");
+    world.kubelet.kill_and_hold(&first);
+    replicas.iter().for_each(|pod| world.kubelet.release(pod));
+    let are_parked =
+        || replicas.iter().all(|pod| world.role(pod).is_ok_and(|role| role.starts_with("slave")));
+    eventually("the replicas are back", are_parked);
+    assert!(world.event("FailoverUndone").contains(&format!("the last writes: '{first}'")));
+    holds_for(Duration::from_secs(6), "no replica is promoted", are_parked);
+    world.kubelet.release(&first);
+    assert_eq!(world.wait_for_primary(), first);
+    assert_eq!(world.kubelet.connect(&first).unwrap().call(&["GET", "key"]).text(), "newer");
+}
+
+#[test]
+fn with_marks_a_drained_queue_stays_empty_after_all_pods_have_restarted() {
+    let world = World::new(0);
+    let (first, replicas) = with_marks(&world);
+    let ask = |pod: &str, words: &[&str]| world.kubelet.connect(pod).unwrap().call(words).text();
+    let mark = |pod: &str| ask(pod, &["FCALL_RO", "vedette_mark", "0"]);
+    eventually("the replica has a mark", || mark(&replicas[0]).starts_with("vedette_mark_"));
+    world.kubelet.kill_and_hold(&replicas[0]);
+    let last = mark(&first);
+    assert_eq!(ask(&first, &["DEL", "key"]), "1");
+    eventually("the primary has a later mark", || mark(&first) != last);
+    [&replicas[1], &first].into_iter().for_each(|pod| world.kubelet.kill_and_hold(pod));
+    replicas.iter().chain([&first]).for_each(|pod| world.kubelet.release(pod));
+    assert_eq!(world.wait_for_primary(), first);
+    eventually("the replica has copied the primary", || ask(&replicas[0], &["DBSIZE"]) == "0");
 }
 
 #[test]
@@ -115,13 +182,7 @@ fn the_last_primary_is_awaited_if_the_service_asks_for_that() {
     let world = World::with_cold_start_wait(Duration::from_millis(500));
     let first = world.wait_for_primary();
     world.put_a_key_everywhere(&first);
-    let own = world.service().metadata;
-    let annotations = json!({"vedette.dev/wait-for-last-primary": "yes"});
-    let patch = Patch::Merge(json!({"metadata": {"annotations": annotations}}));
-    world.admin().run(|client| async move {
-        let services = Api::<Service>::namespaced(client, &own.namespace.unwrap());
-        services.patch(&own.name.unwrap(), &PatchParams::default(), &patch).await.unwrap();
-    });
+    annotate(&world, &json!({"vedette.dev/wait-for-last-primary": "yes"}));
     let mut replicas: Vec<String> = world.pods().into_iter().map(|(pod, ..)| pod).collect();
     replicas.retain(|pod| *pod != first);
     replicas.iter().chain([&first]).for_each(|pod| world.kubelet.kill_and_hold(pod));

@@ -88,6 +88,30 @@ fn a_replica_wins_against_a_primary_whose_file_lacks_its_end() {
 }
 
 #[test]
+fn a_primary_that_restarts_without_its_last_mark_is_reported_by_each_daemon() {
+    let spec = Spec { down_after: Duration::from_secs(600), ..Spec::default() };
+    let mut group = with_files(spec, "vedette marks NAME yes").start();
+    write_marked(&group, &[1, 2], &["SET", "key", "old"]);
+    let file = newest_file(&group.nodes[0]);
+    write_marked(&group, &[1, 2], &["SET", "key", "new"]);
+    let last = mark(&group.nodes[0]);
+    let offset: u64 = group.nodes[0].info("master_repl_offset").parse().unwrap();
+    eventually("a daemon has seen that mark", || {
+        let info = group.sentinels[0].call(&["SENTINEL", "INFO-CACHE", NAME]);
+        let text = info.items()[1].items()[0].items()[1].text();
+        text.lines().find_map(|line| line.strip_prefix("master_repl_offset:")?.parse().ok()) >= Some(offset)
+    });
+    group.nodes[1..].iter_mut().for_each(Node::kill);
+    group.nodes[0].kill();
+    truncate(file);
+    group.nodes[0].restart();
+    assert_ne!(mark(&group.nodes[0]), last);
+    for sentinel in group.running() {
+        wait_for_output(sentinel, "status", "Lost writes");
+    }
+}
+
+#[test]
 fn finished_jobs_do_not_return_from_a_replica_that_was_stopped_earlier() {
     let mut group = start_strict();
     write_marked(&group, &[1, 2], &["RPUSH", "jobs", "a", "b"]);

@@ -15,7 +15,7 @@ const fn sentinel(full_name: &'static str, arity: i8) -> CommandSpec {
     row("sentinel", full_name, arity, Flags::ADMIN, Categories::SLOW_ADMIN)
 }
 
-const SUBCOMMANDS: [CommandSpec; 38] = [
+const SUBCOMMANDS: [CommandSpec; 39] = [
     // It has a right of its own, so that the user of a backup needs none that changes a group.
     sentinel("sentinel|backup-report", 4)
         .doc("8.0.0", "O(N), N groups", "Receive the result of a backup command")
@@ -171,6 +171,14 @@ const SUBCOMMANDS: [CommandSpec; 38] = [
         .doc("8.0.0", "O(1)", "Tell another Sentinel whether a primary is down, and vote")
         .arguments(IS_DOWN)
         .listed_by(Listing::Valkey, "sentinel|is-master-down-by-addr"),
+    sentinel("sentinel|loss", 4)
+        .doc("8.0.0", "O(1)", "Pass on a report of lost writes to another Sentinel")
+        .arguments(&[text("master-name"), text("report")])
+        .help(&[
+            "LOSS <master-name> <report>",
+            "    Used by other Sentinels to pass on a report of lost writes.",
+        ])
+        .listed_by(Listing::Own, "sentinel|is-master-down-by-addr"),
     sentinel("sentinel|master", 3)
         .doc("2.8.4", "O(1)", "Show the state of a group's primary")
         .arguments(&[text("master-name")])

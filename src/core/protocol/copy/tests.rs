@@ -136,3 +136,11 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_mark_beyond_the_reported_offset_shows_that_the_offset_is_outdated() {
+    let marked = |offset| at("x", 100).marked(Place::new("x", offset));
+    assert_eq!(at("x", 200).compare(&marked(90)), Relation::Contains);
+    assert_eq!(at("x", 200).compare(&marked(300)), Relation::IsContained);
+    assert_eq!(at("x", 400).compare(&marked(300)), Relation::Unknown);
+}

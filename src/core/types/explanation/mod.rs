@@ -158,10 +158,19 @@ impl Explanation {
         self
     }
 
-    /// Adds a loss that happened at `at`. `what` has no full stop.
+    /// Adds a loss that happened `age` milliseconds ago. `what` has no full stop.
     #[doc(hidden)]
-    pub fn add_loss(&mut self, what: &str, is_certain: bool, at: Moment) {
-        let finding = discarded::finding(&self.facts, what, is_certain, at);
+    pub fn add_loss(&mut self, what: &str, is_certain: bool, age: u64) {
+        self.add_advice(discarded::finding(&self.facts, what, is_certain, age));
+    }
+
+    /// The same for a restarted primary that was replaced because its data were older.
+    #[doc(hidden)]
+    pub fn add_replaced_restart(&mut self, what: &str, age: u64) {
+        self.add_advice(discarded::replaced(&self.facts, what, age));
+    }
+
+    fn add_advice(&mut self, finding: Finding) {
         let findings = &mut self.checkup.findings;
         findings.insert(findings.partition_point(|other| other.severity == Severity::Fails), finding);
         self.update_answers();

@@ -28,6 +28,7 @@ use bytes::Bytes;
 
 use self::words::Words;
 use super::coordination::Coordination;
+use super::monitor::reports;
 use super::state::State;
 use crate::protocol::resp::Reply;
 use crate::types::action::Actions;
@@ -84,6 +85,12 @@ pub(crate) fn command(
         | "sentinel|set-others"
         | "sentinel|check-failover" => maintenance::command(state, coordination, client, words, now, out),
         "sentinel|check-set" => maintenance::check_set(state, coordination, words).into(),
+        "sentinel|loss" => match outcome::named_mut(state, words, now, out) {
+            Some((group, mut cx)) => {
+                reports::receive(group, words.text(3).unwrap_or_default(), &mut cx).into()
+            }
+            None => Reply::NO_SUCH_GROUP.into(),
+        },
         "sentinel|strict" => strict::strict(state, coordination, client, words, now, out),
         "sentinel|config" => config::config(state, client, words, now, out),
         "sentinel|debug" => debug::debug(state, words).into(),

@@ -61,6 +61,12 @@ pub(crate) struct Details {
     pub(crate) evidence: Option<Evidence>,
     pub(crate) mark: Option<Mark>,
     pub(crate) earlier: Option<Earlier>,
+    /// It lacks a part of what the primary had at its last report.
+    pub(crate) is_behind: bool,
+    /// It kept running, and has all of that.
+    pub(crate) has_kept_up: bool,
+    /// It reports a link, but has received nothing for longer than a primary waits between two pings.
+    pub(crate) is_silent: bool,
     /// This process was running when the node entered the record of a strict group.
     pub(crate) has_just_joined: bool,
     /// `appendfsync always`. Only known in strict groups.
@@ -78,6 +84,14 @@ pub(crate) struct Details {
 }
 
 impl Details {
+    /// Whether a node without keys has the data of the primary whose copy is `line`, because clients have deleted the
+    /// keys. A snapshot with a mark can be from before the first key.
+    pub(crate) fn is_drained(&self, status: &NodeStatus, line: &DataCopy) -> bool {
+        self.evidence.is_some_and(|it| {
+            (it.appends || status.was_linked) && it.copy.mark().is_some() && it.copy.descends_from(line)
+        })
+    }
+
     /// The copy of the node that has reported this status.
     pub(crate) fn copy(&self, status: &NodeStatus) -> DataCopy {
         let stated = || {

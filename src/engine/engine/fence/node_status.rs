@@ -8,6 +8,9 @@ use crate::protocol::resp::Reply;
 use crate::protocol::role;
 use crate::types::ids::RunId;
 
+/// A primary sends a ping every ten seconds.
+const LONGEST_SILENCE: u64 = 12;
+
 /// `None` if the run id or the role is missing.
 pub(crate) fn parse(reply: &Reply) -> Option<NodeStatus> {
     parse_all(reply).map(|(status, _)| status)
@@ -32,6 +35,7 @@ pub(crate) fn parse_all(reply: &Reply) -> Option<(NodeStatus, Details)> {
         good_replicas: info.good_replicas,
         evidence: Evidence::of(&info),
         is_emptied,
+        is_silent: info.silent_seconds > Some(LONGEST_SILENCE),
         rewrites: info.appends && (info.rewrites || info.has_failed_rewrite),
         ..Details::default()
     };

@@ -266,7 +266,9 @@ pub(crate) fn connection_replied(
     let Some(connection) = leased.connections.get_mut(&fence) else { return };
     match fencing::on_reply(connection, reply, cx.group, cx.base) {
         ReplyOutcome::Nothing | ReplyOutcome::Send(_) => {}
-        ReplyOutcome::Answer(call, status, details) => {
+        ReplyOutcome::Answer(call, mut status, details) => {
+            let primary = leased.machine.observed().and_then(|observed| observed.lease.primary.as_ref());
+            status.empty &= !details.is_drained(&status, &super::failover::recorded_line(primary));
             let node = connection.node.clone();
             leased.machine.change_hold(|hold| hold.fences.note_details(&node, details));
             leased.answers.insert(node.clone(), status.clone());
@@ -383,6 +385,7 @@ pub(crate) fn process_input(leased: &mut LeaseGroup, input: Input, cx: &mut Leas
     let asked =
         leading_service(leased, cx.objects).and_then(|service| service.annotations.get(AWAIT_PRIMARY));
     leased.machine.awaits_last_primary = asked.is_some_and(|value| value == "yes");
+    leased.machine.records_links = cx.group.records_links();
     leased.machine.is_paused = stand_in::is_failover_paused(cx.group, cx.base);
     leased.machine.primary_cannot_save = cx.group.primary.cannot_save(cx.base.now);
     let mut inputs = VecDeque::from([input]);

@@ -143,6 +143,12 @@ fn take_options_from(
     let Some(group) = state.groups.get_mut(&id).filter(|group| group.service.is_some()) else { return };
     group.service = Some(service.name.clone());
     take_options(&mut group.options, service, &fleet.config, &mut fleet.problems, out);
+    // An annotation comes before the directive.
+    let directives = state.shared.durability.get(&group.name).copied().unwrap_or_default();
+    let mut annotated = |name| yes_or_no(service, name, &mut fleet.problems, out);
+    group.options.durability.marks = annotated("marks").or(directives.marks);
+    group.options.durability.skips_wait =
+        annotated("strict-wait").map_or(directives.skips_wait, |waits| !waits);
     state.shared.marked.insert(id);
 }
 
@@ -286,8 +292,6 @@ fn take_options(
     let user = service.annotations.get(&annotation("auth-user"));
     options.auth_user = user.filter(|user| !user.is_empty()).cloned();
     take_strict(options, service, problems, out);
-    options.durability.marks = yes_or_no(service, "marks", problems, out);
-    options.durability.skips_wait = yes_or_no(service, "strict-wait", problems, out) == Some(false);
 }
 
 /// Reads `yes` or `no` from an annotation. `None` if it is missing or invalid.

@@ -15,12 +15,8 @@ use crate::types::objects::{Event, Regarding};
 
 /// Reports what changed since the last call.
 pub(crate) fn report(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
-    if let Some(loss) = cx.group.copies.loss.as_mut().filter(|loss| loss.is_new) {
-        loss.is_new = false;
-        let text = loss.text.clone();
-        if !cx.group.duties.observe {
-            write_event(leased, true, "WritesDiscarded", &text, cx);
-        }
+    if let Some(text) = cx.group.copies.reports.unannounced.take().filter(|_| !cx.group.duties.observe) {
+        write_event(leased, true, "WritesDiscarded", &text, cx);
     }
     // Nearly always there is no claim of this member, neither now nor before.
     if leased.progress.is_none() && leased.machine.claimed().is_none() {
@@ -193,7 +189,11 @@ fn report_end(leased: &LeaseGroup, before: &Progress, lease: &GroupLease, cx: &m
             cx.base.observe(Observation::Failover { reason, result: FailoverResult::NoGoodReplica });
             let note = "failover ended without a promotion: the primary is reachable again, or no replica \
                         could be promoted";
-            write_event(leased, true, "FailoverUndone", note, cx);
+            let linked = lease.linked().filter(|_| cx.group.primary.is_down()).map(|pods| {
+                let pods = Vec::from_iter(pods).join("', '");
+                format!(". Only these Pods are known to have the last writes: '{pods}'")
+            });
+            write_event(leased, true, "FailoverUndone", &format!("{note}{}", linked.unwrap_or_default()), cx);
         }
         Purpose::Missing => {
             let primary = lease.primary.as_ref().map(|primary| primary.instance.pod.as_str());
@@ -241,7 +241,8 @@ pub(crate) fn report_unknown_data(leased: &mut LeaseGroup, node: PodUid, cx: &mu
     let Some(place) = leased.pods.get(&node) else { return };
     let text = format!(
         "Pod '{}' matches the group's selector, but holds data of another replication history, so it is left \
-         unchanged. Exclude it from the selector, or delete its data if you don't need them",
+         unchanged. Its volume may have the only copy of writes that the primary has missed. Exclude it from the \
+         selector, let its data count with 'vedette promote', or delete them if you don't need them",
         place.pod
     );
     leased.unknown_data.retain(|uid, _| leased.pods.contains_key(uid));

@@ -3,11 +3,12 @@
 
 use std::time::Duration;
 
-use super::failover::{Input, is_recorded, start_after};
+use super::failover::{GroupLease, Input, is_recorded, start_after};
 use super::state::{LeaseContext, LeaseGroup, WrongRoles};
 use super::{actions, opinions};
 use crate::engine::fence::node_status;
 use crate::engine::monitor::stand_in;
+use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef};
 use crate::engine::state::links::Link;
 use crate::protocol::history::repl_id;
@@ -20,6 +21,12 @@ const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const DOUBLINGS: u32 = 6;
 /// After this time with correct roles, the pause starts from the beginning.
 const REPAIRED_AFTER: Duration = Duration::from_secs(10);
+
+/// How long the record of linked Pods may be outdated. A short break of a link costs no write of the Lease.
+const LINKS_DELAY: Duration = Duration::from_secs(2);
+/// A replica whose link has been down for this time, in ms, is no longer recorded.
+const UNLINKED_AFTER: u64 = 5_000;
+const LINKS_DIFFER: &str = "its Lease doesn't say which Pods are linked to the primary";
 
 /// Requests a repair when it is this member's turn.
 pub(crate) fn request_repair(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
@@ -38,13 +45,19 @@ pub(crate) fn request_repair(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, 
         return;
     };
     // A restart in a strict group takes several repairs, and the group isn't protected until the last one.
-    if cx.group.is_strict_or_wanted() && leased.wrong_roles.reason != reason {
-        leased.wrong_roles = WrongRoles { reason: reason.clone(), ..WrongRoles::default() };
+    // The record of links must not use up the short pauses of real repairs.
+    let is_about_links = reason == LINKS_DIFFER;
+    let is_new_work =
+        cx.group.is_strict_or_wanted() || is_about_links || leased.wrong_roles.reason == LINKS_DIFFER;
+    if is_new_work && leased.wrong_roles.reason != reason {
+        let reported = leased.wrong_roles.reported;
+        leased.wrong_roles = WrongRoles { reason: reason.clone(), reported, ..WrongRoles::default() };
     }
     let since = *leased.wrong_roles.since.get_or_insert(now);
     let Some(primary) = leased.machine.committed() else { return };
     let count = opinions::count(primary, cx);
-    let turn = since + start_after(cx.me, &count.alive, &cx.group.name, primary.epoch);
+    let delay = if is_about_links { LINKS_DELAY } else { Duration::ZERO };
+    let turn = since + delay + start_after(cx.me, &count.alive, &cx.group.name, primary.epoch);
     let due = leased.wrong_roles.pause_until.map_or(turn, |until| turn.max(until));
     if now < due {
         leased.wrong_roles.due_at = Some(due);
@@ -92,7 +105,7 @@ fn roles_are_wrong(leased: &LeaseGroup, cx: &LeaseContext<'_, '_>) -> Option<Str
     if leader.history.is_some_and(|now| recorded != Some(now.id)) {
         return Some("the primary's replication id differs from the recorded one".to_owned());
     }
-    leased.pods.iter().find_map(|(uid, place)| {
+    let wrong = leased.pods.iter().find_map(|(uid, place)| {
         // If the Lease was recreated since, it may name this node as a part of the group.
         let unknown_data = || leased.unknown_data.get(uid).is_some_and(|until| cx.base.now < *until);
         if !is_recorded(&observed.lease, uid, &place.pod) && unknown_data() {
@@ -112,5 +125,34 @@ fn roles_are_wrong(leased: &LeaseGroup, cx: &LeaseContext<'_, '_>) -> Option<Str
                 (!right).then(|| format!("Pod '{}' replicates from {}", place.pod, of()))
             }
         }
-    })
+    });
+    wrong.or_else(|| links_differ(leased, &observed.lease, group, fresh).then(|| LINKS_DIFFER.to_owned()))
+}
+
+/// Whether the Lease names a Pod that has lost the primary, or lacks one that is linked.
+fn links_differ(
+    leased: &LeaseGroup,
+    lease: &GroupLease,
+    group: &Group,
+    fresh: impl Fn(&Instance) -> bool,
+) -> bool {
+    let Some(mut recorded) = lease.linked().filter(|_| group.records_links()) else {
+        return group.records_links() != lease.linked().is_some() && !group.is_strict_or_wanted();
+    };
+    // A Pod that only this member can't reach still receives the writes. The primary's count shows that.
+    let count = (group.marker.replicas + 1).cmp(&recorded.len());
+    let differs = leased.pods.iter().any(|(uid, place)| {
+        let is_recorded = recorded.remove(&place.pod);
+        let replica = leased.which(uid, group).filter(|which| *which != InstanceRef::Primary);
+        let data =
+            replica.and_then(|which| group.get(&which)).filter(|node| fresh(node)).and_then(Instance::data);
+        data.is_some_and(|data| {
+            if is_recorded {
+                data.never_linked || data.link_down_ms >= UNLINKED_AFTER
+            } else {
+                data.link_up && count.is_gt()
+            }
+        })
+    });
+    differs || count.is_lt() || !recorded.is_empty()
 }

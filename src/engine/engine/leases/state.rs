@@ -395,7 +395,7 @@ pub(crate) struct Progress {
 /// Data nodes whose role differs from the group's Lease.
 #[derive(Debug, Default)]
 pub(crate) struct WrongRoles {
-    /// In a strict group: the reason for the last repair.
+    /// In a strict group, and for the record of links: the reason for the last repair.
     pub(crate) reason: String,
     /// Since when roles are wrong.
     pub(crate) since: Option<Time>,

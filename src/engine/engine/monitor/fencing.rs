@@ -74,9 +74,8 @@ pub(crate) fn on_reply<K>(
         ReplyOutcome::Answer(_, status, details) => {
             sightings::complete(details, status, &connection.address, group, cx.now);
             // A replica whose full synchronization broke off has deleted its data, although it had a link before.
-            let had_more =
-                group.copies.of_primary().is_some_and(|last| last.beyond(&details.copy(status)).is_certain());
-            let is_emptied = status.empty && !status.linked && status.role != Role::Primary && had_more;
+            let is_emptied =
+                status.empty && !status.linked && status.role != Role::Primary && details.is_behind;
             status.was_linked &= !is_emptied;
             if let Some(position) = position(status, details) {
                 let role =

@@ -23,7 +23,7 @@ pub(crate) struct Known {
     former: Vec<DataCopy>,
     /// The primary has restarted without data, and still has none.
     is_primary_emptied: bool,
-    /// While the primary is down: its copy, and those that replicas have read from their files. A replica that is behind
+    /// While the primary is down: its copy, and the copies that replicas have read from their files. A replica that is behind
     /// one of them was cut off.
     ahead: Vec<DataCopy>,
 }

@@ -171,6 +171,9 @@ fn note_run_id(group: &mut Group, which: &InstanceRef, run_id: &str, cx: &mut Co
             data.rebooted_at = watch_reboots.then_some(cx.now).or(data.rebooted_at);
         }
         cx.event(Level::Notice, "+reboot", group, which, "");
+        if *which != InstanceRef::Primary {
+            returned::note_restart(group, cx);
+        }
         if watch_reboots || (*which == InstanceRef::Primary && group.duties.compare_data) {
             // The replicas' INFO shows whether the primary has lost its data.
             requests::ask_replicas_info(group, cx);

@@ -2,28 +2,43 @@
 
 use std::time::Duration;
 
-use super::reboot;
+use super::{reboot, reports};
 use crate::engine::state::context::Context;
-use crate::engine::state::copies::{Loss, Sighting};
+use crate::engine::state::copies::Sighting;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::Instance;
+use crate::engine::state::reports::Kind;
 use crate::protocol::copy::{DataCopy, Excess};
 use crate::types::action::{Level, Observation};
-use crate::types::explanation::Explanation;
 use crate::types::rescue::Discarded;
 
 /// After a switch, an old primary that is up has answered within this time.
 const ANSWER_TIME: Duration = Duration::from_secs(2);
-/// How long the explanation of a group shows a loss.
-const SHOWN_FOR: Duration = Duration::from_secs(3600);
 
 /// Keeps a loss for the explanation and for a Kubernetes Event.
 pub(crate) fn note(group: &mut Group, excess: Excess, mut text: String, cx: &mut Context<'_>) {
     if excess.bytes().is_some() {
         text.push_str(". These bytes include pings and hellos, so there may be no write among them");
     }
-    group.copies.loss = Some(Loss { at: cx.now, excess, text, is_new: true });
-    cx.shared.marked.insert(group.id);
+    reports::add(
+        group,
+        if excess == Excess::Certain(None) { Kind::Certain } else { Kind::Possible },
+        &text,
+        cx,
+    );
+    group.copies.reports.unannounced = Some(text);
+}
+
+/// The restarted primary is replaced by this replica. If it has data, they may be a backup that a person has restored.
+pub(crate) fn note_replaced(group: &mut Group, successor: &str, cx: &mut Context<'_>) {
+    let Some(line) = group.copies.line.as_ref().filter(|line| !line.copy.has_nothing()) else { return };
+    let text = format!(
+        "The primary '{}' of '{}' has restarted with older data, and '{successor}' replaces it. If these data are a \
+         restored backup, the restore is undone",
+        line.node, group.name
+    );
+    reports::add(group, Kind::Replaced, &text, cx);
+    cx.log(Level::Warning, Some(group), text);
 }
 
 /// Reports that `node` had writes which the primary lacks.
@@ -64,13 +79,13 @@ pub(super) fn on_synchronized(
         return;
     }
     let excess = last.copy.beyond(copy);
-    if excess.bytes().is_none() && seen.is_accounted_for(copy) {
-        return;
-    }
     // The primary has started from a file with an earlier mark.
     let has_later_mark = group.copies.of_primary().zip(last.copy.mark()).is_some_and(|(line, mark)| {
         last.copy.end() == Some(mark) && last.copy.is_related(&line) && !line.reaches(mark)
     });
+    if !has_later_mark && excess.bytes().is_none() && seen.is_accounted_for(copy) {
+        return;
+    }
     let was_the_groups =
         last.is_primary || has_later_mark || excess.is_certain() && last.copy.is_related(copy);
     let Some(replica) = group.replicas.get(name).filter(|_| was_the_groups && excess != Excess::Nothing)
@@ -98,9 +113,14 @@ pub(crate) fn settle(group: &mut Group, cx: &mut Context<'_>) {
     // The replicas show this only until they have copied the primary.
     let fresh =
         group.replicas.values().filter(|node| node.data().is_some_and(|it| it.info_at >= Some(since)));
+    let has_fewer_keys = fresh.clone().any(|replica| reboot::has_fewer_keys(group, replica));
     let shown = fresh.filter_map(|replica| reboot::lacks_writes(group, replica)).max();
     let Some(succession) = &mut group.copies.succession else { return };
     succession.lacks_writes = succession.lacks_writes.max(shown);
+    let before = succession.before.copy;
+    let lacks_mark =
+        group.copies.line.as_ref().is_some_and(|line| before.has_later_mark(&line.copy, &before));
+    succession.may_lack_end |= has_fewer_keys || lacks_mark;
     let wait = if succession.is_restart { reboot::CHECK_TIME } else { ANSWER_TIME };
     let is_rebooting = group.primary.data().is_some_and(|data| data.rebooted_at.is_some());
     let may_be_replaced = group.primary.is_down() || group.failover.is_some() || is_rebooting;
@@ -127,7 +147,7 @@ pub(crate) fn settle(group: &mut Group, cx: &mut Context<'_>) {
         _ if succession.lacks_writes == Some(false) => return,
         _ if succession.lacks_writes == Some(true) => Excess::Certain(None),
         // Each clean restart from an append-only file looks like this.
-        Excess::Unknown if succession.is_restart && line.appends => return,
+        Excess::Unknown if succession.is_restart && line.appends && !succession.may_lack_end => return,
         // The replicas may have received more since they were last seen.
         Excess::Nothing if succession.has_sent_all && group.replicas.values().any(was_overwritten) => {
             Excess::Unknown
@@ -153,12 +173,4 @@ pub(crate) fn settle(group: &mut Group, cx: &mut Context<'_>) {
         }
     };
     report(group, before.node, (excess, None), text, cx);
-}
-
-/// Adds a recent loss to the explanation of a group.
-pub(crate) fn explain(mut explanation: Explanation, group: &Group, cx: &Context<'_>) -> Explanation {
-    if let Some(loss) = group.copies.loss.as_ref().filter(|loss| cx.now.since(loss.at) < SHOWN_FOR) {
-        explanation.add_loss(&loss.text, loss.excess == Excess::Certain(None), loss.at.as_millis());
-    }
-    explanation
 }

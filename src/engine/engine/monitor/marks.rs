@@ -5,20 +5,20 @@
 
 use std::time::Duration;
 
-use bytes::Bytes;
-
+use super::connecting::{self, send_for_marks};
 use super::requests;
+use super::write_rules::kept_error;
 use crate::engine::state::context::{Context, words};
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef, Kind};
 use crate::engine::state::links::{Channel, Tag};
-use crate::engine::state::marker::{Found, MarkStep};
+use crate::engine::state::marker::MarkStep;
 use crate::protocol::copy::Place;
 use crate::protocol::info::Info;
 use crate::protocol::mark::{self, Mark};
 use crate::protocol::resp::Reply;
 use crate::protocol::role::Role;
-use crate::types::action::{Action, LinkRole};
+use crate::types::action::Action;
 use crate::types::text::cut;
 
 /// The time between two looks at the primary.
@@ -27,8 +27,6 @@ const PERIOD: Duration = Duration::from_secs(1);
 const REFUSED_PERIOD: Duration = Duration::from_secs(10);
 /// The connection is closed if a reply takes longer.
 const REPLY_LIMIT: Duration = Duration::from_secs(10);
-/// Longest part of an error reply that is kept, in bytes.
-const LONGEST_ERROR: usize = 200;
 /// Longest list of write commands that is kept, in bytes. Redis with its modules has 4 kB.
 const LONGEST_LIST: usize = 1 << 16;
 /// These errors end by themselves, or repeat an earlier one.
@@ -68,44 +66,25 @@ pub(crate) fn poll(group: &mut Group, cx: &mut Context<'_>) {
         }
         _ if is_wanted && cx.due(group.marker.next_at, "mark") => {
             if open.is_none() {
-                connect(group, cx);
+                connecting::connect(group, &InstanceRef::Primary, group.primary.link, Channel::Marks, cx);
             }
             (group.marker.asked_at, group.marker.next_at) = (cx.now, cx.now + PERIOD);
             group.marker.is_removed &= !writes;
             cx.wake_at(cx.now + PERIOD, "mark");
             if writes && (open.is_none() || group.marker.writes.is_empty()) {
                 let list = words([group.renamed("COMMAND"), "LIST", "FILTERBY", "ACLCAT", "write"]);
-                send(group, list, Tag::Marker(MarkStep::Commands), cx);
+                send_for_marks(group, list, Tag::Marker(MarkStep::Commands), cx);
             }
             // In this order the offset of a mark is above that of its predecessor.
-            send(group, requests::mark_request(group), Tag::Marker(MarkStep::Read), cx);
+            send_for_marks(group, requests::mark_request(group), Tag::Marker(MarkStep::Read), cx);
             let info = words([group.renamed("INFO"), "server", "replication", "stats", "commandstats"]);
-            send(group, info, Tag::Marker(MarkStep::Report), cx);
+            send_for_marks(group, info, Tag::Marker(MarkStep::Report), cx);
         }
         Some(_) | None => {}
     }
 }
 
-fn connect(group: &Group, cx: &mut Context<'_>) {
-    let (id, port) = (group.primary.link, group.primary.address.port);
-    let Some(ip) = group.primary.address.ip else { return };
-    let Some(conn) = cx.shared.links.open(id, Channel::Marks, cx.now) else { return };
-    cx.out.push(Action::Connect { conn, ip, port, role: LinkRole::DataCommand, first: false });
-    let former = cx.shared.links.get(id).is_some_and(|link| link.password.former);
-    if let Some(auth) = requests::auth(group, Kind::Primary, former, cx) {
-        send(group, auth, Tag::Ignore, cx);
-    }
-    send(group, words([group.renamed("CLIENT"), "SETNAME", "vedette-marks"]), Tag::Ignore, cx);
-}
-
-fn send(group: &Group, args: Vec<Bytes>, tag: Tag, cx: &mut Context<'_>) {
-    if let Some(conn) = cx.shared.links.get_mut(group.primary.link).and_then(|link| link.marks.as_mut()) {
-        conn.pending.push_back(tag);
-        cx.out.push(Action::Send { conn: conn.id, args });
-    }
-}
-
-/// A node has told monitoring its mark. The reply to INFO follows.
+/// A node's mark, on its monitoring connection. The reply to INFO follows.
 pub(crate) fn on_node_reply(group: &mut Group, which: &InstanceRef, reply: &Reply) {
     if let Some(data) = group.get_mut(which).and_then(Instance::data_mut) {
         data.mark = Mark::of(reply);
@@ -129,14 +108,15 @@ pub(crate) fn on_reply(group: &mut Group, step: MarkStep, reply: &Reply, cx: &mu
             cut(&names.join(" "), LONGEST_LIST).clone_into(&mut group.marker.writes);
         }
         MarkStep::Read => {
-            group.marker.read = Mark::of(reply).map(Found::Mark).or(is_missing.then_some(Found::Nothing));
+            group.marker.read = Mark::of(reply);
+            group.marker.is_read = group.marker.read.is_some() || is_missing;
             if error.is_none() && group.marker.read.is_none() {
                 refused(group, "another library has the function vedette_mark", cx);
             }
         }
         MarkStep::Report => {
-            if let (Some(found), Reply::Bulk(text)) = (group.marker.read.take(), reply) {
-                replace(group, found, text, cx);
+            if let (true, Reply::Bulk(text)) = (std::mem::take(&mut group.marker.is_read), reply) {
+                replace(group, text, cx);
             }
         }
         MarkStep::Written if error.is_none() => group.marker.refusal = None,
@@ -151,7 +131,7 @@ fn refused(group: &mut Group, error: &str, cx: &mut Context<'_>) {
         group.marker.is_removed = true;
         return;
     }
-    let error = cut(error, LONGEST_ERROR).trim_end().replace(char::is_control, " ");
+    let error = kept_error(error);
     let text = format!(
         "The primary of '{}' refuses marks, so append-only files can't be compared after a restart: {error}",
         group.name
@@ -161,12 +141,10 @@ fn refused(group: &mut Group, error: &str, cx: &mut Context<'_>) {
 }
 
 /// Replaces or removes the primary's mark, if that is due. `text` is its INFO.
-fn replace(group: &mut Group, found: Found, text: &[u8], cx: &mut Context<'_>) {
-    let last = match found {
-        Found::Mark(mark) => Some(mark),
-        Found::Nothing => None,
-    };
+fn replace(group: &mut Group, text: &[u8], cx: &mut Context<'_>) {
+    let last = group.marker.read;
     let Some(info) = Info::parse(text).filter(|info| info.role == Some(Role::Primary)) else { return };
+    group.marker.count_replicas(&info);
     let is_foreign = std::mem::replace(&mut group.marker.known, last) != last;
     let next = if writes_marks(group) {
         let writes = &group.marker.writes;
@@ -200,7 +178,7 @@ fn replace(group: &mut Group, found: Found, text: &[u8], cx: &mut Context<'_>) {
     let mut all = [multi, delete, load, exec].into_iter().flatten().peekable();
     while let Some(args) = all.next() {
         let step = if all.peek().is_some() { MarkStep::Queued } else { MarkStep::Written };
-        send(group, args, Tag::Marker(step), cx);
+        send_for_marks(group, args, Tag::Marker(step), cx);
     }
 }
 
@@ -213,7 +191,7 @@ fn may_mark(group: &Group, info: &Info<'_>, last: Option<Mark>) -> bool {
     };
     let is_writable = group.primary.data().is_some_and(|data| data.write_refusal.is_none());
     // A daemon that has just started doesn't know of a restart. A linked replica shows that the comparison is over.
-    let is_marked = last.is_some_and(|last| Place::new(info.replication_id, last.place.offset) == last.place);
+    let is_marked = last.is_some_and(|last| last.place.is_of(info.replication_id));
     let is_in_use =
         info.replicas.iter().any(|replica| replica.online) || is_marked && info.good_replicas.is_none();
     is_settled && is_writable && is_in_use && group.failover.is_none()

@@ -6,6 +6,7 @@
 pub(crate) mod access;
 pub(crate) mod by_hand;
 pub(crate) mod changes;
+mod connecting;
 pub(crate) mod fast_down;
 pub(crate) mod fencing;
 pub(crate) mod former;
@@ -20,6 +21,7 @@ pub(crate) mod pause;
 pub(crate) mod readable;
 pub(crate) mod reboot;
 pub(crate) mod record;
+pub(crate) mod reports;
 pub(crate) mod requests;
 pub(crate) mod rescue;
 pub(crate) mod returned;
@@ -35,29 +37,17 @@ pub(crate) mod write_rules;
 
 use std::time::Duration;
 
+use self::connecting::{REBOOT_INFO, ping_period, reboot_pace};
 use self::requests::FAST_INFO;
 use super::state::context::{Context, half, words};
 use super::state::group::Group;
 use super::state::instance::{Instance, InstanceRef, Kind};
-use super::state::links::{Channel, Link, LinkId, MAX_PENDING, Tag};
+use super::state::links::{Channel, Link, MAX_PENDING, Tag};
 use super::state::refusals::Change;
-use super::state::retry::Retry;
 use crate::protocol::role::Role;
-use crate::types::action::{Action, Level, LinkRole};
+use crate::types::action::Level;
 use crate::types::time::Time;
 
-/// The period of INFO from replicas while it must be decided whether a restarted primary has lost its data.
-const REBOOT_INFO: Duration = Duration::from_millis(100);
-/// No instance is sent PING more often than this, however short its down-after.
-const MIN_PING: Duration = Duration::from_millis(10);
-/// The shortest time between two checks of a restarted primary.
-const MIN_REBOOT_PACE: Duration = Duration::from_millis(20);
-/// A connection attempt to a recently replaced primary is restarted after this time.
-const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
-/// How long after its replacement a primary counts as recently replaced.
-const REPLACED_RECENTLY: Duration = Duration::from_secs(50);
-/// A connection attempt to a daemon that went down less than [`REPLACED_RECENTLY`] ago is restarted after this time.
-const PEER_CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// A hello is delayed by up to this time to be sent together with a PING. Both then need one packet in each
 /// direction. Periodic requests are aligned to ticks, which are no longer than this. (Sentinel's tick is as
 /// long.)
@@ -69,8 +59,8 @@ const PUBLISH_RETRY: Duration = Duration::from_millis(500);
 /// Does what is due for one instance.
 pub(crate) fn poll(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>) {
     password::retry(group, which, cx);
-    reconnect(group, which, cx);
-    drop_stale_link(group, which, cx);
+    connecting::reconnect(group, which, cx);
+    connecting::drop_stale_link(group, which, cx);
     send_periodic(group, which, cx);
     if !cx.shared.tilt.active() && !matches!(which, InstanceRef::Former(_)) {
         check_down(group, which, cx);
@@ -92,159 +82,6 @@ fn look_up(group: &Group, which: &InstanceRef, cx: &mut Context<'_>) {
     }
 }
 
-fn reconnect(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>) {
-    let Some(instance) = group.get(which) else { return };
-    let id = instance.link;
-    let Some(link) = cx.shared.links.get(id) else { return };
-    let nowhere = instance.address.port == 0 || instance.address.ip.is_none();
-    if nowhere || !link.disconnected() || group.is_absent(which) {
-        return;
-    }
-    // After failed attempts the subscription waits until the command connection is established.
-    let second = link.is_established() || link.command_retry.tries <= 1;
-    let (longest, after_error) = (longest_wait(group, which, cx), cx.shared.periods.ping_period());
-    let due = |missing: bool, retry: Retry, cx: &mut Context<'_>| {
-        missing && retry.due(longest, after_error).is_none_or(|at| cx.due(at, "reconnect"))
-    };
-    let (command, pubsub) = (link.command_retry, link.pubsub_retry);
-    let (no_command, no_pubsub) = (link.command.is_none(), link.data_node && link.pubsub.is_none());
-    let command_missing = due(no_command, command, cx);
-    let pubsub_missing = due(no_pubsub && second, pubsub, cx);
-    if !command_missing && !pubsub_missing {
-        return;
-    }
-    if command_missing {
-        // No input reports the end of a connection that the daemon has closed itself.
-        if let Some(data) = group.get_mut(which).and_then(Instance::data_mut) {
-            (data.info_pending, data.role_pending) = (0, false);
-        }
-        connect(group, which, id, Channel::Command, cx);
-        // A different process may now reply at that address.
-        requests::ask_info(group, which, cx);
-    }
-    if pubsub_missing {
-        connect(group, which, id, Channel::PubSub, cx);
-    }
-}
-
-/// The longest wait between two attempts to connect.
-fn longest_wait(group: &Group, which: &InstanceRef, cx: &Context<'_>) -> Duration {
-    let Some(instance) = group.get(which) else { return cx.shared.periods.ping_period() };
-    let usual = ping_period(group, instance, cx);
-    let usual = fast_down::retry_pace(group, which, cx).map_or(usual, |pace| pace.min(usual));
-    let Some(data) = instance.data() else { return usual };
-    if let Some(displaced) = &data.displaced {
-        return usual.min(role::pace(REBOOT_INFO, displaced.at, cx.now));
-    }
-    if instance.kind == Kind::Primary {
-        let pace = reboot::pace(group, cx).into_iter().chain(reboot_pace(group));
-        return pace.fold(usual, Duration::min);
-    }
-    usual
-}
-
-/// How often a restarted primary is checked, with master-reboot-down-after-period.
-fn reboot_pace(group: &Group) -> Option<Duration> {
-    let after = group.options.reboot_down_after;
-    (!after.is_zero()).then(|| (after / 4).max(MIN_REBOOT_PACE))
-}
-
-/// How often PING is sent. With a short down-after it is sent more often than Sentinel does, and never less
-/// often. An instance that is down is sent PING as often as Sentinel does.
-fn ping_period(group: &Group, instance: &Instance, cx: &Context<'_>) -> Duration {
-    let down_after = group.options.down_after;
-    let slowest = down_after.min(cx.shared.periods.ping_period());
-    if instance.is_down() { slowest } else { (down_after / 10).max(MIN_PING).min(slowest) }
-}
-
-fn connect(group: &Group, which: &InstanceRef, id: LinkId, channel: Channel, cx: &mut Context<'_>) {
-    let Some(instance) = group.get(which) else { return };
-    let (Some(ip), port) = (instance.address.ip, instance.address.port) else { return };
-    let role = match (instance.kind, channel) {
-        (Kind::Peer, _) => LinkRole::Peer,
-        (Kind::Primary | Kind::Replica, Channel::Command | Channel::Marks) => LinkRole::DataCommand,
-        (Kind::Primary | Kind::Replica, Channel::PubSub) => LinkRole::DataPubSub,
-    };
-    if let Some(link) = cx.shared.links.get_mut(id) {
-        link.retry(channel).into_iter().for_each(|retry| retry.tried(cx.now));
-        if channel == Channel::Command {
-            link.password.begin();
-        }
-    }
-    let Some(conn) = cx.shared.links.open(id, channel, cx.now) else { return };
-    cx.out.push(Action::Connect { conn, ip, port, role, first: instance.kind == Kind::Primary });
-    let mut first = Vec::new();
-    let former = cx.shared.links.get(id).is_some_and(|link| link.password.former);
-    if let Some(auth) = requests::auth(group, instance.kind, former, cx) {
-        first.push((auth, Tag::Ignore));
-    }
-    let suffix = if channel == Channel::Command { "cmd" } else { "pubsub" };
-    let name = format!("sentinel-{}-{suffix}", cx.shared.my_id.chars().take(8).collect::<String>());
-    first.push((words([group.renamed("CLIENT"), "SETNAME", &name]), Tag::Ignore));
-    match channel {
-        Channel::Command | Channel::Marks => {
-            for (args, tag) in first {
-                cx.send(id, args, tag);
-            }
-            requests::ping(group, id, cx);
-        }
-        Channel::PubSub => {
-            first
-                .push((words([group.renamed("SUBSCRIBE"), crate::protocol::hello::CHANNEL]), Tag::Subscribe));
-            if let Some(link) = cx.shared.links.get_mut(id) {
-                link.pubsub_heard_at = cx.now;
-                if let Some(pubsub) = &mut link.pubsub {
-                    pubsub.pending.extend(first.iter().map(|(_, tag)| tag.clone()));
-                }
-            }
-            cx.out.extend(first.into_iter().map(|(args, _)| Action::Send { conn, args }));
-        }
-    }
-}
-
-/// Closes connections that are established but silent, so that a new one can succeed before the instance
-/// counts as down.
-fn drop_stale_link(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>) {
-    let Some(instance) = group.get(which) else { return };
-    let Some(link) = cx.shared.links.get(instance.link) else { return };
-    let (min_age, patience) = (cx.shared.periods.min_link_reconnect_period(), half(group.options.down_after));
-    let replaced_recently = instance
-        .data()
-        .and_then(|data| data.displaced.as_ref())
-        .is_some_and(|displaced| cx.now < displaced.at + REPLACED_RECENTLY);
-    // TCP repeats its packets ever more rarely, so it would notice the end of a network cut seconds late. A daemon
-    // that comes back may be needed at once for a majority.
-    let peer_down_since = instance
-        .down_since
-        .filter(|since| instance.kind == Kind::Peer && cx.now < *since + REPLACED_RECENTLY);
-    let command = link.command.as_ref().filter(|conn| conn.queued_since.is_none()).and_then(|conn| {
-        match peer_down_since {
-            Some(_) if conn.local.is_none() => return Some((conn.id, conn.opened_at + PEER_CONNECT_TIMEOUT)),
-            Some(since) if conn.opened_at < since && link.pong_at < since && link.owed_since.is_some() => {
-                return Some((conn.id, since.max(link.owed_since? + PEER_CONNECT_TIMEOUT)));
-            }
-            Some(_) | None => {}
-        }
-        if replaced_recently && conn.local.is_none() {
-            return Some((conn.id, conn.opened_at + CONNECT_TIMEOUT));
-        }
-        let owed = link.owed_since? + patience;
-        Some((conn.id, (conn.opened_at + min_age).max(owed).max(link.pong_at + patience)))
-    });
-    let quiet = cx.shared.periods.publish_period() * 3;
-    let pubsub = link
-        .pubsub
-        .as_ref()
-        .map(|conn| (conn.id, (conn.opened_at + min_age).max(link.pubsub_heard_at + quiet)));
-    for (conn, at) in [command, pubsub].into_iter().flatten() {
-        if cx.due(at, "silent link") {
-            cx.shared.links.forget_conn(conn);
-            cx.out.push(Action::Close { conn });
-            reconnect(group, which, cx);
-        }
-    }
-}
-
 fn send_periodic(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>) {
     let Some(instance) = group.get(which) else { return };
     let id = instance.link;
@@ -254,7 +91,9 @@ fn send_periodic(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>) {
     }
     let rebooted = instance.data().is_some_and(|data| data.rebooted_at.is_some());
     let usual = ping_period(group, instance, cx);
-    let ping_period = reboot_pace(group).filter(|_| rebooted).map_or(usual, |pace| pace.min(usual));
+    let loading_pace = reboot::loading_pace(group, cx).filter(|_| *which == InstanceRef::Primary);
+    let ping_period =
+        reboot_pace(group).filter(|_| rebooted).into_iter().chain(loading_pace).fold(usual, Duration::min);
     let ping_due = link
         .ping_sent_at
         .map_or(cx.now, |sent| (sent + half(ping_period)).max(turn_after(link.pong_at, ping_period)));

@@ -8,10 +8,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use super::requests::has_room;
 use crate::engine::state::context::{Context, words};
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef};
-use crate::engine::state::links::{MAX_PENDING, Tag};
+use crate::engine::state::links::Tag;
 use crate::engine::state::maintenance::Pause;
 use crate::protocol::resp::Reply;
 use crate::types::action::Level;
@@ -120,10 +121,7 @@ pub(crate) fn share(group: &mut Group, cx: &mut Context<'_>) {
     for name in group.peers.names().cloned().collect::<Vec<_>>() {
         let Some(instance) = group.peers.get(&name) else { continue };
         let (id, sent_at) = (instance.link, instance.peer().and_then(|peer| peer.pause_sent_at));
-        let link = cx.shared.links.get(id);
-        let has_room =
-            link.is_some_and(|link| link.is_established() && link.pending() < MAX_PENDING * link.users);
-        if !has_room || sent_at.is_some_and(|at| !cx.due(at + period, "share the pause")) {
+        if !has_room(instance, cx) || sent_at.is_some_and(|at| !cx.due(at + period, "share the pause")) {
             continue;
         }
         cx.send(id, request(group, cx), Tag::Pause(group.id));

@@ -23,7 +23,7 @@ const FIRST_RETRY: Duration = Duration::from_millis(20);
 pub(super) const CHECK_TIME: Duration = Duration::from_secs(10);
 /// A linked replica hears from its primary within this time, by the hellos and by INFO's whole seconds.
 const LONGEST_SILENCE: Duration = Duration::from_secs(4);
-/// INFO tells the end of a link in whole seconds.
+/// INFO reports the end of a link in whole seconds.
 const LINK_ROUNDING: Duration = Duration::from_secs(1);
 /// The wait between two attempts is multiplied by `1 + groups / GROUPS_PER_SHARE`.
 const GROUPS_PER_SHARE: usize = 16;
@@ -76,13 +76,21 @@ pub(super) fn lacks_writes(group: &Group, replica: &Instance) -> Option<bool> {
         }
         Excess::Certain(_) => Some(true),
         Excess::Unknown if own.has_later_mark(&primary, before) => Some(true),
-        // The replica may take over, but a failover after each clean restart would cost more than it saves.
         Excess::Unknown => {
-            let loaded = group.copies.last(&group.primary.address)?.life.most_keys?;
-            let was_linked = was_linked_at(replica.data()?, group.copies.alive_until);
-            (has_all && was_linked && loaded < life.keys).then_some(true)
+            let earlier = group.copies.last(&group.primary.address)?.life.earlier?;
+            (earlier.lacks_file && was_linked_at(replica.data()?, group.copies.alive_until)).then_some(true)
         }
     }
+}
+
+/// Whether the restarted primary has loaded fewer keys than this replica has, which kept running. Clients may have
+/// deleted them, so this is a reason for a report, and none for a failover.
+pub(super) fn has_fewer_keys(group: &Group, replica: &Instance) -> bool {
+    let life = |node: &Instance| Some(group.copies.last(&node.address)?.life);
+    let loaded = life(&group.primary).and_then(|life| life.most_keys);
+    holds_data(group, replica)
+        && replica.data().is_some_and(|data| was_linked_at(data, group.copies.alive_until))
+        && loaded.zip(life(replica)).is_some_and(|(loaded, own)| loaded < own.keys)
 }
 
 /// Whether a restarted replica has read files that it kept up to date. One without persistence still has the snapshot of
@@ -170,8 +178,19 @@ pub(crate) fn pace(group: &Group, cx: &Context<'_>) -> Option<Duration> {
         return None;
     }
     let since = cx.shared.links.get(group.primary.link)?.silent_since()?;
-    let shares = u32::try_from(1 + cx.shared.index.len() / GROUPS_PER_SHARE).unwrap_or(u32::MAX);
-    Some(role::pace(FIRST_RETRY, since, cx.now).saturating_mul(shares))
+    Some(role::pace(FIRST_RETRY, since, cx.now).saturating_mul(shares(cx)))
+}
+
+/// How often a primary that loads its data is sent PING. It accepts writes when it has finished, and they are lost if it
+/// is then replaced.
+pub(super) fn loading_pace(group: &Group, cx: &Context<'_>) -> Option<Duration> {
+    group.primary.data()?.loading_since.filter(|_| group.duties.compare_data)?;
+    let is_held = group.replicas.values().any(|replica| holds_data(group, replica));
+    is_held.then(|| FIRST_RETRY.saturating_mul(shares(cx)))
+}
+
+fn shares(cx: &Context<'_>) -> u32 {
+    u32::try_from(1 + cx.shared.index.len() / GROUPS_PER_SHARE).unwrap_or(u32::MAX)
 }
 
 /// The reply to PING shows whether a node is loading its data.
@@ -186,7 +205,11 @@ pub(crate) fn note_loading(group: &mut Group, which: &InstanceRef, text: &str, c
             note_outlived(group, cx);
         }
     } else if text.starts_with("LOADING") {
-        data.loading_since.get_or_insert(cx.now);
+        // The next PING may be due earlier now.
+        if data.loading_since.is_none() {
+            data.loading_since = Some(cx.now);
+            cx.shared.marked.insert(group.id);
+        }
     }
 }
 

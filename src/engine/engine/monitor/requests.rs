@@ -8,7 +8,7 @@ use super::lineage;
 use crate::engine::state::context::{Context, words};
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef, Kind};
-use crate::engine::state::links::{LinkId, Tag};
+use crate::engine::state::links::{LinkId, MAX_PENDING, Tag};
 use crate::protocol::hello::CHANNEL;
 use crate::protocol::mark;
 use crate::types::input::Secret;
@@ -187,4 +187,10 @@ pub(crate) fn ask_role(group: &mut Group, which: &InstanceRef, cx: &mut Context<
         data.role_pending = true;
         cx.wake_at(cx.now + PACE, "role");
     }
+}
+
+/// Whether a request can be sent to a daemon now.
+pub(crate) fn has_room(peer: &Instance, cx: &Context<'_>) -> bool {
+    let link = cx.shared.links.get(peer.link);
+    link.is_some_and(|link| link.is_established() && link.pending() < MAX_PENDING * link.users)
 }

@@ -1,6 +1,6 @@
 //! A primary that is back, while this daemon still counts it as down.
 //!
-//! A replica can find it first, get its data, and so become the candidate that the failover has waited for. Promoting
+//! A replica can find it first and get its data, or start together with it, and so become the candidate that the failover has waited for. Promoting
 //! that replica would replace a primary that works.
 
 use std::time::Duration;
@@ -16,9 +16,20 @@ const REPLY_WAIT: Duration = Duration::from_secs(1);
 
 /// A replica that had no link to the primary has one now.
 pub(super) fn note_new_link(group: &mut Group, cx: &mut Context<'_>) {
-    if !group.primary.is_down() || reported_at(group, group.primary.down_since).is_some() {
-        return;
+    if group.primary.is_down() && reported_at(group, group.primary.down_since).is_none() {
+        try_primary(group, cx);
     }
+}
+
+/// A replica has started again, so the primary may have too. A replica that keeps restarting leaves time for a failover.
+pub(super) fn note_restart(group: &mut Group, cx: &mut Context<'_>) {
+    let last = reported_at(group, group.primary.down_since);
+    if group.primary.is_down() && last.is_none_or(|at| cx.now.since(at) > REPLY_WAIT * 3) {
+        try_primary(group, cx);
+    }
+}
+
+fn try_primary(group: &mut Group, cx: &mut Context<'_>) {
     if let Some(data) = group.primary.data_mut() {
         data.return_reported_at = Some(cx.now);
     }

@@ -49,6 +49,7 @@ pub(super) fn on_info_reply(
     match (which, last) {
         (InstanceRef::Primary, _) if evidence.is_primary => {
             note_line(group, evidence.copy, info, cx);
+            group.marker.count_replicas(info);
             reboot::note_outlived(group, cx);
         }
         (InstanceRef::Replica(name), Some(last)) => {
@@ -83,6 +84,7 @@ fn note_line(group: &mut Group, copy: DataCopy, info: &Info<'_>, cx: &Context<'_
             is_intended,
             has_sent_all: false,
             lacks_writes: None,
+            may_lack_end: false,
         }));
         for copy in group.replicas.values().filter_map(Instance::copy).collect::<Vec<_>>() {
             note_received(group, &copy);
@@ -129,6 +131,10 @@ pub(crate) fn complete(details: &mut Details, status: &NodeStatus, at: &Address,
     let run_id = status.run_id.as_str();
     let (key, mark) = (group.copies.key(at), details.mark);
     details.evidence = details.evidence.map(|it| group.copies.trace(&key, run_id, it.marked(mark)));
+    let own = details.copy(status);
+    let missing = group.copies.of_primary().map(|line| line.beyond(&own));
+    details.is_behind = missing.is_some_and(Excess::is_certain);
+    details.has_kept_up = missing == Some(Excess::Nothing) && status.was_linked;
     let last = group.copies.last(at);
     details.earlier = last.and_then(|it| if it.run_id == run_id { it.life.earlier } else { it.as_earlier() });
     let node = group.replicas.values().chain([&group.primary]).find(|node| node.run_id == run_id);

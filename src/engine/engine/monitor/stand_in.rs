@@ -96,8 +96,9 @@ fn has_taken_over(group: &Group, node: &Instance, promotion: Promotion, cx: &Con
     let lacks_writes =
         replicas.filter_map(Instance::copy).chain([line]).any(|it| it.beyond_on(&line, &own).is_certain());
     // Otherwise it may have left a primary that went on writing.
-    let came_later = promotion.is_in_pause
-        || group.primary.data().is_some_and(|data| data.alive_at < Some(promotion.after));
+    let alive_at =
+        restart.map_or(group.primary.data().and_then(|data| data.alive_at), |_| group.copies.alive_until);
+    let came_later = promotion.is_in_pause || alive_at < Some(promotion.after);
     let is_comparable = own.is_related(&line) || line.is_empty();
     let lacks_nothing = is_comparable && !lacks_writes && !reboot::info_is_awaited(group, away_at, cx);
     (lacks_nothing || came_later && !own.is_empty()) && lineage::other_group(group, node, cx).is_none()

@@ -4,10 +4,11 @@
 use std::time::Duration;
 
 use super::record;
+use super::requests::has_room;
 use crate::engine::state::context::{Context, Shared, words};
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef};
-use crate::engine::state::links::{MAX_PENDING, Tag};
+use crate::engine::state::links::Tag;
 use crate::engine::state::strict::{Asked, Wish};
 use crate::protocol::resp::Reply;
 use crate::types::maintenance::is_unknown_subcommand;
@@ -45,12 +46,6 @@ pub(crate) fn ask_peers(group: &mut Group, cx: &mut Context<'_>) {
         group.strict.wishes.insert(peer.name.clone(), Asked { at: cx.now, ..last.unwrap_or(first) });
         cx.wake_at(cx.now + period, "strict mode");
     }
-}
-
-/// Whether a request can be sent to a daemon now.
-pub(crate) fn has_room(peer: &Instance, cx: &Context<'_>) -> bool {
-    let link = cx.shared.links.get(peer.link);
-    link.is_some_and(|link| link.is_established() && link.pending() < MAX_PENDING * link.users)
 }
 
 /// A daemon's reply to SENTINEL STRICT.

@@ -67,8 +67,13 @@ pub(crate) fn on_reply(group: &mut Group, which: &InstanceRef, part: RulesPart, 
         // These errors end by themselves.
         (None, Reply::Error(text)) if text.starts_with("LOADING") || text.starts_with("BUSY") => {}
         (None, Reply::Error(text)) => {
-            data.rules_poll.error = Some(cut(text, LONGEST_ERROR).trim_end().replace(char::is_control, " "));
+            data.rules_poll.error = Some(kept_error(text));
         }
         (None, _) => data.rules_poll.error = Some("its reply lacks a setting".to_owned()),
     }
+}
+
+/// An error reply as one short line.
+pub(super) fn kept_error(text: &str) -> String {
+    cut(text, LONGEST_ERROR).trim_end().replace(char::is_control, " ")
 }

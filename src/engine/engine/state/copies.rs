@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use super::addresses::Address;
 use super::life::{Earlier, Life};
-use crate::protocol::copy::{DataCopy, Excess};
+use super::reports::Reports;
+use crate::protocol::copy::DataCopy;
 use crate::protocol::info::Info;
 use crate::protocol::mark::Mark;
 use crate::protocol::role::Role;
@@ -76,7 +77,8 @@ impl Sighting {
         let is_idle = self.life.is_as_loaded && !self.evidence.has_synchronized && !self.evidence.is_primary;
         let own = || {
             let end = self.evidence.copy.end()?;
-            Some(Earlier { end, has_closed: self.has_closed, has_saved: self.life.has_saved })
+            let Life { has_saved, lacks_file, .. } = self.life;
+            Some(Earlier { end, has_closed: self.has_closed, has_saved, lacks_file })
         };
         self.life.earlier.filter(|_| is_idle).or_else(own)
     }
@@ -114,17 +116,8 @@ pub(crate) struct Succession {
     pub(crate) has_sent_all: bool,
     /// Whether it lacks writes, if a replica that kept running has shown that.
     pub(crate) lacks_writes: Option<bool>,
-}
-
-/// The last time that writes were or may have been discarded.
-#[derive(Clone, Debug)]
-pub(crate) struct Loss {
-    pub(crate) at: Time,
-    pub(crate) excess: Excess,
-    /// Without a full stop.
-    pub(crate) text: String,
-    /// No Kubernetes Event tells of it yet.
-    pub(crate) is_new: bool,
+    /// Its file has fewer keys than such a replica, or lacks a mark of the earlier process.
+    pub(crate) may_lack_end: bool,
 }
 
 #[derive(Debug, Default)]
@@ -138,13 +131,13 @@ pub(crate) struct Copies {
     /// The primary's last reply before its connection last ended.
     pub(crate) alive_until: Option<Time>,
     pub(crate) succession: Option<Box<Succession>>,
-    pub(crate) loss: Option<Loss>,
+    pub(crate) reports: Reports,
     /// The run id of the primary that was last promoted again, whatever it had lost.
     pub(crate) accepted: String,
 }
 
 impl Copies {
-    /// The primary has just restarted, and nobody has decided that its data count.
+    /// The primary has just restarted, and no administrator has decided that its data count.
     pub(crate) fn restart(&self) -> Option<&Succession> {
         let is_open = || self.line.as_ref().is_some_and(|line| line.run_id != self.accepted);
         self.succession.as_deref().filter(|succession| succession.is_restart && is_open())
@@ -216,3 +209,6 @@ pub(crate) struct Promotion {
     /// Set if it has taken over from a primary that was away: when that was last the case.
     pub(crate) stood_in_at: Option<Time>,
 }
+
+#[cfg(test)]
+mod recorded;

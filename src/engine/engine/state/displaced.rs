@@ -28,7 +28,7 @@ impl Displaced {
 
     /// Whether the node is still the old primary, or a restart of it, and was not promoted since. `now` is
     /// its history, `successor` that of the primary that replaced it. A promoted replica starts a new history
-    /// and names the one that it continues. This tells the order of events without a clock:
+    /// and names the one that it continues. This shows the order of events without a clock:
     /// - The successor continues the history that this node still writes: the successor was promoted later.
     /// - The history continues no other one: this process was never a replica, so nothing promoted it.
     /// - Another process than before continues the history that the node wrote itself: it loaded its own

@@ -56,7 +56,7 @@ pub(crate) struct Failover {
     pub(crate) phase_at: Time,
     /// It has ended by its time-out, before all replicas followed the new primary.
     pub(crate) timed_out: bool,
-    /// The old primary answers, and was told to block writes.
+    /// The old primary answers, and was sent CLIENT PAUSE.
     pub(crate) has_stopped_primary: bool,
     /// The state of a planned switchover, if this is one.
     pub(crate) switchover: Option<Switchover>,

@@ -182,6 +182,11 @@ impl Group {
         !self.duties.observe && self.options.durability.marks.unwrap_or(self.is_strict_or_wanted())
     }
 
+    /// With Leases: whether the Lease says which Pods are linked to the primary. Strict mode has its own record.
+    pub(crate) fn records_links(&self) -> bool {
+        self.has_marks() && !self.is_strict_or_wanted()
+    }
+
     /// The nodes of a strict group that people have made primaries.
     pub(crate) fn promoted_by_hand(&self) -> ByHand {
         let epoch = self.strict.record.as_ref().map(|record| record.epoch);

@@ -21,6 +21,7 @@ use crate::protocol::history::{History, ReplId};
 use crate::protocol::mark::Mark;
 use crate::protocol::role::Role;
 use crate::types::explanation::WriteRefusal;
+use crate::types::ids::ConnId;
 use crate::types::time::Time;
 
 /// A node that replies with an error does so again within this time, as long as it runs.
@@ -227,6 +228,8 @@ pub(crate) struct Peer {
     /// The serial number of the last pause or resume that it reports, and when it was last sent this daemon's.
     pub(crate) pause_serial: u64,
     pub(crate) pause_sent_at: Option<Time>,
+    /// The connection on which it was last sent the reports of losses, and their serial number.
+    pub(crate) reports_sent: Option<(ConnId, u64)>,
     /// The configuration that it reports.
     pub(crate) config: PeerConfig,
     /// The different primary that it reports, and the time of its first such hello.
@@ -252,6 +255,7 @@ impl Peer {
             ballot: Ballot::restored(0),
             pause_serial: 0,
             pause_sent_at: None,
+            reports_sent: None,
             config: PeerConfig::default(),
             other_primary: None,
         }

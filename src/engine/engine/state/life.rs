@@ -12,9 +12,12 @@ pub(crate) struct Earlier {
     /// Its machine outlived it.
     pub(crate) has_closed: bool,
     pub(crate) has_saved: bool,
+    /// See [`Life::lacks_file`].
+    pub(crate) lacks_file: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
+#[allow(clippy::struct_excessive_bools)] // independent facts
 pub(crate) struct Life {
     pub(crate) earlier: Option<Earlier>,
     pub(crate) keys: u64,
@@ -26,6 +29,8 @@ pub(crate) struct Life {
     pub(crate) quiet_since: Option<Place>,
     /// It has written a snapshot.
     pub(crate) has_saved: bool,
+    /// It has been writing its append-only file ever since it synchronized. So its disk has only the file from before.
+    pub(crate) lacks_file: bool,
     /// One of these differs after each write. The first is `None` if the server doesn't report it.
     counters: [Option<u64>; 3],
     is_linked: bool,
@@ -46,6 +51,7 @@ impl Life {
             is_as_loaded: info.is_unchanged() || info.has_append_base(),
             quiet_since: end,
             has_saved: info.has_saved(),
+            lacks_file: is_young && info.link_up && info.appends && info.rewrites,
             counters: counters(info),
             is_linked: info.link_up,
         }
@@ -65,6 +71,7 @@ impl Life {
             is_as_loaded: self.is_as_loaded && (has_no_write || has_synchronized),
             quiet_since: self.quiet_since.filter(is_quiet).or(end),
             has_saved: info.has_saved(),
+            lacks_file: (self.lacks_file || info.link_up && !self.is_linked) && info.appends && info.rewrites,
             counters: now,
             is_linked: info.link_up,
             ..self

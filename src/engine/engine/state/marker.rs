@@ -1,7 +1,11 @@
 //! What a daemon remembers while it writes the marks of a group.
 
+use crate::protocol::info::Info;
 use crate::protocol::mark::Mark;
 use crate::types::time::Time;
+
+/// A replica acknowledges the stream once a second. After this many seconds it counts as lost.
+const LONGEST_LAG: u64 = 3;
 
 #[derive(Debug, Default)]
 pub(crate) struct Marker {
@@ -10,20 +14,23 @@ pub(crate) struct Marker {
     pub(crate) next_at: Time,
     /// The primary's write commands, separated by spaces.
     pub(crate) writes: String,
-    /// The primary's mark in the present round. `None` if the reply didn't say whether it has one.
-    pub(crate) read: Option<Found>,
+    /// The primary's mark in the present round, and whether the reply has said if it has one.
+    pub(crate) read: Option<Mark>,
+    pub(crate) is_read: bool,
     /// The mark that this daemon last read or wrote.
     pub(crate) known: Option<Mark>,
     /// Why the primary refuses marks, if waiting won't help.
     pub(crate) refusal: Option<String>,
     /// Marks are turned off, and the primary has none.
     pub(crate) is_removed: bool,
+    /// How many replicas receive the primary's writes, by its last report.
+    pub(crate) replicas: usize,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Found {
-    Nothing,
-    Mark(Mark),
+impl Marker {
+    pub(crate) fn count_replicas(&mut self, primary: &Info<'_>) {
+        self.replicas = primary.replicas.iter().filter(|it| it.online && it.lag <= Some(LONGEST_LAG)).count();
+    }
 }
 
 /// Which request a reply on the connection for marks answers.

@@ -35,6 +35,7 @@ pub(crate) mod refusals;
 pub(crate) mod registry;
 pub(crate) mod replication;
 pub(crate) mod reply_cache;
+pub(crate) mod reports;
 pub(crate) mod resolved;
 pub(crate) mod retry;
 pub mod saves;

@@ -1,11 +1,10 @@
 //! Counts the nodes that can be compared, and chooses one that has every confirmed write.
 
-use std::cmp::Reverse;
-
 use super::node::{self, Node};
 use super::refusal::{Lack, Refusal};
 use super::survivor;
 use crate::engine::fence::messages::NodeStatus;
+use crate::engine::select::{self, Candidate, Origin};
 use crate::engine::state::strict::Why;
 use crate::types::strict::Record;
 
@@ -108,9 +107,8 @@ pub(crate) fn choose(record: &Record, nodes: &[Node], target: Option<&Target>) -
     let count = |chosen: &Node| parked + usize::from(is_uncommitted(record, chosen));
     let foremost = || all.iter().filter(|(_, at)| Some(*at) == best).map(|(node, _)| *node);
     let is_target = |node: &Node| target.is_some_and(|target| target.name == node.name);
-    let safe = foremost()
-        .filter(|node| count(node) >= record.needed())
-        .max_by_key(|node| (is_target(node), preference(record, node)));
+    let safe = foremost().filter(|node| count(node) >= record.needed());
+    let safe = select::first(safe.map(|node| (node, candidate(record, node, is_target(node)))));
     let chosen = |node: &Node, is_void| Ok(Choice { name: node.name.clone(), is_void });
     let insistence = target.map_or(Insistence::Prefers, |target| target.insistence);
     if let Some(node) = safe.filter(|node| is_target(node) || insistence == Insistence::Prefers) {
@@ -147,15 +145,14 @@ pub(crate) fn choose(record: &Record, nodes: &[Node], target: Option<&Target>) -
     Err(Refusal { lack, missing, offer, answering: loaded().count() })
 }
 
-/// Decides between nodes with the same data.
-fn preference<'n>(record: &Record, node: &'n Node) -> impl Ord + use<'n> {
+/// One of several nodes with the same data.
+fn candidate(record: &Record, node: &Node, is_target: bool) -> Candidate {
     let (priority, is_busy) = node.status.as_ref().map_or((0, true), |status| (status.priority, status.busy));
-    let is_usable = priority != 0 && !is_busy && !node.is_leaving;
-    (
-        is_uncommitted(record, node),
-        node.name != record.primary,
-        is_usable,
-        Reverse(priority),
-        Reverse(&node.name),
-    )
+    let origin = match (is_uncommitted(record, node), node.name == record.primary) {
+        (true, _) => Origin::Primary,
+        (false, false) => Origin::Replica,
+        (false, true) => Origin::Replaced,
+    };
+    let refuses = priority == 0 || is_busy || node.is_leaving;
+    Candidate { followed: is_target, origin, refuses, priority, ..Candidate::named(node.name.clone()) }
 }

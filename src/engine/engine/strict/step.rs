@@ -32,7 +32,7 @@ pub(crate) struct View<'a> {
     pub(crate) is_paused: bool,
     /// The primary's `min-replicas-max-lag`.
     pub(crate) max_lag: Duration,
-    /// The old primary may go on accepting writes that nobody confirms.
+    /// The old primary may go on accepting writes that no replica confirms.
     pub(crate) skips_wait: bool,
     pub(crate) parallel_syncs: usize,
 }

@@ -1,9 +1,10 @@
-//! Which copy survives if too many nodes have restarted for the record to tell.
+//! Which copy survives if too many nodes have restarted for the record to decide.
 
 use std::cmp::Reverse;
 
 use super::node::Node;
-use crate::protocol::copy::{DataCopy, Excess, Place, Relation};
+use crate::engine::select::{self, Candidate, Origin, Standing};
+use crate::protocol::copy::{DataCopy, Excess, Place};
 use crate::types::strict::Record;
 
 type Loaded<'n> = (&'n Node, DataCopy);
@@ -21,7 +22,7 @@ pub(super) fn find<'n>(record: &Record, nodes: impl Iterator<Item = &'n Node>) -
     let is_foremost = |(node, own): &&Loaded<'n>| {
         // The previous primary can have got a mark after the promotion of the recorded one.
         let is_on_line =
-            |mark| node.name == record.primary || own.has_stream_of(&line) || is_of(&record.id, mark);
+            |mark: Place| node.name == record.primary || own.has_stream_of(&line) || mark.is_of(&record.id);
         others(node).all(|other| match other.beyond_on(&line, own) {
             Excess::Nothing => true,
             Excess::Certain(_) => false,
@@ -37,26 +38,29 @@ pub(super) fn find<'n>(record: &Record, nodes: impl Iterator<Item = &'n Node>) -
     let foremost: Vec<&Loaded<'n>> = all.iter().filter(is_foremost).collect();
     let primary = all.iter().find(|(node, _)| node.name == record.primary);
     let winner = source.map(|(node, _)| *node).or_else(|| break_tie(record, &foremost, primary?));
-    let ranked = all.iter().map(|(node, own)| {
-        let has_all = others(node).all(|other| other.beyond_on(&line, own) == Excess::Nothing);
-        let has_less = others(node).any(|other| other.compare_on(&line, own) == Relation::Contains);
+    let progress = |own: &DataCopy| {
+        let is_left_behind = |mark: &Place| mark.is_of(&record.earlier_id) && mark.offset >= record.fork;
+        own.mark().filter(|mark| !is_left_behind(mark)).map(|mark| order(record, mark))
+    };
+    let latest = all.iter().filter_map(|(_, own)| progress(own)).max();
+    select::first(all.iter().map(|(node, own)| {
+        let standing = Standing::of(own, &line, others(node).copied());
         let wins = winner.is_some_and(|winner| winner.name == node.name);
-        let is_left_behind = |mark: &Place| is_of(&record.earlier_id, *mark) && mark.offset >= record.fork;
-        let mark = own.mark().filter(|mark| !is_left_behind(mark)).map(|mark| order(record, mark));
-        let offset = own.within(&line).map(|it| it.offset());
-        let rank = (has_all, wins, !has_less, mark, node.name == record.primary, offset, Reverse(&node.name));
-        (rank, (*node, has_all || wins))
-    });
-    ranked.max_by_key(|(rank, _)| *rank).map(|(_, found)| found)
-}
-
-fn is_of(id: &str, place: Place) -> bool {
-    Place::new(id, place.offset) == place
+        let (standing, origin) = match (wins, progress(own) == latest, node.name == record.primary) {
+            (true, ..) => (standing.min(Standing::Unknown), Origin::Source),
+            (false, true, true) => (standing, Origin::Primary),
+            (false, true, false) => (standing, Origin::Replica),
+            (false, false, _) => (standing, Origin::Apart),
+        };
+        let offset = own.within(&line).map_or(0, |it| it.offset());
+        let candidate = Candidate { standing, origin, offset, ..Candidate::named(node.name.clone()) };
+        ((*node, wins || standing == Standing::Foremost), candidate)
+    }))
 }
 
 /// A later mark has a higher value. Marks of streams that the record has forgotten have no order.
 fn order(record: &Record, mark: Place) -> [Option<u64>; 2] {
-    [&record.id, &record.earlier_id].map(|id| is_of(id, mark).then_some(mark.offset))
+    [&record.id, &record.earlier_id].map(|id| mark.is_of(id).then_some(mark.offset))
 }
 
 /// Chooses among the nodes with the last mark. Nothing shows what each has after it, but the primary's file received each
@@ -76,7 +80,7 @@ fn break_tie<'n>(record: &Record, tied: &[&Loaded<'n>], primary: &Loaded<'n>) ->
             |node: &&Node| (node.details.earlier.map(|it| it.end.offset), Reverse(node.name.clone()));
         return home.or_else(|| nodes().filter(|_| !is_tied && !file.has_nothing()).max_by_key(last_seen));
     };
-    let last = primary.details.earlier.filter(|earlier| is_of(&record.id, earlier.end))?;
+    let last = primary.details.earlier.filter(|earlier| earlier.end.is_of(&record.id))?;
     let running = copy.reaches(last.end).then_some(*running);
     // A machine that fails takes the end of the file with it.
     if last.has_closed { home.or(running) } else { running.or(home) }
@@ -174,8 +178,9 @@ mod tests {
 
     #[test]
     fn a_running_node_wins_a_tie_only_against_a_file_whose_machine_has_failed() {
-        let seen =
-            |offset, has_closed| Some(Earlier { end: Place::new("x", offset), has_closed, has_saved: false });
+        let seen = |offset, has_closed| {
+            Some(Earlier { end: Place::new("x", offset), has_closed, has_saved: false, lacks_file: false })
+        };
         for (syncs_always, earlier, expected) in [
             (true, None, "p"),
             (false, seen(50, true), "p"),

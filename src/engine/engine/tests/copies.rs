@@ -4,18 +4,18 @@ use super::refusals::sent_to;
 use super::roles::{announce_switch, failed_over, slaveof_count};
 use super::*;
 
-const KEYS: &str = "db0:keys=10";
-const APPENDS: &str = "db0:keys=10 aof_enabled:1 aof_current_size:500 rdb_last_load_keys_loaded:0";
+pub(super) const KEYS: &str = "db0:keys=10";
+pub(super) const APPENDS: &str = "db0:keys=10 aof_enabled:1 aof_current_size:500 rdb_last_load_keys_loaded:0";
 /// It has more keys than the replicas, and was saved 60 bytes earlier.
-const OLD_SNAPSHOT: &str = "db0:keys=99 second_repl_offset:41";
+pub(super) const OLD_SNAPSHOT: &str = "db0:keys=99 second_repl_offset:41";
 
 impl World {
-    fn show(&mut self, port: u16, fields: &str) {
+    pub(super) fn show(&mut self, port: u16, fields: &str) {
         self.fake(port).extra = fields.replace(' ', "\r\n") + "\r\n";
     }
 
     /// The primary's process ends, and its replicas notice that.
-    fn lose_primary(&mut self) {
+    pub(super) fn lose_primary(&mut self) {
         self.kill(PRIMARY);
         for port in [REPLICA_A, REPLICA_B] {
             self.fake(port).linked = false;
@@ -24,7 +24,7 @@ impl World {
     }
 
     /// A new process starts, which continues the stream `earlier`.
-    fn start_node(&mut self, port: u16, earlier: char, offset: u64, fields: &str) {
+    pub(super) fn start_node(&mut self, port: u16, earlier: char, offset: u64, fields: &str) {
         let (fake, name) = (self.fake(port), if port == PRIMARY { 'd' } else { '7' });
         (fake.run_id, fake.history, fake.offset, fake.up) = (id(name), (name, earlier), offset, true);
         self.show(port, fields);
@@ -42,7 +42,7 @@ impl World {
     }
 
     /// The primary after some seconds in which the other daemons vote for this one, with this opinion.
-    fn primary_after(&mut self, seconds: u64, is_down: bool) -> u16 {
+    pub(super) fn primary_after(&mut self, seconds: u64, is_down: bool) -> u16 {
         for _ in 0..seconds * 10 {
             let epoch = self.engine.snapshot().current_epoch;
             self.peers_answer(&opinion(is_down, &id('a'), epoch.try_into().unwrap()));
@@ -51,7 +51,7 @@ impl World {
         self.engine.snapshot().groups[0].primary.port
     }
 
-    fn loss(&mut self) -> String {
+    pub(super) fn loss(&mut self) -> String {
         let explanation = self.engine.explain(&["mymaster".to_owned()], self.now).remove(0);
         explanation.loss().unwrap_or_default().to_owned()
     }
@@ -64,7 +64,7 @@ impl World {
     }
 }
 
-fn group(fields: &str) -> World {
+pub(super) fn group(fields: &str) -> World {
     let mut world = World::new(settings());
     for port in [PRIMARY, REPLICA_A, REPLICA_B] {
         world.show(port, fields);
@@ -75,7 +75,7 @@ fn group(fields: &str) -> World {
 
 #[test]
 fn a_restarted_primary_is_replaced_only_on_evidence() {
-    let fewer = format!("{APPENDS} db0:keys=0 aof_current_size:400").replace("db0:keys=10 ", "");
+    let fewer = APPENDS.replace("keys=10", "keys=1");
     let busy = format!("{fewer} total_commands_processed:10");
     let quiet = format!("{KEYS} rdb_changes_since_last_save:7");
     for (before, earlier, offset, after, primary, loss) in [
@@ -84,7 +84,7 @@ fn a_restarted_primary_is_replaced_only_on_evidence() {
         (&quiet, '1', 40, OLD_SNAPSHOT, REPLICA_A, ""),
         (KEYS, '0', 900, "db0:keys=99 rdb_last_load_keys_loaded:0", REPLICA_A, ""),
         (APPENDS, '0', 0, APPENDS, PRIMARY, ""),
-        (APPENDS, '0', 0, &fewer, REPLICA_A, ""),
+        (APPENDS, '0', 0, &fewer, PRIMARY, "as with redis-sentinel"),
         (APPENDS, '0', 0, &busy, PRIMARY, ""),
         (KEYS, '0', 0, "db0:keys=99 rdb_last_load_keys_loaded:99", PRIMARY, "as with redis-sentinel"),
     ] {

@@ -1,6 +1,59 @@
-//! Replies of the simulated data nodes and daemons.
+//! The simulated data nodes and daemons, and their replies.
 
 use super::*;
+
+/// A simulated data node or daemon.
+#[derive(Clone, Debug)]
+pub(super) struct Fake {
+    /// Whether it answers. Otherwise its process has ended or hangs.
+    pub(super) up: bool,
+    /// While it isn't `up`: whether new connections are refused. Otherwise they get no answer.
+    pub(super) refuses: bool,
+    /// Whether new connections to it stay in the daemon's queue.
+    pub(super) waits: bool,
+    /// Port of its primary; `None` for a primary.
+    pub(super) follows: Option<u16>,
+    /// Whether a replica's link to its primary is up.
+    pub(super) linked: bool,
+    pub(super) pong: &'static str,
+    pub(super) run_id: String,
+    pub(super) offset: u64,
+    /// The reply to CLIENT PAUSE.
+    pub(super) pause: Reply,
+    /// Whether writes are paused.
+    pub(super) paused: bool,
+    /// Growth of the replication offset right before writes are paused.
+    pub(super) burst: u64,
+    /// It executes this command, and its process ends before it replies.
+    pub(super) dies_before_reply_to: Option<&'static str>,
+    /// It replies to this command, and to none after it.
+    pub(super) freezes_after: Option<&'static str>,
+    /// Whether it accepts SLAVEOF.
+    pub(super) accepts_slaveof: bool,
+    /// It replies OK to SLAVEOF, but keeps its role.
+    pub(super) ignores_slaveof: bool,
+    pub(super) priority: u32,
+    /// A daemon's reply to SENTINEL IS-MASTER-DOWN-BY-ADDR.
+    pub(super) opinion: Reply,
+    /// Port and epoch of the primary that a daemon reports.
+    pub(super) reported_primary: (u16, u64),
+    /// A daemon's id, if it differs from the one in its hello.
+    pub(super) my_id: Option<String>,
+    pub(super) flags: &'static str,
+    /// The state of a daemon's failover. Empty if it has none.
+    pub(super) failover_state: &'static str,
+    /// Its replication history, and the previous one.
+    pub(super) history: (char, char),
+    /// Whether it allows ROLE.
+    pub(super) role_allowed: bool,
+    /// Whether it refuses SLAVEOF because it loads its data.
+    pub(super) loading: bool,
+    pub(super) subscription_refused: bool,
+    /// The error reply to every command.
+    pub(super) refusal: Option<&'static str>,
+    /// Additional lines of INFO.
+    pub(super) extra: String,
+}
 
 impl Fake {
     /// A daemon's reply to SENTINEL MASTER, with the fields that the engine reads.

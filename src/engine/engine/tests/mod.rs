@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use self::fake::Fake;
 use super::Engine;
 use super::state::links::Tag;
 use crate::protocol::resp::Reply;
@@ -35,6 +36,7 @@ mod names;
 mod overrides;
 mod pause;
 mod refusals;
+mod restarts;
 mod roles;
 mod switchover;
 mod vote;
@@ -47,59 +49,6 @@ const PEER_B: u16 = 26381;
 
 fn id(letter: char) -> String {
     std::iter::repeat_n(letter, 40).collect()
-}
-
-/// A simulated data node or daemon.
-#[derive(Clone, Debug)]
-struct Fake {
-    /// Whether it answers. Otherwise its process has ended or hangs.
-    up: bool,
-    /// While it isn't `up`: whether new connections are refused. Otherwise they get no answer.
-    refuses: bool,
-    /// Whether new connections to it stay in the daemon's queue.
-    waits: bool,
-    /// Port of its primary; `None` for a primary.
-    follows: Option<u16>,
-    /// Whether a replica's link to its primary is up.
-    linked: bool,
-    pong: &'static str,
-    run_id: String,
-    offset: u64,
-    /// The reply to CLIENT PAUSE.
-    pause: Reply,
-    /// Whether writes are paused.
-    paused: bool,
-    /// Growth of the replication offset right before writes are paused.
-    burst: u64,
-    /// It executes this command, and its process ends before it replies.
-    dies_before_reply_to: Option<&'static str>,
-    /// It replies to this command, and to none after it.
-    freezes_after: Option<&'static str>,
-    /// Whether it accepts SLAVEOF.
-    accepts_slaveof: bool,
-    /// It replies OK to SLAVEOF, but keeps its role.
-    ignores_slaveof: bool,
-    priority: u32,
-    /// A daemon's reply to SENTINEL IS-MASTER-DOWN-BY-ADDR.
-    opinion: Reply,
-    /// Port and epoch of the primary that a daemon reports.
-    reported_primary: (u16, u64),
-    /// A daemon's id, if it differs from the one in its hello.
-    my_id: Option<String>,
-    flags: &'static str,
-    /// The state of a daemon's failover. Empty if it has none.
-    failover_state: &'static str,
-    /// Its replication history, and the previous one.
-    history: (char, char),
-    /// Whether it allows ROLE.
-    role_allowed: bool,
-    /// Whether it refuses SLAVEOF because it loads its data.
-    loading: bool,
-    subscription_refused: bool,
-    /// The error reply to every command.
-    refusal: Option<&'static str>,
-    /// Additional lines of INFO.
-    extra: String,
 }
 
 struct World {

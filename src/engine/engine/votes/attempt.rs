@@ -9,6 +9,7 @@ use crate::engine::state::faults::Mistake;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::InstanceRef;
 use crate::engine::state::links::{Request, Tag};
+use crate::engine::state::refusals::Change;
 use crate::engine::state::registry;
 use crate::engine::state::switchover::Ask;
 use crate::protocol::role::Role;
@@ -146,7 +147,7 @@ pub(crate) fn stop_primary(group: &mut Group, cx: &mut Context<'_>) {
     let pause = manual::write_pause(group, cx);
     let request = words([group.renamed("CLIENT"), "PAUSE", &pause.as_millis().to_string(), "WRITE"]);
     if cx.local_ip(group.primary.link).is_some()
-        && cx.send(group.primary.link, request, Tag::Ignore)
+        && cx.send(group.primary.link, request, Tag::Change(Change::Pause))
         && let Some(failover) = &mut group.failover
     {
         failover.has_stopped_primary = true;

@@ -6,13 +6,13 @@ use std::time::Duration;
 use crate::engine::monitor::holdings::{self, Known};
 use crate::engine::monitor::rescue::{self, Ranked};
 use crate::engine::monitor::{changes, lineage, reboot, role, stand_in};
-use crate::engine::select::{Candidate, Holding};
+use crate::engine::select::{Candidate, Holding, Origin, Standing};
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef};
 use crate::engine::state::links::Link;
 use crate::engine::switchover::Order;
-use crate::protocol::copy::{DataCopy, Relation};
+use crate::protocol::copy::DataCopy;
 use crate::protocol::role::Role;
 use crate::types::explanation::Obstacle;
 use crate::types::time::Time;
@@ -233,9 +233,9 @@ fn millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// Whether a replica has less than its `rival`, and not only by the usual delay of replication. It lost its link
+/// Whether a lead of `rival` over a replica is more than the usual delay of replication. The replica lost its link
 /// earlier, or lacks even what the primary had at its last report. If strict mode is wanted, each byte counts.
-fn lags_behind(group: &Group, replica: &Instance, rival: &Instance, line: &DataCopy) -> bool {
+fn does_lead_count(group: &Group, replica: &Instance, rival: &Instance, line: &DataCopy) -> bool {
     let (Some(data), Some(other)) = (replica.data(), rival.data()) else { return false };
     let (Some(own), Some(theirs)) = (data.copy, other.copy) else { return false };
     // While the primary writes, the reports of linked replicas are from different moments.
@@ -244,8 +244,6 @@ fn lags_behind(group: &Group, replica: &Instance, rival: &Instance, line: &DataC
         !data.link_up && (other.link_up || data.link_down_ms > other.link_down_ms + SAME_CUT);
     data.role == Role::Replica
         && is_final
-        && theirs.compare_on(line, &own) == Relation::Contains
-        && (theirs.beyond_on(line, &own).is_certain() || theirs.has_later_mark(&own, line))
         && (was_cut_earlier
             || data.never_linked
             || other.never_linked
@@ -275,16 +273,19 @@ fn candidates(
     rivals.dedup_by_key(|rival| rival.data().map(|data| data.replica_history));
     let candidate = |replica: &Instance| {
         let obstacle = obstacle(group, replica, rule, resort, cx);
-        let lags = rivals.iter().any(|rival| lags_behind(group, replica, rival, &line));
+        let ahead = rivals.iter().filter(|rival| does_lead_count(group, replica, rival, &line));
+        let own = replica.copy().unwrap_or_default();
+        let standing = Standing::by_proof(&own, &line, ahead.filter_map(|rival| rival.copy()));
         let holding = rule.known.holding(replica);
         let stands_in = stand_in.is_some_and(|node| node.name == replica.name);
         let candidate = Candidate {
             name: replica.name.clone(),
             run_id: replica.run_id.clone(),
-            holding: if lags { holding.max(Holding::Part) } else { holding },
+            holding: if standing == Standing::Surpassed { holding.max(Holding::Part) } else { holding },
             stray: replica.data().is_some_and(|data| data.role == Role::Primary),
             followed: followed.is_some_and(|followed| followed.name == replica.name),
-            lags,
+            standing,
+            origin: Origin::Replica,
             refuses: changes::role_refusal(group, replica, cx)
                 .is_some_and(|refusal| cx.now.since(refusal.at) < REFUSAL_COUNTS_FOR),
             priority: replica.data().map_or(0, |data| data.priority).max(u32::from(stands_in)),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::switchover::{self, READY_LIMIT, steps};
 use super::{attempt, candidates, election, remaining};
-use crate::engine::monitor::{changes, lineage, reboot, requests, rescue, returned, role};
+use crate::engine::monitor::{changes, lineage, losses, reboot, requests, rescue, returned, role};
 use crate::engine::state::addresses::Address;
 use crate::engine::state::context::{Context, Deferred, Saved};
 use crate::engine::state::failover::{Adoption, FailoverState};
@@ -84,6 +84,7 @@ pub(crate) fn select_replica(group: &mut Group, cx: &mut Context<'_>) -> bool {
     }
     if order(group).is_none() && reboot::primary_lost_data(group) {
         attempt::stop_primary(group, cx);
+        losses::note_replaced(group, &name, cx);
     }
     cx.event(Level::Warning, "+selected-slave", group, &which, "");
     attempt::end_phase(group, Phase::Select, cx);

@@ -2,7 +2,8 @@
 
 use super::instance::Instance;
 use super::messages::Role;
-use crate::protocol::copy::{DataCopy, Relation};
+use crate::engine::select::Standing;
+use crate::protocol::copy::DataCopy;
 use crate::types::ids::PodUid;
 
 pub(crate) type Fences = crate::engine::fence::fences::Fences<PodUid>;
@@ -13,10 +14,10 @@ impl Fences {
         self.status(node).map(|status| self.details(node).copy(status)).unwrap_or_default()
     }
 
-    /// Whether another node has all that this one has of `line`, and may have more.
-    pub(crate) fn is_surpassed(&self, node: &PodUid, line: &DataCopy) -> bool {
-        let (own, mut loaded) = (self.copy(node), self.statuses().filter(|(_, status)| !status.loading));
-        loaded.any(|(other, _)| self.copy(other).compare_on(line, &own) == Relation::Contains)
+    /// How a node's copy stands among those of the nodes that have loaded their data.
+    pub(crate) fn standing(&self, node: &PodUid, line: &DataCopy) -> Standing {
+        let loaded = self.statuses().filter(|(other, status)| *other != node && !status.loading);
+        Standing::of(&self.copy(node), line, loaded.map(|(other, _)| self.copy(other)))
     }
 
     /// Whether this process is fenced and is a replica. Then no earlier command can promote it any more.

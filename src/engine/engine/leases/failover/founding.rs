@@ -1,14 +1,14 @@
 //! Finds the primary when no Lease names one: a new group, or a Lease that was deleted.
 
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::choose::{has_recorded_history, instance, pod_order, recorded_line};
+use super::candidates::{has_recorded_history, instance, pod_order};
 use super::fences::Fences;
 use super::instance::Instance;
 use super::lease::Primary;
-use super::lineage::share_history;
+use super::lineage::{recorded_line, share_history};
 use super::messages::{Listed, NodeStatus, Role, may_hold_data};
+use crate::engine::select::{self, Candidate, Origin};
 use crate::types::ids::PodUid;
 
 /// The result of a search for the primary when no Lease names one.
@@ -32,10 +32,15 @@ fn most_data<'g>(
         .statuses()
         .filter(|(_, status)| !status.busy && status.priority != 0 && (!data || !status.empty));
     let line = recorded_line(remembered);
-    eligible.min_by_key(|(uid, status)| {
-        let known = has_recorded_history(status, remembered);
-        (status.empty, fences.is_surpassed(uid, &line), !known, Reverse(status.offset), pod_order(uid, nodes))
-    })
+    select::first(eligible.filter_map(|(uid, status)| {
+        let candidate = Candidate {
+            standing: fences.standing(uid, &line),
+            origin: if has_recorded_history(status, remembered) { Origin::Replica } else { Origin::Apart },
+            offset: status.offset,
+            ..Candidate::named(nodes.get(uid)?.pod.clone())
+        };
+        Some(((uid, status), candidate))
+    }))
 }
 
 /// Finds the primary when no Lease names one:

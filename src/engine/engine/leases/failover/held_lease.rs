@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::fences::Fences;
 use super::instance::Instance;
 use super::lease::{GroupLease, Primary, Replicas};
-use super::lineage;
 use super::messages::{Listed, NodeStatus, Target};
 use super::observed::acts_until;
 use super::progress::{Failover, Step};
+use super::{lineage, linked};
 use crate::engine::strict::run::Run;
 use crate::engine::switchover::HandOver;
 use crate::types::ids::{CallNo, ClaimId, PodUid, RunId, Version};
@@ -145,6 +145,9 @@ impl HeldLease {
         }
         lease.replicas =
             lineage::allowed_replicas((&candidate.uid, status), false, &lease, &self.fences, nodes);
+        if !self.overwrites && self.target.as_ref().is_none_or(|target| !target.accepts_loss) {
+            linked::keep_missed(&candidate, &mut lease, &self.fences, nodes);
+        }
         let rest = lease.primary.take().map(|primary| primary.rest).unwrap_or_default();
         lease.primary = Some(Primary {
             instance: Instance { run_id: status.run_id.clone(), ..candidate },

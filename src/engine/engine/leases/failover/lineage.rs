@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use super::fences::Fences;
 use super::lease::{GroupLease, MOST_REPLICAS, Primary, Replicas};
 use super::messages::{Listed, NodeStatus, Role, may_hold_data};
+use crate::protocol::copy::DataCopy;
 use crate::types::ids::PodUid;
 
 /// What to do with a node that doesn't follow the primary.
@@ -33,6 +34,11 @@ pub(crate) fn is_recorded(lease: &GroupLease, uid: &PodUid, pod: &str) -> bool {
 pub(crate) fn belongs_to_group(lease: &GroupLease, (uid, pod): (&PodUid, &str), status: &NodeStatus) -> bool {
     let recorded = |primary: &Primary| histories(status).any(|id| *id == primary.replication_id);
     is_recorded(lease, uid, pod) || lease.primary.as_ref().is_some_and(recorded)
+}
+
+/// The stream of the recorded primary.
+pub(crate) fn recorded_line(primary: Option<&Primary>) -> DataCopy {
+    primary.map(|primary| DataCopy::new(&primary.replication_id, primary.offset, false)).unwrap_or_default()
 }
 
 fn histories(status: &NodeStatus) -> impl Iterator<Item = &String> {

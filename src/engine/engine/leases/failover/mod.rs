@@ -5,6 +5,7 @@
 //! This is pure logic without IO: events and replies come in as values, and calls and commands go out as
 //! values.
 
+mod candidates;
 mod choose;
 mod fences;
 mod fields;
@@ -13,6 +14,7 @@ mod held_lease;
 mod instance;
 mod lease;
 mod lineage;
+mod linked;
 pub(crate) mod machine;
 mod member;
 mod messages;
@@ -39,6 +41,8 @@ mod tests_founding;
 #[cfg(test)]
 mod tests_group;
 #[cfg(test)]
+mod tests_linked;
+#[cfg(test)]
 mod tests_losses;
 #[cfg(test)]
 mod tests_observer;
@@ -53,11 +57,11 @@ mod tests_waiting;
 #[cfg(test)]
 mod tests_world;
 
-pub(crate) use self::choose::preview;
+pub(crate) use self::candidates::preview;
 pub use self::fields::Rest;
 pub use self::instance::Instance;
 pub use self::lease::{CLAIM_SECONDS, GroupLease, HISTORY_LENGTH, MOST_REPLICAS, Primary, Replicas};
-pub(crate) use self::lineage::is_recorded;
+pub(crate) use self::lineage::{is_recorded, recorded_line};
 pub use self::machine::handle;
 pub use self::member::{MEMBER_SECONDS, MOST_OPINIONS, MOST_PROMISES, MemberLease, Opinion};
 pub use self::messages::{

@@ -67,6 +67,7 @@ impl FailoverMachine {
             primary_cannot_save: false,
             held_back: BTreeSet::new(),
             awaits_last_primary: false,
+            records_links: false,
             is_paused: false,
             is_coordinated: false,
             successor: None,
@@ -386,6 +387,8 @@ pub struct FailoverMachine {
     pub(crate) held_back: BTreeSet<PodUid>,
     /// After a restart of all nodes, the recorded primary is awaited without a limit.
     pub(crate) awaits_last_primary: bool,
+    /// The Lease records which Pods are linked to the primary.
+    pub(crate) records_links: bool,
     /// Automatic failovers are paused.
     pub(crate) is_paused: bool,
     /// The last request has COORDINATED, so its switchover is never forced.

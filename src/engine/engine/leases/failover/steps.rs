@@ -17,7 +17,7 @@ use super::messages::{Command, Listed, Output, Role};
 use super::progress::{Fence, MOST_TRIED, Outcome, Past, Step};
 use super::rules::Rule;
 use super::state::FailoverMachine;
-use super::{choose, founding, lineage, strict, switchover};
+use super::{candidates, choose, founding, lineage, linked, strict, switchover};
 use crate::types::ids::{CallNo, PodUid};
 use crate::types::lease::Purpose;
 use crate::types::time::Time;
@@ -184,7 +184,7 @@ fn choose_primary(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Output
 fn overwriting(machine: &FailoverMachine, hold: &HeldLease, uid: &PodUid) -> Option<Instance> {
     let status =
         hold.fences.status(uid).filter(|it| !it.loading && !hold.not_promoted.contains(&it.run_id))?;
-    choose::instance(uid, status, &machine.nodes)
+    candidates::instance(uid, status, &machine.nodes)
         .filter(|it| !status.empty || !others_may_hold_data(hold, it))
 }
 
@@ -368,6 +368,8 @@ fn close(machine: &mut FailoverMachine, outcome: Outcome, now: Time, out: &mut V
         primary.offset = status.offset;
         let leader = primary.instance.uid.clone();
         lineage::record_followers(&mut lease, &leader, &hold.fences, &machine.nodes);
+        let linked = linked::observed(&leader, &hold.lease, &hold.fences, &machine.nodes);
+        lease.set_linked(linked.filter(|_| machine.records_links));
     }
     if let Some(failover) = lease.failover.take().filter(|failover| failover.kind != Purpose::Repair) {
         let mut times = failover.times;

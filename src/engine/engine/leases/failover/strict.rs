@@ -8,7 +8,7 @@ use super::lease::GroupLease;
 use super::messages::{Listed, NodeStatus, Output, may_hold_data};
 use super::progress::{Fence, Outcome, Step as Progress};
 use super::state::FailoverMachine;
-use super::{choose, lineage};
+use super::{candidates, lineage};
 use crate::engine::strict::choose::{Insistence, Target};
 use crate::engine::strict::node::Node;
 use crate::engine::strict::run::{Request, Run};
@@ -162,7 +162,7 @@ fn promotion(
     now: Time,
 ) -> Option<GroupLease> {
     let status = hold.fences.status(uid)?;
-    let chosen = choose::instance(uid, status, &machine.nodes)?;
+    let chosen = candidates::instance(uid, status, &machine.nodes)?;
     let mut held = hold.clone();
     let from = held.lease.primary.as_ref().map(|primary| primary.instance.clone());
     let failover = held.lease.failover.as_mut()?;

@@ -9,7 +9,7 @@ use crate::types::time::Time;
 
 impl World {
     /// Lets time pass in steps of 50 ms.
-    fn pass(&mut self, member: &mut FailoverMachine, period: Duration) {
+    pub(super) fn pass(&mut self, member: &mut FailoverMachine, period: Duration) {
         let end = self.now + period;
         while self.now < end {
             self.now = self.now + Duration::from_millis(50);
@@ -29,7 +29,7 @@ impl World {
         member
     }
 
-    fn logged(&self, line: &str) -> bool {
+    pub(super) fn logged(&self, line: &str) -> bool {
         self.log.iter().any(|known| known.starts_with(line))
     }
 }

@@ -91,6 +91,8 @@ pub(crate) struct World {
     pub(crate) down: Vec<&'static str>,
     /// The nodes that write their append-only file anew.
     pub(crate) rewriting: Vec<&'static str>,
+    /// What monitoring knows about nodes.
+    pub(crate) details: BTreeMap<&'static str, Details>,
     /// For each of the next writes of the Lease: whether it lands, and whether it is answered.
     pub(crate) puts: Vec<(bool, bool)>,
     pub(crate) now: Time,
@@ -112,6 +114,7 @@ impl World {
             nodes: nodes.map(|(uid, status)| (PodUid::from(uid), status)).into(),
             down: Vec::new(),
             rewriting: Vec::new(),
+            details: BTreeMap::new(),
             puts: Vec::new(),
             now: Time::ZERO,
             log: Vec::new(),
@@ -184,10 +187,9 @@ impl World {
 
     /// After a successful write the watch delivers the Lease.
     pub(crate) fn answer(&self, claimant: &mut FailoverMachine, input: Input, outputs: &mut Vec<Output>) {
-        if let Input::NodeAnswered(node, ..) = &input
-            && self.rewriting.contains(&node.as_str())
-        {
-            let details = Details { rewrites: true, ..Details::default() };
+        if let Input::NodeAnswered(node, ..) = &input {
+            let known = self.details.get(node.as_str()).copied().unwrap_or_default();
+            let details = Details { rewrites: self.rewriting.contains(&node.as_str()), ..known };
             claimant.change_hold(|hold| hold.fences.note_details(node, details));
         }
         let landed = matches!(input, Input::Put(_, Written::Landed(_)));

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::engine::fence::connection::{FencedConnection, ReplyOutcome};
 use crate::engine::fence::fences::Fences;
 use crate::engine::fence::messages::Command;
-use crate::engine::monitor::{fencing, strict, wishes};
+use crate::engine::monitor::{fencing, requests, strict};
 use crate::engine::state::context::{Context, Deferred, Saved, words};
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::Instance;
@@ -100,7 +100,8 @@ impl Claim {
         let Some(text) = cx.shared.signed(&Ask::about(group.name.as_str()), ask.print()) else {
             return BTreeSet::new();
         };
-        let peers: Vec<&Instance> = group.peers.values().filter(|peer| wishes::has_room(peer, cx)).collect();
+        let peers: Vec<&Instance> =
+            group.peers.values().filter(|peer| requests::has_room(peer, cx)).collect();
         for peer in &peers {
             let request = words([group.renamed("SENTINEL"), "strict", group.name.as_str(), &text]);
             cx.send(
