@@ -128,7 +128,7 @@ fn docs_describe_known_commands() {
 
 #[test]
 fn help_lists_the_subcommands() {
-    for (container, count) in [("acl", 29), ("client", 58), ("command", 21), ("sentinel", 91)] {
+    for (container, count) in [("acl", 29), ("client", 58), ("command", 21), ("sentinel", 93)] {
         let help = help(container);
         let lines = help.elements().unwrap();
         assert!(lines.iter().all(|line| matches!(line, Reply::Simple(_))));
