@@ -165,7 +165,7 @@ impl Fleet {
     }
 }
 
-/// The addresses in a list of replicas or daemons, without those that are down. A closed replica disconnects most users,
+/// The addresses of the replicas or daemons that are up. A closed replica disconnects most users,
 /// but not their replication, so it counts if there is no other one.
 fn members(reply: &Reply) -> Vec<Address> {
     let with = |fits: fn(&str) -> bool| -> Vec<Address> {

@@ -1,5 +1,7 @@
 //! The protocol between Redis servers and their clients, without IO.
 
+#[doc(hidden)]
+pub mod client_list;
 #[cfg(feature = "daemon")]
 #[doc(hidden)]
 pub mod cluster;

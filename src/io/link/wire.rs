@@ -8,6 +8,7 @@ use bytes::{Bytes, BytesMut};
 use tokio::time::timeout;
 use tokio_util::codec::Decoder as _;
 
+use super::client::Refusal;
 use super::io::Stream;
 use super::replies::ReplyDecoder;
 use crate::protocol::resp::Reply;
@@ -97,7 +98,10 @@ impl Wire {
         match line.strip_prefix('$') {
             Some("-1") => Ok(None),
             Some(number) => number.parse().map(Some).map_err(|_| unexpected(&line)),
-            None => Err(unexpected(&line)),
+            None => Err(match line.strip_prefix('-').map(Refusal::of) {
+                Some(Refusal::UnknownCommand) => io::Error::new(ErrorKind::Unsupported, unexpected(&line)),
+                Some(_) | None => unexpected(&line),
+            }),
         }
     }
 

@@ -137,7 +137,7 @@ pub fn leave(args: &LeaveArgs) -> io::Result<Outcome> {
         match args.conn.clients() {
             Ok((node, fleet)) => {
                 let (start, within) = (Instant::now(), Duration::from_secs(args.within));
-                let mut handover = Handover { group: args.group.clone(), node, fleet };
+                let mut handover = Handover { group: args.group.clone(), node, fleet, run_id: String::new() };
                 wait_until_started(&mut handover.node, start + within, &mut log).await;
                 let outcome = handover.run(within, &mut log).await;
                 if matches!(outcome, Outcome::Replica | Outcome::HandedOver) && handover.is_closed().await {
@@ -252,6 +252,8 @@ struct Handover {
     group: String,
     node: Client,
     fleet: Client,
+    /// From the node's last INFO.
+    run_id: String,
 }
 
 impl Handover {
@@ -269,6 +271,7 @@ impl Handover {
                 Err(Error::Refused(_, text)) => return Outcome::Refused("the data node", text),
             };
             let own = reply.text().and_then(Info::parse).unwrap_or_default();
+            own.run_id.clone_into(&mut self.run_id);
             let is_primary = own.role == Some(Role::Primary);
             if !is_primary && !was_primary {
                 return Outcome::Replica;
@@ -322,8 +325,6 @@ impl Handover {
 
     /// Whether the daemons say that the primary's Service may still lead to this node.
     async fn is_closed(&mut self) -> bool {
-        let Ok(info) = self.node.ask(&["INFO"]).await else { return false };
-        let own = info.text().and_then(Info::parse).unwrap_or_default();
         // A daemon that doesn't answer must not delay a replica.
         let Ok(Ok(reply)) =
             timeout(CLOSED_TIMEOUT, self.fleet.ask(&["SENTINEL", "REPLICAS", &self.group])).await
@@ -333,7 +334,7 @@ impl Handover {
         reply.elements().unwrap_or_default().iter().any(|row| {
             // Right after a switchover they don't know its run id yet.
             row.field("flags").is_some_and(|flags| flags.contains(CLOSED))
-                && row.field("runid").is_some_and(|id| id.is_empty() || id == own.run_id)
+                && row.field("runid").is_some_and(|id| id.is_empty() || id == self.run_id)
         })
     }
 

@@ -14,6 +14,7 @@ use super::node_status;
 use crate::engine::state::addresses::Address;
 use crate::engine::state::context::words;
 use crate::engine::state::refusals::{Change, is_wrong_password};
+use crate::protocol::client_list::field;
 use crate::protocol::copy::DataCopy;
 use crate::protocol::mark::Mark;
 use crate::protocol::resp::Reply;
@@ -416,7 +417,7 @@ fn is_already_closed(error: &str) -> bool {
 
 /// The name of a subscriber's connection that belongs to a Sentinel and not to a member, if there is one.
 fn foreign_sentinel(list: &str, members: &[String]) -> Option<String> {
-    let names = list.lines().filter_map(|line| line.split(' ').find_map(|field| field.strip_prefix("name=")));
+    let names = list.lines().filter_map(|line| field(line, "name"));
     let mut foreign = names.filter(|name| {
         let id = name.strip_prefix("sentinel-").and_then(|rest| rest.strip_suffix("-pubsub"));
         id.is_some_and(|id| !id.is_empty() && !members.iter().any(|member| member.starts_with(id)))
@@ -426,10 +427,9 @@ fn foreign_sentinel(list: &str, members: &[String]) -> Option<String> {
 
 /// The ids of other claims' connections.
 fn other_claims<'a>(list: &'a str, own: &str) -> Vec<&'a str> {
-    let field = |line: &'a str, key: &str| line.split(' ').find_map(|field| field.strip_prefix(key));
     list.lines()
-        .filter(|line| field(line, "name=").is_some_and(|name| name.starts_with(NAME) && name != own))
-        .filter_map(|line| field(line, "id="))
+        .filter(|line| field(line, "name").is_some_and(|name| name.starts_with(NAME) && name != own))
+        .filter_map(|line| field(line, "id"))
         .filter(|id| !id.is_empty() && id.bytes().all(|byte| byte.is_ascii_digit()))
         .collect()
 }

@@ -94,7 +94,7 @@ pub(crate) struct Details {
 impl Details {
     /// Whether a node without keys has the data of the primary whose copy is `line`, because clients have deleted the
     /// keys. A snapshot with a mark can be from before the first key.
-    pub(crate) fn is_drained(&self, status: &NodeStatus, line: &DataCopy) -> bool {
+    pub(crate) fn has_deleted_its_keys(&self, status: &NodeStatus, line: &DataCopy) -> bool {
         self.evidence.is_some_and(|it| {
             (it.appends || status.was_linked) && it.copy.mark().is_some() && it.copy.descends_from(line)
         })

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use super::calls::{CallKind, LIMIT, Recipient};
-use super::failover::{GroupLease, Input, Output, Routing, Service, Shown, Written, machine};
+use super::failover::{Basis, GroupLease, Input, Output, Service, Shown, Written, machine};
 use super::labels::{EPOCH, epoch_of};
 use super::service::leading_service;
 use super::state::{LeaseContext, LeaseGroup};
@@ -48,8 +48,8 @@ fn ask(leased: &LeaseGroup, call: CallNo, kind: CallKind, request: Call, cx: &mu
     let limit = match leased.machine.router.routing(call) {
         None => limit(leased, cx),
         // A short first attempt finds a broken connection early.
-        Some(Routing::AfterReads) if !has_failed_lately(leased, cx.base.now) => LIMIT,
-        Some(Routing::AfterCommit | Routing::AfterReads) => ROUTING_LIMIT,
+        Some(Basis::Read) if !has_failed_lately(leased, cx.base.now) => LIMIT,
+        Some(Basis::Seen | Basis::Read) => ROUTING_LIMIT,
     };
     cx.calls.call(Recipient::Claim(cx.group.id, call, kind), request, limit, cx.base.out);
 }
@@ -282,7 +282,7 @@ pub(crate) fn connection_replied(
         ReplyOutcome::Nothing | ReplyOutcome::Send(_) => {}
         ReplyOutcome::Answer(call, mut status, details) => {
             let primary = leased.machine.observed().and_then(|observed| observed.lease.primary.as_ref());
-            status.empty &= !details.is_drained(&status, &super::failover::recorded_line(primary));
+            status.empty &= !details.has_deleted_its_keys(&status, &super::failover::recorded_line(primary));
             let node = connection.node.clone();
             leased.machine.change_hold(|hold| hold.fences.note_details(&node, details));
             leased.answers.insert(node.clone(), status.clone());

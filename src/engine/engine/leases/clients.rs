@@ -2,20 +2,22 @@
 
 use std::net::SocketAddr;
 
+use crate::protocol::client_list;
+
 /// The users and the connections of the fleet, the operator and its backups have such names.
 const OWN: [&str; 2] = ["vedette-", "sentinel-"];
 
 /// Their ids, from the reply to CLIENT LIST.
 pub(super) fn of_services(list: &str) -> impl Iterator<Item = u64> {
     list.lines().filter_map(|line| {
-        let field = |key: &str| line.split(' ').find_map(|field| field.strip_prefix(key));
+        let field = |key: &str| client_list::field(line, key);
         // The proxy of a service mesh connects from within the Pod, but to the Pod's address. A Unix socket has a path.
-        let to = field("laddr=").or_else(|| field("addr="))?.parse::<SocketAddr>().ok()?;
-        let is_replication = field("flags=")?.contains(['M', 'S']);
-        let is_own = field("user=").is_some_and(|user| user.starts_with(OWN[0]))
-            || field("name=").is_some_and(|name| OWN.iter().any(|prefix| name.starts_with(prefix)));
-        let is_spared = is_replication || is_own || to.ip().to_canonical().is_loopback();
-        field("id=").filter(|_| !is_spared)?.parse().ok()
+        let to = field("laddr").or_else(|| field("addr"))?.parse::<SocketAddr>().ok()?;
+        let is_replication = field("flags")?.contains(['M', 'S']);
+        let is_own = field("user").is_some_and(|user| user.starts_with(OWN[0]))
+            || field("name").is_some_and(|name| OWN.iter().any(|prefix| name.starts_with(prefix)));
+        let stays = is_replication || is_own || to.ip().to_canonical().is_loopback();
+        field("id").filter(|_| !stays)?.parse().ok()
     })
 }
 
@@ -24,7 +26,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_fleet_replication_and_localhost_are_spared() {
+    fn the_fleet_replication_and_localhost_stay_connected() {
         let list = "id=1 addr=10.0.0.9:4 laddr=10.0.0.1:6379 name= flags=N user=default\n\
                     id=2 addr=[fd00::9]:4 name=shop flags=P user=app\n\
                     id=3 addr=10.0.0.2:6379 name= flags=M user=(superuser)\n\

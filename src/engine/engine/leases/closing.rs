@@ -2,7 +2,7 @@
 //!
 //! A Service moves only new connections, and each node's kube-proxy follows it at its own time. So a client that is
 //! disconnected once can come back, and most libraries keep a connection that answers READONLY. For a period, the former
-//! primary is therefore closed: readers are kept away from it, and each member disconnects whoever arrives there.
+//! primary is therefore closed: readers are kept away from it, and each member disconnects its clients again and again.
 //!
 //! The patch that moves the Service also lists that replica in an annotation, and a member removes it when the period is
 //! over. No clocks are compared, and any member can go on. A replica that refuses writes later is listed again.
@@ -30,8 +30,6 @@ use crate::types::time::Time;
 
 /// The length of a period, unless the Service sets another one.
 const DEFAULT_LENGTH: Duration = Duration::from_secs(60);
-/// Time between two attempts to change the list.
-const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// Most clients that are disconnected after one look. The server searches all its clients for each.
 const MOST_AT_ONCE: usize = 1000;
 
@@ -70,7 +68,7 @@ pub(super) fn for_move(
 
 /// Does what is due: begins and ends periods, and looks at the clients of closed replicas.
 pub(super) fn reconcile(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
-    leased.periods.due_at = None;
+    (leased.periods.due_at, leased.periods.change.due_at) = (None, None);
     let service = service::leading_service(leased, cx.objects)
         .filter(|_| !cx.group.duties.observe && cx.objects.is_listed(Kind::Pod));
     let (Some(service), Some(primary)) = (service, leased.machine.committed()) else {
@@ -86,7 +84,7 @@ pub(super) fn reconcile(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) 
         // Refused writes count from now on.
         if let Some(which) = replica_at(ip, cx.group) {
             requests::ask_info(cx.group, &which, cx.base);
-            leased.periods.refused.insert(ip, (now, u64::MAX));
+            leased.periods.refused.insert(ip, (now, None));
         }
     }
     count_refused_writes(leased, cx.group);
@@ -94,7 +92,7 @@ pub(super) fn reconcile(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) 
         change_list(leased, service, cx);
     }
     let ends = leased.periods.replicas.values().filter_map(|period| period.end(length));
-    leased.periods.due_at = ends.filter(|end| now < *end).chain(leased.periods.due_at).min();
+    leased.periods.due_at = ends.filter(|end| now < *end).min();
     look(leased, cx);
 }
 
@@ -120,20 +118,14 @@ fn count_refused_writes(leased: &mut LeaseGroup, group: &Group) {
     }
 }
 
-/// Changes the Service's list if it is outdated. The members take turns, so that only one writes.
+/// Changes the Service's list if it is outdated.
 fn change_list(leased: &mut LeaseGroup, service: &Service, cx: &mut LeaseContext<'_, '_>) {
     let now = cx.base.now;
     let wanted = leased.periods.wanted(length(cx.group), now);
     let present: BTreeSet<IpAddr> = closed_replicas(&service.annotations).collect();
-    if wanted == present {
-        leased.periods.change_since = None;
-        return;
-    }
-    let since = *leased.periods.change_since.get_or_insert(now);
-    let due =
-        since + start_after(cx.me, members::alive(cx.members, now), &cx.group.name, cx.group.config_epoch);
-    if now < due {
-        leased.periods.due_at = Some(due);
+    let delay = (wanted != present)
+        .then(|| start_after(cx.me, members::alive(cx.members, now), &cx.group.name, cx.group.config_epoch));
+    if !leased.periods.change.take(delay, now) {
         return;
     }
     for place in leased.pods.values() {
@@ -150,19 +142,19 @@ fn change_list(leased: &mut LeaseGroup, service: &Service, cx: &mut LeaseContext
     let annotations = [annotation(&wanted)].into();
     let patch = Call::PatchService { name, version, selector: BTreeMap::new(), annotations };
     cx.calls.call(Recipient::None, patch, LIMIT, cx.base.out);
-    leased.periods.change_since = Some(now + RETRY_PAUSE);
-    leased.periods.due_at = leased.periods.change_since;
 }
 
 /// Asks the closed replicas for their clients. Without a working primary, clients have no better place.
 fn look(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
+    if leased.periods.replicas.is_empty() && cx.group.syncs.closed.is_empty() {
+        return;
+    }
     let (now, length) = (cx.base.now, length(cx.group));
     let failover = leased.machine.observed().and_then(|observed| observed.lease.failover.as_ref());
     let candidate = failover.and_then(|failover| ip_of(&failover.candidate.as_ref()?.pod, leased));
     let mut closed = Vec::new();
     for (ip, period) in &mut leased.periods.replicas {
-        let is_over = period.end(length).is_some_and(|end| end <= now);
-        let is_closed = !is_over && candidate != Some(*ip) && !cx.group.primary.is_down();
+        let is_closed = !period.is_over(length, now) && candidate != Some(*ip) && !cx.group.primary.is_down();
         let Some(which) = replica_at(*ip, cx.group).filter(|_| is_closed) else { continue };
         closed.push(*ip);
         if period.look_at <= now {

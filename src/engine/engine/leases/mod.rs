@@ -46,6 +46,7 @@ pub(crate) mod state;
 mod strict;
 #[cfg(test)]
 mod tests;
+mod turn;
 
 use std::collections::BTreeMap;
 

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
+use super::turn::Turn;
 use crate::types::time::Time;
 
 /// The time between two looks at the clients of a closed replica.
@@ -33,6 +34,10 @@ impl Period {
         self.listed_at.map(|at| at + length)
     }
 
+    pub(crate) fn is_over(&self, length: Duration, now: Time) -> bool {
+        self.end(length).is_some_and(|end| end <= now)
+    }
+
     /// The list of clients was requested. The next request follows its reply, or else a second later.
     pub(crate) fn asked(&mut self, now: Time) {
         self.look_at = now + IDLE_LOOK;
@@ -54,12 +59,12 @@ pub(crate) struct Periods {
     /// How many periods have ended in this epoch, and the earliest start of the next one.
     ended: u32,
     pause_until: Time,
-    /// For each open replica: when its INFO was last read, and how many writes it had refused.
-    pub(crate) refused: BTreeMap<IpAddr, (Time, u64)>,
+    /// For each open replica: when its INFO was last read, and how many writes it had refused, if that is known.
+    pub(crate) refused: BTreeMap<IpAddr, (Time, Option<u64>)>,
     /// The replicas that have refused a write between their last two reports.
     pub(crate) with_writer: BTreeSet<IpAddr>,
-    /// Since when the Service's list is outdated, or when the next attempt to change it is due.
-    pub(crate) change_since: Option<Time>,
+    /// For a change of the Service's list.
+    pub(crate) change: Turn,
     pub(crate) due_at: Option<Time>,
 }
 
@@ -95,8 +100,8 @@ impl Periods {
 
     /// An open replica has reported at `at` that it has refused this many writes since its start.
     pub(crate) fn note_refused(&mut self, ip: IpAddr, at: Time, count: u64) {
-        let before = self.refused.insert(ip, (at, count));
-        if before.is_some_and(|(_, before)| before < count) {
+        let before = self.refused.insert(ip, (at, Some(count))).and_then(|(_, before)| before);
+        if before.is_some_and(|before| before < count) {
             self.with_writer.insert(ip);
         } else {
             self.with_writer.remove(&ip);
@@ -105,7 +110,7 @@ impl Periods {
 
     /// The replicas that the Service should list now.
     pub(crate) fn wanted(&self, length: Duration, now: Time) -> BTreeSet<IpAddr> {
-        let lasts = |period: &Period| period.end(length).is_some_and(|end| now < end);
+        let lasts = |period: &Period| period.listed_at.is_some() && !period.is_over(length, now);
         let lasting = self.replicas.iter().filter(|(_, period)| lasts(period)).map(|(ip, _)| ip);
         let may_begin = now >= self.pause_until && !length.is_zero();
         lasting.chain(self.with_writer.iter().filter(|_| may_begin)).copied().collect()

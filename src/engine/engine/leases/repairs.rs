@@ -72,12 +72,3 @@ impl Edits {
         }
     }
 }
-
-/// When the further Services with the group's label are updated.
-#[derive(Debug, Default)]
-pub(crate) struct FurtherServices {
-    /// Since when one of them selects another Pod, or when the next attempt is due.
-    pub(crate) since: Option<Time>,
-    /// When it is this member's turn.
-    pub(crate) due_at: Option<Time>,
-}

@@ -10,8 +10,9 @@ use super::labels::Scope;
 use super::objects::Objects;
 use super::outside::OutsidePods;
 use super::periods::Periods;
-use super::repairs::{Edits, FurtherServices, WrongRoles};
+use super::repairs::{Edits, WrongRoles};
 use super::sentinels::Sentinels;
+use super::turn::Turn;
 use crate::engine::fence::connection::FencedConnection;
 use crate::engine::state::addresses::Address;
 use crate::engine::state::context::{Context, Shared};
@@ -97,7 +98,7 @@ impl LeaseGroup {
             pending_pods: BTreeMap::new(),
             force_deleted: None,
             foreign: BTreeSet::new(),
-            further_services: FurtherServices::default(),
+            further_services: Turn::default(),
             listed: BTreeMap::new(),
             gathered: None,
             record_version: None,
@@ -138,6 +139,7 @@ impl LeaseGroup {
             .chain(self.switchover_at)
             .chain(self.edits.next_deadline())
             .chain(self.periods.due_at)
+            .chain(self.periods.change.due_at)
             .chain(self.veto_until)
             .chain(self.force_deleted.as_ref().map(|_| now + FORCE_DELETED_CHECK))
             .chain(self.further_services.due_at)
@@ -223,7 +225,7 @@ pub(crate) struct LeaseGroup {
     pub(crate) force_deleted: Option<PodUid>,
     /// Pods of other controllers that have the group's labels. Each was logged.
     pub(crate) foreign: BTreeSet<PodUid>,
-    pub(crate) further_services: FurtherServices,
+    pub(crate) further_services: Turn,
     /// The Pods as the state machine received them last.
     pub(crate) listed: BTreeMap<PodUid, Listed>,
     pub(crate) gathered: Option<Gathered>,

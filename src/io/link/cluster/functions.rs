@@ -1,5 +1,6 @@
 //! Gives a new shard the functions of the cluster. They belong to no slot, and only Redis's atomic migration copies them.
 
+use std::io::ErrorKind;
 use std::time::Duration;
 
 use super::failure::Failure;
@@ -31,7 +32,7 @@ pub(super) async fn copy_to_new_shard(
     let length = match from.length().await {
         Ok(Some(length)) if length > EMPTY => length,
         // With `rename-command`, a cluster may have switched functions off.
-        Err(error) if !error.to_string().contains("ERR unknown command") => return Err(reading(error).into()),
+        Err(error) if error.kind() != ErrorKind::Unsupported => return Err(reading(error).into()),
         Ok(_) | Err(_) => return Ok(()),
     };
     let relayed = to.relay([&[b"FUNCTION", b"RESTORE"], &[b"REPLACE"]], &mut from, length).await;

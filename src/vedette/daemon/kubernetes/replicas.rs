@@ -176,6 +176,7 @@ pub(crate) async fn keep(cluster: Rc<Cluster>) {
             }
         }
         if waits {
+            let _ = tokio::time::timeout(REPEAT_PAUSE, cluster.replicas_changed.notified()).await;
             cluster.replicas_changed.notify_one();
         }
     }

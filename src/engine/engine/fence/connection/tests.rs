@@ -155,6 +155,6 @@ fn a_drained_file_still_counts_as_data_after_its_promotion() {
         let (status, mut details) = node_status::parse_all(&Reply::bulk(info)).unwrap();
         details.evidence = details.evidence.map(|evidence| evidence.marked(Some(mark)));
         connection.trace(&mut details);
-        assert!(details.is_drained(&status, &DataCopy::new("x", 0, false)), "{role}");
+        assert!(details.has_deleted_its_keys(&status, &DataCopy::new("x", 0, false)), "{role}");
     }
 }

@@ -54,11 +54,16 @@ pub(super) fn best<'g>(
     nodes: &BTreeMap<PodUid, Listed>,
     is_excluded: impl Fn(&PodUid, &NodeStatus) -> bool,
 ) -> Option<Instance> {
+    best_of(all, nodes, |uid, status| as_candidate(uid.to_string(), status, is_excluded(uid, status)))
+}
+
+fn best_of<'g>(
+    all: impl Iterator<Item = (&'g PodUid, &'g NodeStatus)>,
+    nodes: &BTreeMap<PodUid, Listed>,
+    candidate: impl Fn(&PodUid, &NodeStatus) -> Candidate,
+) -> Option<Instance> {
     let all: Vec<(&PodUid, &NodeStatus)> = all.collect();
-    let candidates: Vec<Candidate> = all
-        .iter()
-        .map(|(uid, status)| as_candidate(uid.to_string(), status, is_excluded(uid, status)))
-        .collect();
+    let candidates: Vec<Candidate> = all.iter().map(|(uid, status)| candidate(uid, status)).collect();
     let best = select::best(&candidates)?;
     let (uid, status) = all.into_iter().find(|(uid, _)| uid.as_str() == best.name)?;
     instance(uid, status, nodes)
@@ -236,12 +241,10 @@ pub(crate) fn switchover_target(
     };
     match &hold.target {
         Some(target) => named(hold, target, nodes, |status| is_excluded(&target.uid, status)),
-        None => best(
-            hold.fences.statuses().filter(|(uid, _)| !machine.unready.contains(*uid)),
-            nodes,
-            is_excluded,
-        )
-        .or_else(|| best(hold.fences.statuses(), nodes, is_excluded)),
+        None => best_of(hold.fences.statuses(), nodes, |uid, status| Candidate {
+            refuses: machine.unready.contains(uid),
+            ..as_candidate(uid.to_string(), status, is_excluded(uid, status))
+        }),
     }
 }
 

@@ -75,7 +75,7 @@ pub use self::presence::Presence;
 pub(crate) use self::progress::{FORCED, SWITCHOVER};
 pub use self::progress::{Failover, Fence, MOST_TRIED, Outcome, Past, Step};
 pub use self::rules::{Rule, Rules};
-pub(crate) use self::service::{Routing, wanted};
+pub(crate) use self::service::{Basis, wanted};
 pub use self::state::{Admission, Config, FailoverMachine};
 pub use crate::types::lease::Error;
 pub use crate::types::lease::{LeaseFields, PREFIX, Purpose};

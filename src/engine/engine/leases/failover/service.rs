@@ -30,15 +30,6 @@ pub(crate) enum Basis {
     Read,
 }
 
-/// Which attempt to move the Service a call belongs to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Routing {
-    /// That of the member whose commit has just landed.
-    AfterCommit,
-    /// That of any member, which begins with two reads.
-    AfterReads,
-}
-
 /// What is known about the Service, and the current call.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Router {
@@ -58,14 +49,14 @@ impl Router {
         self.service = Some(service);
     }
 
-    /// `None` if the call doesn't move the Service.
-    pub(crate) fn routing(&self, call: CallNo) -> Option<Routing> {
+    /// The basis of the patch that the call makes or prepares. `None` if it doesn't move the Service.
+    pub(crate) fn routing(&self, call: CallNo) -> Option<Basis> {
         match &self.phase {
-            Phase::Patching(own, _, Basis::Seen) if *own == call => Some(Routing::AfterCommit),
+            Phase::Patching(own, _, Basis::Seen) if *own == call => Some(Basis::Seen),
             Phase::ReadingService(own) | Phase::ReadingLease(own, _) | Phase::Patching(own, ..)
                 if *own == call =>
             {
-                Some(Routing::AfterReads)
+                Some(Basis::Read)
             }
             Phase::Idle
             | Phase::Committing(_)
