@@ -35,9 +35,36 @@ fn list(options: &str, kind: &str) -> Result<Vec<Value>, Failure> {
     Ok(found["items"].as_array_mut().map(std::mem::take).unwrap_or_default())
 }
 
-/// Checks the RedisGroups, also those that the fleet doesn't know. A cluster without the operator has none.
+fn advice(group: &str, check: &str, title: &str, why: String, remedy: &str) -> Finding {
+    Finding {
+        group: group.to_owned(),
+        check: check.to_owned(),
+        severity: Severity::Advice,
+        title: title.to_owned(),
+        why,
+        remedy: remedy.to_owned(),
+        command: String::new(),
+        short: String::new(),
+    }
+}
+
+/// Checks the RedisGroups, whether the fleet knows them or not.
 pub(super) fn check_resources(only: Option<&str>, options: &str) -> Vec<Finding> {
-    let all = list(options, "redisgroups.vedette.dev").unwrap_or_default();
+    let all = match list(options, "redisgroups.vedette.dev").map_err(|failure| failure.to_string()) {
+        Ok(all) => all,
+        // kubectl has no other sign for a cluster without the operator.
+        Err(why) if why.contains("doesn't have a resource type") => Vec::new(),
+        Err(why) => {
+            let remedy = "Use a login that may list RedisGroups.";
+            return vec![advice(
+                only.unwrap_or_default(),
+                "redisgroup-unread",
+                "The RedisGroups are not checked",
+                why,
+                remedy,
+            )];
+        }
+    };
     let wanted = all.iter().filter(|group| only.is_none_or(|name| group["metadata"]["name"] == name));
     wanted.flat_map(crate::operator::checkup).collect()
 }
@@ -90,18 +117,8 @@ fn examine(group: &str, data: &[&str], daemons: &[&str], objects: &Objects) -> V
     if data.is_empty() {
         return Vec::new();
     }
-    let advice = |check: &str, title: &str, why: String, remedy: &str| {
-        Some(Finding {
-            group: group.to_owned(),
-            check: check.to_owned(),
-            severity: Severity::Advice,
-            title: title.to_owned(),
-            why,
-            remedy: remedy.to_owned(),
-            command: String::new(),
-            short: String::new(),
-        })
-    };
+    let advice =
+        |check: &str, title: &str, why: String, remedy: &str| Some(advice(group, check, title, why, remedy));
     let node = |pod: &'_ Value| pod["spec"]["nodeName"].as_str().map(str::to_owned);
     let same_node =
         [&data, &daemons].into_iter().find_map(|pods| shared(pods, |pod| pod["spec"]["nodeName"].as_str()));

@@ -84,6 +84,11 @@ fn no_client_of_the_service_stays_on_a_former_primary() {
     });
     let second = world.wait_for_other_primary(&first);
     eventually("readers are kept away", || is_offered(&world, &old) == [false; 2]);
+    let mut leave = Command::new(env!("CARGO_BIN_EXE_vedette"));
+    leave.args(["leave", GROUP, "--vedettes", &format!("{}:26379", world.members[0].address())]);
+    let output = host.run(|| leave.args(["--node", &format!("{old}:{PORT}")]).output()).unwrap();
+    let text = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
+    assert!(text.contains("waiting until the Service no longer leads to this Pod"), "{text}");
 
     // Members that have not seen the switchover go on with its period.
     for member in &mut world.members {

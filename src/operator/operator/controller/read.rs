@@ -13,7 +13,7 @@ use super::{LIMIT, Operator};
 use crate::kubernetes::{Error, Failure, ObjectId};
 use crate::operator::plan::{
     NewPasswords, Observed, add_own_source, adopted, apply_size, further_ids, id, ids, inquiries,
-    may_be_evicted, other_operator, postpone, publication, survey,
+    lacks_volume, may_be_evicted, other_operator, postpone, publication, survey,
 };
 use crate::operator::render::{fleet, selector};
 use crate::operator::types::RedisGroup;
@@ -93,6 +93,10 @@ impl Operator {
         }
         if may_be_evicted(&seen) {
             seen.evictions = self.events(&group, "regarding.kind=Pod,reason=Evicted").await;
+        }
+        if lacks_volume(&seen) {
+            seen.provisionings =
+                self.events(&group, "regarding.kind=PersistentVolumeClaim,reason=ProvisioningFailed").await;
         }
         self.read_backups(&group, source, &mut seen).await;
         self.read_follower(&group, source, &mut seen).await;

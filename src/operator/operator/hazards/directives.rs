@@ -5,7 +5,7 @@ use crate::files::value::memory;
 use crate::operator::render::{self, MAXMEMORY, directives};
 use crate::operator::types::GroupSpec;
 
-/// The names that `CONFIG GET *` lists in Redis 7.0 to 8.8 and Valkey 8.0 to 9.1, and those that only a file can have.
+/// The names that `CONFIG GET *` lists in Redis 7.0 to 8.8 and Valkey 8.0 to 9.1, and the names that only a file can have.
 const KNOWN: &str = include_str!("directives.txt");
 /// The directives of the modules of Redis 8 begin like this. Those of other modules have a dot.
 const OF_MODULES: [&str; 6] = ["search-", "ts-", "bf-", "cf-", "json-", "vset-"];
@@ -30,7 +30,7 @@ fn unknown(name: &str) -> Option<Hazard> {
     Some(Hazard::new("DirectiveUnknown", format!("'{name}' is not a known directive. {HARM}"), remedy))
 }
 
-/// The units of Kubernetes are not those of the server.
+/// Kubernetes and the server have different units.
 fn wrong_size(name: &str, value: &str) -> Option<Hazard> {
     let value = directives::argument(value);
     ([MAXMEMORY, "repl-backlog-size"].contains(&name) && memory(&value).is_none()).then(|| {

@@ -38,6 +38,7 @@ use self::rules::backups::{follower, schedule, stream, tasks};
 pub(super) use self::rules::contact::{Contact, Server, contact};
 pub(super) use self::rules::fleet::{changes_fleet, keeper};
 use self::rules::group::{self, Outcome};
+pub(super) use self::rules::instances::culprits::lacks_volume;
 pub(super) use self::rules::instances::evictions::may_be_evicted;
 pub(super) use self::rules::instances::faults::may_hang;
 use self::rules::instances::order::{Instances, Next, Waiting};

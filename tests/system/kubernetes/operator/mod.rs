@@ -21,6 +21,7 @@ mod moving;
 mod outside;
 mod published;
 mod requests;
+mod restores;
 mod shards;
 mod sidecar;
 mod strict;

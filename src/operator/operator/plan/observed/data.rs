@@ -108,7 +108,7 @@ pub(in crate::operator) fn can_restart(group: &RedisGroup, seen: &Observed) -> b
 
 /// Whether all instances may stop: the primary refuses writes, and its replicas have received the last one. A primary
 /// that doesn't answer may still serve clients, unless its container has ended or its node is lost.
-pub(in crate::operator) fn is_drained(seen: &Observed) -> bool {
+pub(in crate::operator) fn have_writes_ended(seen: &Observed) -> bool {
     let Some(primary) = primary(seen) else {
         let runs = |pod: &Pod| {
             pods::may_run(pod) && !pods::is_leaving(pod) && nodes::lost_since(pod, seen).is_none()

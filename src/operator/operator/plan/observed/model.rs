@@ -61,6 +61,8 @@ pub(in crate::operator) struct Observed {
     pub(in crate::operator) failed_creations: Vec<Event>,
     /// The Events about Pods of the namespace that a kubelet has evicted. They are read only while an instance isn't ready.
     pub(in crate::operator) evictions: Vec<Event>,
+    /// Events about claims that got no volume. They are read only while a claim is pending.
+    pub(in crate::operator) provisionings: Vec<Event>,
     /// The nodes, as a watch has shown them. Empty if the operator may not read them.
     pub(in crate::operator) nodes: Vec<Arc<Node>>,
     /// The objects of the backups.

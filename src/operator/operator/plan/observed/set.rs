@@ -73,6 +73,7 @@ pub(in crate::operator) fn of_shards(group: &RedisGroup, seen: &Observed) -> Vec
             new_passwords: seen.new_passwords.clone(),
             recovery_key: seen.recovery_key.clone(),
             evictions: seen.evictions.clone(),
+            provisionings: seen.provisionings.clone(),
             ..Observed::default()
         };
         Set { group: Cow::Owned(group.for_shard(own)), seen: Cow::Owned(seen) }

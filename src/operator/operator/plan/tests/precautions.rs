@@ -212,7 +212,8 @@ fn a_claim_that_gets_no_volume_needs_a_person() {
         (None, None, 60, "no default StorageClass"),
         (None, Some("usual"), 60, ""),
         (Some("fast"), None, 60, "kubectl delete pvc"),
-        (Some("fast"), Some("fast"), 600, "kubectl get storageclass"),
+        (Some("fast"), Some("fast"), 600, "the StorageClass 'fast'. If this takes long"),
+        (Some("fsat"), Some("fsat"), 10, "the StorageClass 'fsat' doesn't exist"),
     ] {
         let (mut group, mut seen, [_, replica]) = at_rest();
         group.spec.storage = typed(&json!({"size": "1Gi", "storageClassName": wanted}));
@@ -224,6 +225,10 @@ fn a_claim_that_gets_no_volume_needs_a_person() {
             claim.status = typed(&json!({"phase": "Pending"}));
             claim.metadata.creation_timestamp = typed(&json!("1970-01-01T00:00:00Z"));
             claim.spec.as_mut().unwrap().storage_class_name = class.map(str::to_owned);
+            let note = (class == Some("fsat")).then_some("storageclass.storage.k8s.io \"fsat\" not found");
+            seen.provisionings.push(typed(
+                &json!({"metadata": {}, "regarding": {"uid": claim.metadata.uid}, "note": note}),
+            ));
         }
         seen.now = jiff::Timestamp::from_second(seconds).unwrap();
         let status = outcome(&group, &seen).status;

@@ -94,10 +94,10 @@ fn unschedulable(pod: &str, why: &str, claim: Option<&PersistentVolumeClaim>) ->
     let (name, is_pending) =
         (volumes::name(claim), volumes::phase(claim) == "Pending" || why.contains("unbound"));
     let advice = if is_pending {
-        format!(
-            "If this takes long, see 'kubectl describe pvc {name}' and 'kubectl get storageclass'. To correct spec.storage \
-             of a new group, delete the group and its pending claims"
-        )
+        let class = claim.spec.as_ref().and_then(|spec| spec.storage_class_name.as_deref());
+        let class =
+            class.map(|class| format!("Its claim asks for the StorageClass '{class}'. ")).unwrap_or_default();
+        format!("{class}If this takes long, see 'kubectl describe pvc {name}' and 'kubectl get storageclass'")
     } else {
         format!(
             "If the volume is lost for good, and another instance is a ready primary, run 'kubectl delete pvc \

@@ -1,7 +1,7 @@
 //! The part of the spec that keeps a Pod from starting.
 
 use jiff::SignedDuration;
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 
 use crate::operator::plan::observed::model::Observed;
 use crate::operator::plan::observed::{pods, volumes};
@@ -71,6 +71,12 @@ fn unbound(group: &RedisGroup, pod: &Pod, seen: &Observed, usual: &str) -> Optio
     let claim = pods::claim(pod, &seen.claims).filter(|claim| volumes::phase(claim) == "Pending")?;
     let age = seen.now.duration_since(claim.metadata.creation_timestamp.as_ref()?.0);
     let (name, class) = (volumes::name(claim), claim.spec.as_ref()?.storage_class_name.as_ref());
+    // While the StatefulSet exists, it creates a deleted claim again.
+    let again = format!(
+        "Or, if the group has no data yet, run 'kubectl delete redisgroup {} --cascade=foreground', then delete its pending \
+         claims, and create it again with the right spec.storage.storageClassName",
+        group.name()
+    );
     match group.spec.storage.as_ref()?.storage_class_name.as_ref() {
         Some(wanted) if class != Some(wanted) && age > BINDING => Some(format!(
             "The claim '{name}' has no volume, and doesn't ask for the StorageClass '{wanted}'. An earlier group may have left \
@@ -78,9 +84,26 @@ fn unbound(group: &RedisGroup, pod: &Pod, seen: &Observed, usual: &str) -> Optio
             pods::name(pod)
         )),
         None if class.is_none() && age > BINDING => Some(format!(
-            "The claim '{name}' gets no volume, because the cluster has no default StorageClass. Make one the default. Or \
-             delete the group and its pending claims, and create it again with spec.storage.storageClassName"
+            "The claim '{name}' gets no volume, because the cluster has no default StorageClass. Make one the default. {again}"
+        )),
+        Some(class) if lacks_class(claim, seen) => Some(format!(
+            "The claim '{name}' gets no volume, because the StorageClass '{class}' doesn't exist. Create it. {again}"
         )),
         Some(_) | None => (age > PROVISIONING).then(|| usual.to_owned()),
     }
+}
+
+/// Whether the Events about claims are needed.
+pub(in crate::operator) fn lacks_volume(seen: &Observed) -> bool {
+    seen.claims.iter().any(|claim| volumes::phase(claim) == "Pending")
+}
+
+/// The operator may not read StorageClasses, but an Event of the claim says that its class is missing.
+fn lacks_class(claim: &PersistentVolumeClaim, seen: &Observed) -> bool {
+    let own = seen
+        .provisionings
+        .iter()
+        .filter(|event| event.regarding.as_ref().is_some_and(|it| it.uid == claim.metadata.uid));
+    let mut notes = own.filter_map(|event| event.note.as_deref());
+    notes.any(|note| note.starts_with("storageclass.storage.k8s.io") && note.ends_with("not found"))
 }

@@ -36,7 +36,7 @@ pub(crate) struct Instances {
     /// Whether the primary's data outlast its Pod. Otherwise they are lost when all instances end.
     pub(crate) can_restart: bool,
     /// Whether the primary refuses writes, and its replicas have the last one.
-    pub(crate) is_drained: bool,
+    pub(crate) have_writes_ended: bool,
     /// Whether the running servers still write the files that the next ones load.
     pub(crate) is_converting: bool,
     /// The number of instances whose volumes hold the newest data, if there are such volumes.
@@ -213,7 +213,7 @@ impl Instances {
         let waits = [
             (!self.can_restart, Waiting::Persistence),
             (self.is_converting, Waiting::Files),
-            (!self.is_drained, Waiting::Writes),
+            (!self.have_writes_ended, Waiting::Writes),
         ];
         let has_server = self.pods.iter().any(|pod| pod.may_run && !pod.is_leaving);
         let first = waits.into_iter().find(|(holds, _)| *holds && has_server);

@@ -60,7 +60,7 @@ pub(in crate::operator) fn instances(set: &Set<'_>) -> Instances {
         replicas: set.and_then(|set| set.spec.as_ref()?.replicas).unwrap_or(at_creation),
         min_replicas: group.spec.failover.min_replicas,
         can_restart: data::can_restart(group, seen),
-        is_drained: data::is_drained(seen),
+        have_writes_ended: data::have_writes_ended(seen),
         is_converting: data::is_converting(group, seen),
         count_to_start,
         is_observed: sizes::newest(group, seen).is_some(),

@@ -175,7 +175,7 @@ fn ready(count: i32) -> Instances {
         replicas: count,
         min_replicas: 0,
         can_restart: false,
-        is_drained: true,
+        have_writes_ended: true,
         is_converting: false,
         count_to_start: None,
         is_observed: true,
