@@ -4,7 +4,7 @@
 
 use super::monitor::opinions::Question;
 use super::select::Candidate;
-use super::state::context::{Context, Saved};
+use super::state::context::{Context, Saved, Shared};
 use super::state::group::Group;
 use super::state::instance::InstanceRef;
 use super::state::links::{LinkId, Request};
@@ -63,7 +63,10 @@ pub(crate) trait Coordination: std::fmt::Debug {
     /// The steps of the planned switchover that this daemon leads.
     fn hand_over<'a>(&'a mut self, group: &'a mut Group) -> Option<&'a mut HandOver>;
 
-    /// That switchover has passed its gate. An evaluation of the group follows.
+    /// The replica that it has chosen.
+    fn candidate(&self, group: &Group, shared: &Shared) -> Option<InstanceRef>;
+
+    /// That switchover has passed a gate. An evaluation of the group follows.
     fn continue_hand_over(&mut self, _group: &mut Group, _cx: &mut Context<'_>) {}
 
     // === Messages ===

@@ -83,17 +83,27 @@ pub(crate) enum Next {
     Undo,
 }
 
-/// The point before [`Next::BlockWrites`] at which a switchover waits for the forwarders.
+/// A point at which a switchover waits for the forwarders.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Gate {
-    /// The group has no forwarder.
+    /// No forwarder needs it.
     Open,
     Closed,
-    /// Both nodes are ready. Clients are held no earlier, because that can take seconds.
+    /// The next step is due. Clients are held no earlier, because the nodes can take seconds to be ready.
     Reached,
-    /// The hold is published.
+    /// The forwarders are told.
     Waiting,
     Passed,
+}
+
+impl Gate {
+    /// The next step is due. Returns whether it must wait.
+    fn stops(&mut self) -> bool {
+        if *self == Self::Closed {
+            *self = Self::Reached;
+        }
+        matches!(self, Self::Reached | Self::Waiting)
+    }
 }
 
 /// How far a planned switchover has come.
@@ -105,7 +115,10 @@ pub(crate) struct HandOver {
     ready_until: Time,
     /// The end of the stream when the primary was first asked.
     seen: Option<u64>,
+    /// Before [`Next::BlockWrites`]: the forwarders hold their clients.
     pub(crate) gate: Gate,
+    /// Before [`Next::Demote`]: both nodes have the same data, and the forwarders subscribe at the candidate.
+    pub(crate) second_gate: Gate,
     /// When the primary was sent CLIENT PAUSE.
     pub(crate) blocked_at: Option<Time>,
     /// When the primary was sent SLAVEOF.
@@ -114,7 +127,8 @@ pub(crate) struct HandOver {
 
 impl HandOver {
     pub(crate) const fn new(pause: Duration, ready_until: Time) -> Self {
-        Self { pause, ready_until, seen: None, gate: Gate::Open, blocked_at: None, demoted_at: None }
+        let (gate, second_gate) = (Gate::Open, Gate::Open);
+        Self { pause, ready_until, seen: None, gate, second_gate, blocked_at: None, demoted_at: None }
     }
 
     /// The wait for the forwarders doesn't count as time that the nodes need to be ready.
@@ -140,14 +154,14 @@ impl HandOver {
             return Next::Undo;
         }
         if next == Next::BlockWrites {
-            if self.gate == Gate::Closed {
-                self.gate = Gate::Reached;
-            }
-            if matches!(self.gate, Gate::Reached | Gate::Waiting) {
+            if self.gate.stops() {
                 return Next::Wait;
             }
             self.blocked_at = Some(now);
         } else if next == Next::Demote {
+            if self.second_gate.stops() {
+                return Next::Wait;
+            }
             self.demoted_at = Some(now);
         }
         next

@@ -122,11 +122,11 @@ const SUBCOMMANDS: [CommandSpec; 39] = [
             "    must be down, because otherwise it would be discovered again.",
         ])
         .listed_by(Listing::Own, "sentinel|reset"),
-    sentinel("sentinel|forwarder", 5)
+    sentinel("sentinel|forwarder", -5)
         .doc("8.0.0", "O(N), N forwarders", "Register a forwarder, which switchovers then wait for")
         .arguments(&[text("master-name"), text("id"), integer("confirmed-hold")])
         .help(&[
-            "FORWARDER <master-name> <id> <confirmed-hold>",
+            "FORWARDER <master-name> <id> <confirmed-hold> [SUBSCRIBING|SUBSCRIBED]",
             "    Used by 'vedette forward'. A switchover waits up to 250 ms until each",
             "    forwarder holds its clients.",
         ])

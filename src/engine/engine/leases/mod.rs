@@ -57,7 +57,7 @@ use super::coordination::{Coordination, Plan};
 use super::monitor::opinions::{Question, answer, ask_peers, asked, void_stale};
 use super::monitor::{former, stand_in};
 use super::state::addresses::{Address, parse_address};
-use super::state::context::Context;
+use super::state::context::{Context, Shared};
 use super::state::group::Group;
 use super::state::instance::{DataNode, Instance, InstanceRef};
 use super::state::links::{LinkId, Request};
@@ -108,6 +108,12 @@ impl Coordination for Leases {
 
     fn hand_over<'a>(&'a mut self, group: &'a mut Group) -> Option<&'a mut HandOver> {
         self.groups.get_mut(&group.id)?.machine.planned()
+    }
+
+    fn candidate(&self, group: &Group, _: &Shared) -> Option<InstanceRef> {
+        let leased = self.groups.get(&group.id)?;
+        let pod = leased.machine.planned_pod()?;
+        leased.pods.iter().filter(|(_, place)| place.pod == pod).find_map(|(uid, _)| leased.which(uid, group))
     }
 
     fn continue_hand_over(&mut self, group: &mut Group, cx: &mut Context<'_>) {

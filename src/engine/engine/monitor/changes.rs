@@ -54,6 +54,9 @@ pub(crate) fn rewrite(group: &Group, node: &Instance, cx: &mut Context<'_>) {
 
 /// Disconnects the clients of a node, so that they ask for the primary again.
 pub(crate) fn disconnect_clients(group: &Group, node: &Instance, cx: &mut Context<'_>) {
+    if group.forwarders.candidate().is_some_and(|candidate| candidate.same(&node.address)) {
+        return;
+    }
     for kind in ["normal", "pubsub"] {
         cx.send(node.link, words([group.renamed("CLIENT"), "KILL", "TYPE", kind]), Tag::Change(Change::Kill));
     }

@@ -44,6 +44,7 @@ pub(crate) fn send<K>(
     group: &Group,
     cx: &mut Context<'_>,
 ) {
+    connection.keeps_readers |= *command == Command::Promote && group.forwarders.candidate().is_some();
     let requests = connection.command((call, until), command, |word| group.renamed(word).to_owned());
     cx.out.extend(requests.into_iter().map(|args| Action::Send { conn: connection.conn, args }));
 }

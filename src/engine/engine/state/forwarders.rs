@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::addresses::Address;
 use crate::types::time::Time;
 
 #[derive(Debug, Default)]
@@ -22,10 +23,21 @@ pub(crate) struct Hold {
     /// The forwarders that have not confirmed yet.
     pub(crate) awaited: BTreeSet<String>,
     pub(crate) waits_until: Time,
+    /// The forwarders that have asked for the second step, and have not ended it yet.
+    pub(crate) subscribing: BTreeSet<String>,
+    /// From the second step on: the node at which they subscribe.
+    pub(crate) candidate: Option<Address>,
+    /// The second step lasts, so writes are paused and the candidate has all of them.
+    pub(crate) is_still: bool,
     pub(crate) ends_at: Time,
 }
 
 impl Forwarders {
+    /// The node whose clients must stay connected through its promotion.
+    pub(crate) fn candidate(&self) -> Option<&Address> {
+        self.hold.as_ref()?.candidate.as_ref()
+    }
+
     pub(crate) fn forget_expired(&mut self, now: Time) {
         self.registered.retain(|_, until| now < *until);
     }

@@ -116,6 +116,11 @@ impl Run {
         self.request.as_mut()?.hand_over.as_mut()
     }
 
+    /// The name of the node that a planned switchover has chosen.
+    pub(crate) fn candidate(&self) -> Option<&str> {
+        if let Stage::HandOver(name) = &self.stage { name.as_deref() } else { None }
+    }
+
     pub(crate) const fn is_void(&self) -> bool {
         self.is_void
     }

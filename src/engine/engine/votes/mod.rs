@@ -27,7 +27,7 @@ use self::switchover::steps;
 use super::coordination::{Coordination, Plan};
 use super::monitor::opinions::{self, Question};
 use super::monitor::{former, lineage, pause, stranded};
-use super::state::context::{Context, Saved};
+use super::state::context::{Context, Saved, Shared};
 use super::state::failover::FailoverState;
 use super::state::group::Group;
 use super::state::instance::InstanceRef;
@@ -91,6 +91,11 @@ impl Coordination for Votes {
             Some(switchover) => Some(&mut switchover.hand_over),
             None => self.claims.hand_over(group.id),
         }
+    }
+
+    fn candidate(&self, group: &Group, shared: &Shared) -> Option<InstanceRef> {
+        let promoted = group.promoted().map(|name| InstanceRef::Replica(name.to_owned()));
+        self.claims.candidate(group, shared).or(promoted)
     }
 
     fn on_role(&mut self, group: &mut Group, which: &InstanceRef, role: Role, cx: &mut Context<'_>) {

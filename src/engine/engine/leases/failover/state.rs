@@ -180,6 +180,15 @@ impl FailoverMachine {
         hold.run.as_mut().map_or(hold.planned.as_mut(), |run| run.planned())
     }
 
+    /// The name of the Pod that it has chosen.
+    pub(crate) fn planned_pod(&self) -> Option<&str> {
+        let hold = self.hold.as_ref()?;
+        match &hold.run {
+            Some(run) => run.candidate(),
+            None => Some(&hold.failover()?.candidate.as_ref()?.pod),
+        }
+    }
+
     /// When [`super::messages::Input::Tick`] is due if no other input comes first.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Time> {

@@ -90,3 +90,41 @@ fn wrong_arguments_and_too_many_forwarders_are_refused() {
     let refused = (0..5000).position(|id| matches!(ask(&mut world, &id.to_string(), "0"), Reply::Error(_)));
     assert_eq!(refused, Some(4096));
 }
+
+fn step(world: &mut World, id: &str, word: &str) -> Reply {
+    world.ask(&["sentinel", "forwarder", "mymaster", id, "1", word])
+}
+
+fn count_sent(world: &World, part: &str) -> usize {
+    world.sent.iter().filter(|line| line.contains(part)).count()
+}
+
+#[test]
+fn the_primary_is_demoted_when_the_forwarders_have_subscribed_and_the_candidate_keeps_its_clients() {
+    let kills = [false, true].map(|has_subscribers| {
+        let mut world = begun(&["a", "b"], 0);
+        ask(&mut world, "b", "1");
+        if has_subscribers {
+            assert_eq!(step(&mut world, "a", "SUBSCRIBING").field("port"), None);
+            world.run(100);
+            assert!(has_paused(&world) && count_sent(&world, "SLAVEOF") == 0);
+            assert!(step(&mut world, "a", "SUBSCRIBED").field("port").is_some());
+        } else {
+            ask(&mut world, "a", "1");
+        }
+        world.run(50);
+        assert_eq!(ask(&mut world, "a", "1").field("handed-over-from"), Some("0"));
+        count_sent(&world, "KILL TYPE pubsub")
+    });
+    assert_eq!(kills[0], kills[1] + 1);
+}
+
+#[test]
+fn a_forwarder_that_subscribes_too_late_gets_no_proof_and_stops_no_switchover() {
+    let mut world = begun(&["a"], 0);
+    step(&mut world, "a", "SUBSCRIBING");
+    world.run(300);
+    let reply = step(&mut world, "a", "SUBSCRIBED");
+    assert_eq!((reply.field("port"), reply.field("handed-over-from")), (None, Some("0")));
+    assert!(matches!(step(&mut world, "a", "OTHER"), Reply::Error(_)));
+}

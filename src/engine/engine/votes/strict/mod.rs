@@ -15,7 +15,7 @@ use super::switchover::{READY_LIMIT, primary_is_reachable};
 use crate::engine::manual;
 use crate::engine::monitor::{record, strict, wishes};
 use crate::engine::state::State;
-use crate::engine::state::context::Context;
+use crate::engine::state::context::{Context, Shared};
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::InstanceRef;
 use crate::engine::strict::node::{self, Node};
@@ -73,6 +73,11 @@ impl Claims {
 
     pub(super) fn hand_over(&mut self, group: GroupId) -> Option<&mut HandOver> {
         self.claims.get_mut(&group)?.run.planned()
+    }
+
+    pub(super) fn candidate(&self, group: &Group, shared: &Shared) -> Option<InstanceRef> {
+        let name = self.claims.get(&group.id)?.run.candidate()?;
+        strict::named(group, shared).into_iter().find(|(own, ..)| own == name).map(|(_, which, _)| which)
     }
 
     /// Ends this daemon's claim, if it has one.
