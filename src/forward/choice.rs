@@ -35,12 +35,16 @@ pub(crate) struct Strict {
     pub(crate) is_wanted: bool,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Hold {
     pub(crate) number: u64,
     /// How long the daemon waits for the confirmation.
     pub(crate) wait: Duration,
     pub(crate) ends_at: Instant,
+    /// The daemon has the step for subscribers.
+    pub(crate) has_second_step: bool,
+    /// During that step: the next primary, and how long the daemon still waits.
+    pub(crate) still: Option<(Address, Duration)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,7 +100,7 @@ impl Choice {
     /// The end of the hold for the followed primary, if there is one.
     pub(crate) fn held_until(&self, views: &[&View], now: Instant) -> Option<Instant> {
         let epoch = self.followed.as_ref()?.epoch;
-        let holds = views.iter().filter(|view| view.epoch == epoch).filter_map(|view| view.hold);
+        let holds = views.iter().filter(|view| view.epoch == epoch).filter_map(|view| view.hold.as_ref());
         holds.map(|hold| hold.ends_at).max().filter(|end| now < *end)
     }
 }
@@ -153,8 +157,16 @@ mod tests {
     fn another_daemons_news_wait_for_the_end_of_the_hold() {
         let (mut choice, now) = following();
         let ends_at = now + Duration::from_secs(2);
-        let leader =
-            View { hold: Some(Hold { number: 1, wait: Duration::ZERO, ends_at }), ..view("a", 1, 5) };
+        let leader = View {
+            hold: Some(Hold {
+                number: 1,
+                wait: Duration::ZERO,
+                ends_at,
+                has_second_step: false,
+                still: None,
+            }),
+            ..view("a", 1, 5)
+        };
         let views = [&leader, &view("b", 2, 6)];
         assert_eq!(
             (choice.update(&views, false, now), choice.held_until(&views, now)),

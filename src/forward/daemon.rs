@@ -11,6 +11,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::ask::{accepted, ask};
 use crate::choice::{Hold, Strict, View};
+use crate::hold::{Holds, Step, Steps};
 use crate::link::client::{Error, Refusal};
 use crate::link::login::Address;
 use crate::link::wire::Wire;
@@ -23,9 +24,7 @@ const PERIOD: Duration = Duration::from_secs(1);
 const SHORT_PERIOD: Duration = Duration::from_millis(100);
 const LIMIT: Duration = Duration::from_secs(3);
 /// The leader of a failover names the new primary from `+promoted-slave` on.
-const EVENTS: [&str; 4] = ["+switch-master", "+promoted-slave", "+hold", "-hold"];
-/// Clients may use this part of a daemon's wait to end their transactions. All other clients wait for them.
-const CLIENT_SHARE: u32 = 5;
+const EVENTS: [&str; 5] = ["+switch-master", "+promoted-slave", "+hold", "+hold-still", "-hold"];
 /// The longest wait of a daemon, and twice its longest pause of writes.
 const LONGEST_HOLD: Duration = Duration::from_secs(121);
 /// Groups that an error lists.
@@ -41,6 +40,7 @@ pub(crate) enum Answer {
 
 pub(crate) struct Daemon {
     pub(crate) shared: Rc<Shared>,
+    pub(crate) holds: Rc<Holds>,
     pub(crate) at: Address,
     /// The id that another daemon has listed. The address may belong to another group's daemon by now.
     pub(crate) listed_id: Option<String>,
@@ -112,37 +112,38 @@ impl Daemon {
             (Err(_), None) => shown(&self.at),
             (id, _) => id?,
         };
-        let (mut confirmed, mut seen) = (0, None);
+        let mut held: Option<Rc<Steps>> = None;
         loop {
-            let answer = self.ask(&mut wire, &id, confirmed).await?;
-            let hold = if let Answer::Primary(view, _) = &answer { view.hold } else { None };
+            let told = held.as_ref().map(|steps| (steps.number, steps.step()));
+            let answer = self.ask(&mut wire, &id, told).await?;
+            let hold = if let Answer::Primary(view, _) = &answer { view.hold.clone() } else { None };
             (self.report)(answer);
-            if hold.map(|hold| hold.number) != seen.map(|(number, _)| number) {
-                (confirmed, seen) =
-                    (0, hold.map(|hold| (hold.number, Instant::now() + hold.wait / CLIENT_SHARE)));
-            }
-            let drained = async {
-                let Some((number, patience)) = seen.filter(|_| confirmed == 0) else {
-                    return pending().await;
-                };
-                self.shared.drained(patience).await;
-                number
+            held = hold.map(|hold| self.holds.join(&self.shared, &id, &hold, told));
+            let advanced = async {
+                match &held {
+                    Some(steps) => steps.differs_from(told).await,
+                    None => pending().await,
+                }
             };
             tokio::select! {
-                number = drained => confirmed = number,
+                () = advanced => {}
                 () = event.notified() => {}
-                () = sleep(if hold.is_some() { SHORT_PERIOD } else { PERIOD }) => {}
+                () = sleep(if held.is_some() { SHORT_PERIOD } else { PERIOD }) => {}
             }
         }
     }
 
-    async fn ask(&self, wire: &mut Wire, id: &str, confirmed: u64) -> Result<Answer, Error> {
-        let (group, confirmed) = (self.shared.settings.group.as_str(), confirmed.to_string());
+    /// `told` is the number of a hold, and how far this forwarder has come with it.
+    async fn ask(&self, wire: &mut Wire, id: &str, told: Option<(u64, Step)>) -> Result<Answer, Error> {
+        let (number_told, step) = told.filter(|(_, step)| *step != Step::Draining).unwrap_or((0, Step::Held));
+        let (group, confirmed) = (self.shared.settings.group.as_str(), number_told.to_string());
+        let state: Vec<&str> =
+            ["SENTINEL", "FORWARDER", group, &self.me, &confirmed].into_iter().chain(step.word()).collect();
         // SENTINEL MASTER has the old address with the new epoch until a failover ends. So the address needs a question of
         // its own, and belongs to the epoch only if that is the same before and after.
         let requests: [&[&str]; 5] = [
             &["SENTINEL", "MASTER", group],
-            &["SENTINEL", "FORWARDER", group, &self.me, &confirmed],
+            &state,
             &["SENTINEL", "GET-MASTER-ADDR-BY-NAME", group],
             &["SENTINEL", "MASTER", group],
             &["SENTINEL", "SENTINELS", group],
@@ -194,10 +195,13 @@ impl Daemon {
         View {
             is_registered: state != Reply::Nil,
             strict: parse_strict(&state),
-            hold: number(&state, "hold").map(|number| Hold {
-                number,
+            hold: number(&state, "hold").map(|own| Hold {
+                number: own,
                 wait: time("hold-wait"),
                 ends_at: Instant::now() + time("hold-left"),
+                has_second_step: number::<u8>(&state, "hold-steps") >= Some(2),
+                still: parse_address(state.field("ip"), state.field("port"))
+                    .map(|at| (at, time("still-left"))),
             }),
             handed_over_from: number(&state, "handed-over-from"),
             ..View::default()

@@ -11,6 +11,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::choice::{Change, Choice, View};
 use crate::daemon::{Answer, Daemon};
+use crate::hold::Holds;
 use crate::link::login::Address;
 use crate::metrics;
 use crate::probe::Probe;
@@ -44,6 +45,7 @@ pub(crate) struct Fleet {
     this: Weak<RefCell<Self>>,
     /// This forwarder's id at the daemons.
     id: String,
+    holds: Rc<Holds>,
     members: BTreeMap<Key, Member>,
     choice: Choice,
     first_answer_at: Option<Instant>,
@@ -64,6 +66,7 @@ impl Fleet {
                 shared,
                 this: this.clone(),
                 id: format!("{host}-{:016x}", vedette_io::random::seed()),
+                holds: Rc::default(),
                 members: BTreeMap::new(),
                 choice: Choice::default(),
                 first_answer_at: None,
@@ -108,8 +111,14 @@ impl Fleet {
                     fleet.borrow_mut().take(&own, answer);
                 }
             });
-            let daemon =
-                Daemon { shared: Rc::clone(&self.shared), at, listed_id, me: self.id.clone(), report };
+            let daemon = Daemon {
+                shared: Rc::clone(&self.shared),
+                holds: Rc::clone(&self.holds),
+                at,
+                listed_id,
+                me: self.id.clone(),
+                report,
+            };
             self.members.insert(key, Member { answer: None, peers: Vec::new(), _task: spawn(daemon.run()) });
         }
     }

@@ -2,14 +2,17 @@
 //!
 //! [`fleet`] asks the daemons, [`choice`] decides which primary to follow, and [`probe`] checks it. Each client has a
 //! [`relay`] with its own connection to that server, and a [`session`] that knows whether the connection can move.
+//! [`hold`] takes the steps before a switchover.
 
 #![allow(missing_docs, reason = "the crate `vedette` exports none of these items")]
 
 mod ask;
 mod choice;
+mod clients;
 mod confirm;
 mod daemon;
 mod fleet;
+mod hold;
 mod listener;
 mod metrics;
 mod pipe;
@@ -18,16 +21,17 @@ mod relay;
 mod session;
 mod settings;
 mod shared;
+mod sockets;
+mod standby;
 
 use std::io;
-use std::net::SocketAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::{LocalSet, spawn_blocking, spawn_local};
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 use vedette_core::{protocol, types};
 use vedette_io::{dns, link, telemetry, web};
 
@@ -35,14 +39,17 @@ use self::fleet::Fleet;
 use self::metrics::Metrics;
 #[cfg(feature = "fuzz")]
 pub use self::session::fuzz::fuzz;
-pub use self::settings::{Credentials, Settings};
+pub use self::settings::{Credentials, Place, Settings};
 use self::shared::{Holding, Shared};
+use self::sockets::Sockets;
 use self::telemetry::Telemetry;
 
 /// How often passwords and certificates are read again.
 const RELOAD: Duration = Duration::from_secs(10);
 /// How long the last replies may take before the process ends.
 const STOP_LIMIT: Duration = Duration::from_secs(2);
+/// A client that has just connected gets this time for its login and its first commands.
+const FIRST_COMMANDS: Duration = Duration::from_millis(100);
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -50,7 +57,7 @@ pub enum Error {
     #[error("{0}")]
     Usage(String),
     #[error("failed to listen on {0}: {1}. --listen names another address")]
-    Listen(SocketAddr, io::Error),
+    Listen(Place, io::Error),
     #[error(transparent)]
     Admin(#[from] web::admin::Error),
     #[error(transparent)]
@@ -70,18 +77,27 @@ async fn serve(shared: Rc<Shared>) -> Result<(), Error> {
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     spawn_local(reload(Rc::clone(&shared), signal(SignalKind::hangup())?));
     let (settings, max_clients) = (&shared.settings, listener::make_room(&shared));
-    for addr in &settings.listen {
-        let listener =
-            listener::open(*addr, &settings.listen).map_err(|error| Error::Listen(*addr, error))?;
-        shared.note(&format!(
-            "Listening on {} for clients of '{}'",
-            listener.local_addr().unwrap_or(*addr),
-            settings.group
-        ));
-        spawn_local(listener::accept(Rc::clone(&shared), listener, max_clients));
+    let mut sockets = Sockets::new(settings);
+    for place in &settings.listen {
+        let failed = |error| Error::Listen(place.clone(), error);
+        for (socket, name) in sockets.open(place).map_err(failed)? {
+            shared.note(&format!("Listening on {name} for clients of '{}'", settings.group));
+            let socket = listener::Listener::new(socket).map_err(failed)?;
+            spawn_local(listener::accept(Rc::clone(&shared), socket, sockets.are_kept(), max_clients));
+        }
     }
+    sockets.release_others().iter().for_each(|name| {
+        shared.warn(&format!("The socket {name} was passed to this process, but --listen doesn't name it"));
+    });
     if let Some(addr) = settings.admin {
-        web::admin::Port::open(&addr.to_string())?.serve(shared.metrics.routes())?;
+        let port = if settings.reuses_port {
+            let socket = sockets.bind(addr).map_err(|error| Error::Listen(Place::Tcp(addr), error))?;
+            web::admin::Port::of(socket.into(), addr)
+        } else {
+            web::admin::Port::open(&addr.to_string())?
+        };
+        let owner = Rc::clone(&shared);
+        port.serve(shared.metrics.routes().merge(clients::route(move || owner.clients.list())))?;
     }
     let fleet = Fleet::start(Rc::clone(&shared));
     tokio::select! {
@@ -92,13 +108,30 @@ async fn serve(shared: Rc<Shared>) -> Result<(), Error> {
     if let Some(why) = shared.failure.take() {
         return Err(Error::Usage(why));
     }
+    shared.is_leaving.set(true);
+    shared.set_ready(None);
+    if !settings.stop_delay.is_zero() {
+        shared.note(&format!("Stopping in {} s", settings.stop_delay.as_secs()));
+        // A second signal ends the wait.
+        tokio::select! {
+            _ = terminate.recv() => {}
+            _ = interrupt.recv() => {}
+            () = sleep(settings.stop_delay) => {}
+        }
+    }
     shared.note("Stopping after the replies that are due");
-    drop(fleet);
     shared.stop.cancel();
-    shared.change_route(|route| route.holding = Holding::Yes);
-    shared.metrics.ready.set(0);
+    // The listeners accept their last clients.
+    tokio::task::yield_now().await;
+    if let Some(at) = shared.accepted_at.get() {
+        sleep_until(at + FIRST_COMMANDS).await;
+    }
+    drop(fleet);
     let end = Instant::now() + STOP_LIMIT;
-    let _ = timeout_at(end, shared.drained(end)).await;
+    shared.change_route(|route| {
+        (route.holding, route.is_ending, route.patience) = (Holding::Yes, true, Some(end))
+    });
+    let _ = timeout_at(end, hold::drain(&shared, end)).await;
     Ok(())
 }
 

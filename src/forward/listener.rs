@@ -1,24 +1,22 @@
 //! Accepts clients, as many as there are descriptors for.
 
-use std::io::{self, Write as _};
-use std::net::SocketAddr;
+use std::io;
 use std::rc::Rc;
 use std::time::Duration;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use socket2::{SockRef, TcpKeepalive};
-use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use socket2::{SockRef, Socket, TcpKeepalive};
+use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
 use tokio::task::spawn_local;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
 use crate::link::raw::Duplex;
 use crate::metrics::Closed;
 use crate::relay::Relay;
 use crate::shared::Shared;
+use crate::sockets::BACKLOG;
 
-/// After a failover all clients connect at once.
-const BACKLOG: u32 = 4096;
 const HANDSHAKE_LIMIT: Duration = Duration::from_secs(10);
 const ACCEPT_RETRY: Duration = Duration::from_millis(100);
 /// The server's own probes end at the forwarder, so it must find the clients that are gone.
@@ -28,17 +26,6 @@ const KEEPALIVE: TcpKeepalive = TcpKeepalive::new()
     .with_retries(3);
 /// Descriptors for the daemons, the checks and the admin port, but at most half of all.
 const RESERVED: u64 = 256;
-
-/// `all` are the addresses of all listeners.
-pub(crate) fn open(addr: SocketAddr, all: &[SocketAddr]) -> io::Result<TcpListener> {
-    let socket = if addr.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-    if addr.is_ipv6() && all.iter().any(|other| other.is_ipv4() && other.port() == addr.port()) {
-        SockRef::from(&socket).set_only_v6(true)?;
-    }
-    socket.set_reuseaddr(true)?;
-    socket.bind(addr)?;
-    socket.listen(BACKLOG)
-}
 
 /// Raises the limit of descriptors as far as the system permits. Returns the possible number of clients.
 pub(crate) fn make_room(shared: &Shared) -> u64 {
@@ -59,23 +46,50 @@ pub(crate) fn make_room(shared: &Shared) -> u64 {
     possible.min(wanted)
 }
 
-pub(crate) async fn accept(shared: Rc<Shared>, listener: TcpListener, max_clients: u64) {
+pub(crate) enum Listener {
+    Tcp(TcpListener),
+    Unix(UnixListener),
+}
+
+enum Accepted {
+    Tcp(TcpStream),
+    Unix(UnixStream),
+}
+
+impl Listener {
+    pub(crate) fn new(socket: Socket) -> io::Result<Self> {
+        if socket.local_addr()?.is_unix() {
+            UnixListener::from_std(socket.into()).map(Self::Unix)
+        } else {
+            TcpListener::from_std(socket.into()).map(Self::Tcp)
+        }
+    }
+
+    async fn accept(&self) -> io::Result<Accepted> {
+        Ok(match self {
+            Self::Tcp(listener) => Accepted::Tcp(listener.accept().await?.0),
+            Self::Unix(listener) => Accepted::Unix(listener.accept().await?.0),
+        })
+    }
+
+    /// Asks the kernel, which may know of a client that tokio doesn't.
+    fn accept_now(&self) -> io::Result<Accepted> {
+        let next = |listener: SockRef<'_>| {
+            let (socket, _) = listener.accept()?;
+            socket.set_nonblocking(true).map(|()| socket)
+        };
+        Ok(match self {
+            Self::Tcp(listener) => Accepted::Tcp(TcpStream::from_std(next(listener.into())?.into())?),
+            Self::Unix(listener) => Accepted::Unix(UnixStream::from_std(next(listener.into())?.into())?),
+        })
+    }
+}
+
+/// `is_kept`: the socket outlives this process, so the next one accepts the clients that wait.
+pub(crate) async fn accept(shared: Rc<Shared>, listener: Listener, is_kept: bool, max_clients: u64) {
     while let Some(accepted) = shared.stop.run_until_cancelled(listener.accept()).await {
         match accepted {
-            Ok((socket, _)) if shared.metrics.clients.get().unsigned_abs() >= max_clients => {
-                shared.metrics.count(Closed::TooManyClients);
-                shared.warn(&format!("Refused a client: {max_clients} are connected. See --max-clients"));
-                if shared.credentials.borrow().listener.is_none() {
-                    let _ = socket
-                        .into_std()
-                        .and_then(|mut it| it.write_all(b"-ERR max number of clients reached\r\n"));
-                }
-            }
-            Ok((socket, _)) => {
-                shared.metrics.accepted.inc();
-                shared.metrics.clients.inc();
-                spawn_local(serve(Rc::clone(&shared), shared.metrics.accepted.get(), socket));
-            }
+            Ok(client) => admit(&shared, client, max_clients),
             Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => {}
             Err(error) => {
                 shared.warn(&format!("Failed to accept a client: {error}"));
@@ -83,14 +97,37 @@ pub(crate) async fn accept(shared: Rc<Shared>, listener: TcpListener, max_client
             }
         }
     }
+    // Closing the socket would reset them.
+    let waiting = std::iter::from_fn(|| listener.accept_now().ok());
+    waiting
+        .take(if is_kept { 0 } else { BACKLOG.into() })
+        .for_each(|client| admit(&shared, client, max_clients));
 }
 
-async fn serve(shared: Rc<Shared>, id: u64, socket: TcpStream) {
-    // These fail only if the client has closed the connection.
-    let _ = socket.set_nodelay(true).and_then(|()| SockRef::from(&socket).set_tcp_keepalive(&KEEPALIVE));
+fn admit(shared: &Rc<Shared>, client: Accepted, max_clients: u64) {
+    if shared.metrics.clients.get().unsigned_abs() >= max_clients {
+        shared.metrics.count(Closed::TooManyClients);
+        shared.warn(&format!("Refused a client: {max_clients} are connected. See --max-clients"));
+        let socket = match &client {
+            Accepted::Tcp(socket) => {
+                shared.credentials.borrow().listener.is_none().then(|| SockRef::from(socket))
+            }
+            Accepted::Unix(socket) => Some(SockRef::from(socket)),
+        };
+        let _ = socket.map(|socket| socket.send(b"-ERR max number of clients reached\r\n"));
+        return;
+    }
+    shared.metrics.accepted.inc();
+    shared.metrics.clients.inc();
+    shared.accepted_at.set(Some(Instant::now()));
+    spawn_local(serve(Rc::clone(shared), shared.metrics.accepted.get(), client));
+}
+
+async fn serve(shared: Rc<Shared>, id: u64, client: Accepted) {
+    let peer = if let Accepted::Tcp(socket) = &client { socket.peer_addr().ok() } else { None };
     // Boxed, so that the task doesn't keep the handshake's memory.
-    match Box::pin(handshake(&shared, socket)).await {
-        Ok(stream) => Relay::new(Rc::clone(&shared), id, stream).run().await,
+    match Box::pin(handshake(&shared, client)).await {
+        Ok(stream) => Relay::new(Rc::clone(&shared), id, stream, peer).run().await,
         // A health check only connects.
         Err(error)
             if [io::ErrorKind::UnexpectedEof, io::ErrorKind::ConnectionReset].contains(&error.kind()) => {}
@@ -102,7 +139,14 @@ async fn serve(shared: Rc<Shared>, id: u64, socket: TcpStream) {
     shared.metrics.clients.dec();
 }
 
-async fn handshake(shared: &Shared, socket: TcpStream) -> io::Result<Box<dyn Duplex>> {
+/// A Unix socket has no TLS, as that of a server.
+async fn handshake(shared: &Shared, client: Accepted) -> io::Result<Box<dyn Duplex>> {
+    let socket = match client {
+        Accepted::Tcp(socket) => socket,
+        Accepted::Unix(socket) => return Ok(Box::new(socket)),
+    };
+    // These fail only if the client has closed the connection.
+    let _ = socket.set_nodelay(true).and_then(|()| SockRef::from(&socket).set_tcp_keepalive(&KEEPALIVE));
     let Some(config) = shared.credentials.borrow().listener.clone() else { return Ok(Box::new(socket)) };
     Ok(Box::new(timeout(HANDSHAKE_LIMIT, TlsAcceptor::from(config).accept(socket)).await??))
 }

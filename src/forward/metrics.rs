@@ -8,6 +8,9 @@ use axum::http::header::CONTENT_TYPE;
 use axum::routing::get;
 use prometheus::core::Collector;
 use prometheus::{Counter, IntCounter, IntCounterVec, IntGauge, Opts, Registry, Result, TextEncoder};
+use tokio::sync::watch;
+
+use crate::session::Obstacle;
 
 /// Why the forwarder has closed a client's connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,9 +37,26 @@ const REASONS: [&str; 8] = [
     "tls",
 ];
 
+/// The label of each [`Obstacle`], and its words for the log.
+pub(crate) const OBSTACLES: [(&str, &str); 8] = [
+    (
+        "protocol",
+        "it has sent MONITOR, CLIENT REPLY, bytes that are no command, or too many commands without reading",
+    ),
+    ("state", "it has sent a command that leaves a state at its server, or an unknown one"),
+    ("tracking", "its CLIENT TRACKING can't be repeated"),
+    ("transaction", "it was inside MULTI"),
+    ("blocked", "it was blocked in a command that can't be repeated"),
+    ("pipeline", "it still awaited or sent something"),
+    ("subscriptions", "its subscriptions could not be moved without missing a message"),
+    ("scripts", "it relies on a script that the new primary lacks"),
+];
+
 pub(crate) struct Metrics {
     registry: Registry,
-    pub(crate) ready: IntGauge,
+    ready: IntGauge,
+    /// Why it is not ready.
+    why_not: watch::Sender<Option<String>>,
     pub(crate) epoch: IntGauge,
     pub(crate) daemons: IntGauge,
     pub(crate) holding_daemons: IntGauge,
@@ -47,6 +67,7 @@ pub(crate) struct Metrics {
     pub(crate) confirmations: IntCounter,
     pub(crate) confirmation_time: Counter,
     closed: IntCounterVec,
+    unmoved: IntCounterVec,
 }
 
 impl Metrics {
@@ -61,6 +82,11 @@ impl Metrics {
         let closed = add(&registry, IntCounterVec::new(closed, &["reason"])?)?;
         for reason in REASONS {
             closed.with_label_values(&[reason]);
+        }
+        let unmoved = Opts::new("unmoved_total", "Connections that were closed because they could not move.");
+        let unmoved = add(&registry, IntCounterVec::new(unmoved, &["kind"])?)?;
+        for (kind, _) in OBSTACLES {
+            unmoved.with_label_values(&[kind]);
         }
         let time =
             Counter::new("confirmation_seconds_total", "The time that the WAITs of --confirm have taken.")?;
@@ -79,6 +105,8 @@ impl Metrics {
             confirmations: counter("confirmations_total", "The WAITs of --confirm.")?,
             confirmation_time: add(&registry, time)?,
             closed,
+            unmoved,
+            why_not: watch::Sender::new(Some("no daemon has named a primary yet".to_owned())),
             registry,
         })
     }
@@ -87,8 +115,17 @@ impl Metrics {
         self.closed.with_label_values(&[REASONS[reason as usize]]).inc();
     }
 
+    pub(crate) fn count_unmoved(&self, obstacle: Obstacle) {
+        self.unmoved.with_label_values(&[OBSTACLES[obstacle as usize].0]).inc();
+    }
+
+    pub(crate) fn set_ready(&self, why_not: Option<&str>) {
+        self.ready.set(why_not.is_none().into());
+        self.why_not.send_replace(why_not.map(str::to_owned));
+    }
+
     pub(crate) fn routes(&self) -> Router {
-        let (registry, has_primary) = (self.registry.clone(), self.ready.clone());
+        let (registry, why_not) = (self.registry.clone(), self.why_not.subscribe());
         let metrics = move || {
             let text = TextEncoder::new().encode_to_string(&registry.gather());
             ready((
@@ -97,10 +134,9 @@ impl Metrics {
             ))
         };
         let readiness = move || {
-            ready(if has_primary.get() > 0 {
-                (StatusCode::OK, "yes\n")
-            } else {
-                (StatusCode::SERVICE_UNAVAILABLE, "no\n")
+            ready(match &*why_not.borrow() {
+                None => (StatusCode::OK, "yes\n".to_owned()),
+                Some(why) => (StatusCode::SERVICE_UNAVAILABLE, format!("no\n{why}\n")),
             })
         };
         Router::new()

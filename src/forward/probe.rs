@@ -94,30 +94,47 @@ impl Probe {
     }
 
     fn report(&self, result: Result<(), Problem>) {
-        let (shared, name, has_passed) = (&self.shared, shown(&self.name), result.is_ok());
+        let (shared, name) = (&self.shared, shown(&self.name));
         // Clients must still reach a server that replies BUSY, to send SCRIPT KILL.
         self.doubt(matches!(result, Err(Problem::Unknown(Error::Silent(_)))));
-        match result {
-            Ok(()) => shared.refuse(None),
-            Err(Problem::LacksReplicas) => {}
-            Err(Problem::Unknown(error)) => {
+        let why_not = result.err().map(|problem| self.report_problem(problem, &name));
+        if why_not.is_none() {
+            shared.refuse(None);
+        }
+        if shared.route.borrow().holding == Holding::UntilChecked {
+            shared.change_route(|route| route.holding = Holding::No);
+        }
+        shared.set_ready(why_not.as_deref());
+    }
+
+    /// Returns it in words.
+    fn report_problem(&self, problem: Problem, name: &str) -> String {
+        let shared = &self.shared;
+        match problem {
+            Problem::LacksReplicas => format!("the primary '{name}' waits for its replicas"),
+            Problem::Unknown(error) => {
                 let why = shared.explain(&error, "--node-pass-file");
                 shared.warn(&format!("Failed to check the primary '{name}': {why}"));
+                format!("the check of the primary '{name}' has failed: {why}")
             }
-            Err(Problem::NoPrimary) => {
+            Problem::NoPrimary => {
                 shared
                     .warn(&format!("The daemons name '{name}', but it is no primary. Clients wait for one"));
                 if self.present().is_some() {
                     shared.change_route(Route::lose_primary);
                 }
+                format!("the daemons name '{name}', but it is no primary")
             }
-            Err(Problem::Unusable(why)) => shared.refuse(Some(format!("the daemons name '{name}', {why}"))),
-            Err(Problem::Options(why)) => shared.fail(why),
+            Problem::Unusable(why) => {
+                let why = format!("the daemons name '{name}', {why}");
+                shared.refuse(Some(why.clone()));
+                why
+            }
+            Problem::Options(why) => {
+                shared.fail(why.clone());
+                why
+            }
         }
-        if shared.route.borrow().holding == Holding::UntilChecked {
-            shared.change_route(|route| route.holding = Holding::No);
-        }
-        shared.metrics.ready.set(has_passed.into());
     }
 
     fn doubt(&self, is_doubted: bool) {
@@ -174,7 +191,7 @@ impl Probe {
     }
 
     async fn check_at(&mut self, addr: SocketAddr) -> Result<(), Problem> {
-        if self.shared.settings.listen.iter().any(|own| is_same_port(*own, addr)) {
+        if self.shared.settings.addrs().any(|own| is_same_port(own, addr)) {
             return Err(Problem::Unusable(
                 "which is this forwarder. They must monitor the data nodes".to_owned(),
             ));
@@ -200,7 +217,8 @@ impl Probe {
             self.examined_at = Some(Instant::now());
         }
         if self.present().is_none_or(|primary| primary.history != history) {
-            self.adopt(addr, history);
+            let scripts = self.load_scripts().await?;
+            self.adopt(addr, history, scripts);
         }
         Ok(())
     }
@@ -233,10 +251,10 @@ impl Probe {
         }
         // Held clients don't wait for the list. Until then that of the last primary applies.
         let is_due = self.commands_at.is_none_or(|at| at.elapsed() >= SLOW_PERIOD);
-        if is_due && (!is_new || self.shared.commands.borrow().is_empty()) {
+        if is_due && (!is_new || !self.shared.common.borrow().commands.is_read()) {
             self.commands_at = Some(Instant::now());
             let [commands] = ask(wire, [&["COMMAND"]]).await?;
-            self.shared.commands.replace(Commands::parse(&commands));
+            self.shared.common.borrow_mut().commands = Commands::parse(&commands);
         }
         if self.shared.settings.confirm.is_none() {
             return Ok(None);
@@ -285,7 +303,29 @@ impl Probe {
         }
     }
 
-    fn adopt(&self, addr: SocketAddr, history: Option<String>) {
+    /// Sends the server the clients' scripts. Returns the number of the newest, or 0 if it has refused them.
+    async fn load_scripts(&mut self) -> io::Result<u64> {
+        let ((bodies, newest), mut refusal) = (self.shared.common.borrow().scripts.all(), None);
+        let Some((addr, mut wire)) = self.wire.take() else { return Ok(0) };
+        bodies.iter().for_each(|body| wire.queue(&[b"SCRIPT", b"LOAD", body]));
+        wire.flush().await?;
+        for _ in &bodies {
+            let reply = wire.reply().await?;
+            // Most errors with this code are the script's own fault, which the last server has found too.
+            let is_general = reply.text().is_some_and(|text| text.starts_with("ERR"));
+            refusal = refusal.or(accepted(reply).err().filter(|error| !is_general || is_forbidden(error)));
+        }
+        self.wire = Some((addr, wire));
+        let Some(error) = refusal else { return Ok(newest) };
+        self.shared.warn(&format!(
+            "Connections that rely on scripts are closed in a switchover, because '{addr}' refuses SCRIPT LOAD: {}. The \
+             forwarder's user needs +script|load",
+            error.to_string().trim_end_matches('.')
+        ));
+        Ok(0)
+    }
+
+    fn adopt(&self, addr: SocketAddr, history: Option<String>, scripts: u64) {
         let (shared, host) = (&self.shared, &self.name.0);
         let confirmer = shared.settings.confirm.map(|limit| {
             let history = history.clone().unwrap_or_default();
@@ -295,7 +335,10 @@ impl Probe {
             if route.primary.is_some() {
                 route.lose_primary();
             }
-            route.primary = Some(Rc::new(Primary { host: host.clone(), addr, history, confirmer }));
+            shared.primaries.update(|number| number + 1);
+            let number = shared.primaries.get();
+            route.primary =
+                Some(Rc::new(Primary { number, scripts, host: host.clone(), addr, history, confirmer }));
         });
         shared.note(&format!("Forwarding the clients of '{}' to '{addr}'", shared.settings.group));
     }

@@ -5,6 +5,7 @@
 
 use std::future::poll_fn;
 use std::io;
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{Context, Poll};
@@ -14,27 +15,27 @@ use bytes::BytesMut;
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::oneshot;
 use tokio::task::yield_now;
-use tokio::time::{Sleep, sleep, timeout};
+use tokio::time::{Instant, Sleep, sleep, timeout};
 
-use crate::link::raw::{self, Duplex};
-use crate::metrics::Closed;
-use crate::pipe::{Pipe, consume};
-use crate::protocol::resp::encode;
-use crate::session::{Admit, Awaited, Broken, Session};
-use crate::shared::{CHUNK, Primary, Route, Shared};
+use crate::clients::Client;
+use crate::link::raw::Duplex;
+use crate::metrics::{Closed, OBSTACLES};
+use crate::pipe::{Connecting, Pipe, connect, consume};
+use crate::session::{Admit, Awaited, Broken, Obstacle, Session, Turn};
+use crate::shared::{CHUNK, Primary, Route, Shared, Window};
+use crate::standby::Standby;
 
 /// How long a client waits for a primary, and for the last replies after it has closed its side.
 const PATIENCE: Duration = Duration::from_secs(10);
-const CONNECT_LIMIT: Duration = Duration::from_secs(5);
 const CONNECT_RETRY: Duration = Duration::from_millis(100);
 /// After a switchover, the old primary's last replies may take this long.
 const LAST_REPLIES: Duration = Duration::from_secs(1);
 /// After a switchover, idle clients are connected over this many milliseconds, so that busy ones come first.
 const SPREAD: u64 = 2000;
+/// Bytes of a command that passes only as a whole.
+const MOST_WAITING: usize = 5 * CHUNK;
 /// Reads of each side before other clients get their turn.
 const ROUNDS: usize = 3;
-
-type Connecting = Pin<Box<dyn Future<Output = io::Result<Box<dyn Duplex>>>>>;
 
 enum Upstream {
     /// No connection. An idle client gets one when the timer ends.
@@ -43,6 +44,8 @@ enum Upstream {
     Open(Rc<Primary>, Pipe),
     /// The server has closed the connection. A switchover does that, too.
     Ended(Rc<Primary>),
+    /// A subscriber has left the old primary. It goes on when the new one has passed its check.
+    Standby(Box<Standby>),
 }
 
 /// `None`: the client or the server has closed the connection.
@@ -55,6 +58,10 @@ pub(crate) struct Relay {
     /// Bytes of the client that have not passed yet.
     input: BytesMut,
     has_client_ended: bool,
+    /// Its connection has taken no more bytes at the last attempt.
+    is_client_slow: bool,
+    /// It has left a primary, and the move isn't counted yet.
+    has_left: bool,
     upstream: Upstream,
     session: Session,
     /// [`Route::breaks`] at the first command.
@@ -63,11 +70,19 @@ pub(crate) struct Relay {
     confirmation: Option<oneshot::Receiver<()>>,
     /// The limit of the present wait, and its result.
     deadline: Option<(End, Pin<Box<Sleep>>)>,
-    awaited: Awaited,
+    /// What the other tasks see of it.
+    seen: Rc<Client>,
+    /// During the second step of a hold.
+    standby: Option<Box<Standby>>,
 }
 
 impl Relay {
-    pub(crate) fn new(shared: Rc<Shared>, id: u64, client: Box<dyn Duplex>) -> Self {
+    pub(crate) fn new(
+        shared: Rc<Shared>,
+        id: u64,
+        client: Box<dyn Duplex>,
+        peer: Option<SocketAddr>,
+    ) -> Self {
         Self {
             session: Session::new(shared.settings.confirm.is_some()),
             shared,
@@ -75,40 +90,50 @@ impl Relay {
             client: Pipe::new(client),
             input: BytesMut::new(),
             has_client_ended: false,
+            is_client_slow: false,
+            has_left: false,
             upstream: Upstream::Missing(None),
             breaks: 0,
             confirmation: None,
             deadline: None,
-            awaited: Awaited::Nothing,
+            seen: Rc::new(Client::new(peer)),
+            standby: None,
         }
     }
 
     pub(crate) async fn run(&mut self) {
         let waker = poll_fn(|cx| Poll::Ready(cx.waker().clone())).await;
-        self.shared.wakers.borrow_mut().insert(self.id, waker);
+        self.shared.clients.add(self.id, &self.seen, waker);
         let end = loop {
             match poll_fn(|cx| self.poll_turn(cx)).await {
                 Ok(()) => yield_now().await,
                 Err(end) => break end,
             }
         };
-        self.upstream = Upstream::Missing(None);
-        self.set_awaited(Awaited::Nothing);
+        (self.upstream, self.standby) = (Upstream::Missing(None), None);
+        self.shared.clients.remove(self.id);
         end.inspect(|reason| self.shared.metrics.count(*reason));
         if self.confirmation.is_some() {
             self.client.output.clear();
-        } else if let Some(text) = self.error_for(end) {
-            encode::line(b'-', format!("ERR vedette forward: {text}").as_bytes(), &mut self.client.output);
+        }
+        // Libraries take an error for the command's own fault, and workers end. They retry a closed connection.
+        if end == Some(Closed::NoPrimary) && self.shared.route.borrow().refusal.is_none() {
+            let group = &self.shared.settings.group;
+            self.shared.warn(&format!(
+                "Closed a client's connection: the primary of '{group}' was not reached in 10 s"
+            ));
         }
         let _ = Box::pin(timeout(PATIENCE, self.close())).await;
     }
 
-    /// Only a command that has certainly not passed gets an error. After any other the result must stay unknown.
-    fn error_for(&self, end: End) -> Option<String> {
-        (end == Some(Closed::NoPrimary)).then(|| {
-            let late = || format!("the primary of '{}' was not reached in 10 s", self.shared.settings.group);
-            self.shared.route.borrow().refusal.clone().unwrap_or_else(late)
-        })
+    /// Counts and logs why the connection ends.
+    fn unmoved(&self, obstacle: Obstacle) -> End {
+        self.shared.metrics.count_unmoved(obstacle);
+        self.shared.warn(&format!(
+            "Closed a client's connection in a switchover: {}",
+            OBSTACLES[obstacle as usize].1
+        ));
+        Some(Closed::CannotMove)
     }
 
     /// To close with unread input would reset the connection, and the client could lose its last replies.
@@ -127,31 +152,61 @@ impl Relay {
         let mut is_busy = true;
         for _ in 0..ROUNDS {
             is_busy = self.follow(&route, cx)? | self.pass_replies(&mut scratch, cx)?;
+            is_busy |= self.prepare(&route, &mut scratch, cx);
             is_busy |= self.pass_commands(&route, &mut scratch, cx)?;
             if !is_busy {
                 break;
             }
         }
-        self.set_awaited(match self.session.awaited() {
+        let is_open = matches!(self.upstream, Upstream::Open(..));
+        let awaited = match self.session.awaited() {
             _ if self.confirmation.is_some() => Awaited::Server,
-            _ if !matches!(self.upstream, Upstream::Open(..)) => Awaited::Nothing,
+            _ if !is_open => Awaited::Nothing,
             _ if !self.client.is_flushed() => Awaited::Client,
-            awaited @ (Awaited::Nothing | Awaited::Client | Awaited::Server) => awaited,
-        });
+            awaited @ (Awaited::Nothing | Awaited::Client | Awaited::Server | Awaited::Unblock) => awaited,
+        };
+        let needs_standby = is_open
+            && self.session.needs_standby()
+            && !self.is_client_slow
+            && self.standby.as_ref().is_none_or(|standby| !standby.is_settled());
+        shared.clients.set(&self.seen, awaited, needs_standby);
+        if awaited == Awaited::Unblock && route.is_held() {
+            shared.clients.unblock(&self.seen, || self.session.unblock());
+        }
+        if route.is_ending && awaited == Awaited::Nothing && !is_busy && !self.session.awaits_reply() {
+            return Poll::Ready(Err(None));
+        }
         self.limit_wait(&route, cx)?;
         if is_busy { Poll::Ready(Ok(())) } else { Poll::Pending }
     }
 
-    fn set_awaited(&mut self, awaited: Awaited) {
-        if awaited != self.awaited {
-            self.shared.change_awaited(std::mem::replace(&mut self.awaited, awaited), awaited);
+    /// The second step of a hold: subscribes at the candidate, and finds the last message of the primary.
+    fn prepare(&mut self, route: &Route, scratch: &mut [u8], cx: &mut Context<'_>) -> bool {
+        if self.standby.is_none() && route.candidate.is_none() || self.is_outdated(route) {
+            return false;
         }
+        let is_current =
+            |standby: &Standby| route.candidate.as_ref().is_some_and(|it| Rc::ptr_eq(it, &standby.candidate));
+        // The switchover is undone, so the messages of the primary go on.
+        if self.standby.take_if(|standby| !is_current(standby)).is_some() {
+            return true;
+        }
+        if let Some(standby) = &mut self.standby {
+            return standby.advance(&self.shared, self.session.is_cut(), scratch, cx);
+        }
+        let candidate = route.candidate.as_ref().filter(|it| it.window.get() == Window::Open);
+        let (Some(candidate), Upstream::Open(_, server)) = (candidate, &mut self.upstream) else {
+            return false;
+        };
+        let Some(session) = self.session.cut(&mut server.output) else { return false };
+        self.standby = Some(Box::new(Standby::new(&self.shared, candidate, session)));
+        true
     }
 
     /// Whether the connection leads to a server that is no longer the primary.
     fn is_outdated(&self, route: &Route) -> bool {
         match &self.upstream {
-            Upstream::Missing(_) => false,
+            Upstream::Missing(_) | Upstream::Standby(_) => false,
             Upstream::Connecting(own, _) | Upstream::Open(own, _) | Upstream::Ended(own) => {
                 route.primary.as_ref().is_none_or(|primary| !Rc::ptr_eq(primary, own))
             }
@@ -165,23 +220,13 @@ impl Relay {
         }
         self.breaks = route.breaks;
         if self.is_outdated(route) {
-            if self.session.can_move() {
-                self.shared.metrics.moved.inc_by((!self.session.is_unused()).into());
-                let turn = Duration::from_millis(self.id % SPREAD);
-                self.upstream = Upstream::Missing(Some(Box::pin(sleep(turn))));
-                return Ok(true);
-            }
-            let is_due = matches!(self.upstream, Upstream::Open(..)) && self.session.awaits_reply();
-            return if is_due || self.confirmation.is_some() {
-                Ok(false)
-            } else {
-                Err(Some(Closed::CannotMove))
-            };
+            return self.leave();
         }
         match &mut self.upstream {
             Upstream::Open(..) => return Ok(false),
             Upstream::Ended(_) if route.is_held() => return Ok(false),
             Upstream::Ended(_) => return Err(None),
+            Upstream::Standby(_) => return self.take_standby(route),
             Upstream::Missing(_) if route.refusal.is_some() => return Err(Some(Closed::NoPrimary)),
             // A connection would have been closed, too. The server may have lost this client's writes.
             Upstream::Missing(_) | Upstream::Connecting(..)
@@ -191,8 +236,13 @@ impl Relay {
             }
             Upstream::Connecting(..) if route.is_doubted => self.upstream = Upstream::Missing(None),
             Upstream::Missing(turn) => {
-                turn.take_if(|turn| !self.input.is_empty() || turn.as_mut().poll(cx).is_ready());
-                let Some(primary) = route.open().filter(|_| turn.is_none()) else { return Ok(false) };
+                let is_urgent = !self.input.is_empty() || self.session.is_waiting();
+                turn.take_if(|turn| is_urgent || turn.as_mut().poll(cx).is_ready());
+                let (is_due, Some(primary)) = (turn.is_none(), route.open()) else { return Ok(false) };
+                self.arrive(primary)?;
+                if !is_due {
+                    return Ok(false);
+                }
                 self.connect(primary, Duration::ZERO);
             }
             Upstream::Connecting(primary, connecting) => {
@@ -204,23 +254,63 @@ impl Relay {
         Ok(true)
     }
 
-    fn connect(&mut self, primary: &Rc<Primary>, delay: Duration) {
-        let (to, tls) = (Rc::clone(primary), self.shared.credentials.borrow().nodes.tls.clone());
-        let connecting = async move {
-            if !delay.is_zero() {
-                sleep(delay).await;
-            }
-            raw::connect(to.addr, &to.host, tls, CONNECT_LIMIT).await
+    /// Leaves a server that has handed its role over.
+    fn leave(&mut self) -> Result<bool, End> {
+        if let Some(standby) = self.standby.take_if(|standby| standby.is_exact() && self.session.is_cut()) {
+            self.upstream = Upstream::Standby(standby);
+            return Ok(true);
+        }
+        let Some(obstacle) = self.session.obstacle() else {
+            self.has_left = !self.session.is_unused();
+            let turn = Duration::from_millis(self.id % SPREAD);
+            self.upstream = Upstream::Missing(Some(Box::pin(sleep(turn))));
+            return Ok(true);
         };
-        self.upstream = Upstream::Connecting(Rc::clone(primary), Box::pin(connecting));
+        let is_due = matches!(self.upstream, Upstream::Open(..))
+            && (self.session.awaits_reply() || self.session.is_in_reply());
+        if is_due || self.confirmation.is_some() { Ok(false) } else { Err(self.unmoved(obstacle)) }
     }
 
-    fn connected(&mut self, primary: Rc<Primary>, result: io::Result<Box<dyn Duplex>>) -> Result<(), End> {
+    /// Ends a move, unless the new primary lacks the client's scripts.
+    fn arrive(&mut self, primary: &Primary) -> Result<(), End> {
+        if !self.session.finds_its_scripts(primary.scripts, &self.shared.common.borrow()) {
+            return Err(self.unmoved(Obstacle::Scripts));
+        }
+        self.shared.metrics.moved.inc_by(std::mem::take(&mut self.has_left).into());
+        Ok(())
+    }
+
+    fn take_standby(&mut self, route: &Route) -> Result<bool, End> {
+        let Some(primary) = route.open() else { return Ok(false) };
+        let Upstream::Standby(standby) = std::mem::replace(&mut self.upstream, Upstream::Missing(None))
+        else {
+            return Ok(true);
+        };
+        let Some((session, server, early)) = standby.finish(primary) else {
+            return Err(self.unmoved(Obstacle::Subscriptions));
+        };
+        (self.session, self.has_left) = (session, true);
+        self.arrive(primary)?;
+        self.client.output.extend_from_slice(&early);
+        self.open(Rc::clone(primary), server);
+        Ok(true)
+    }
+
+    fn open(&mut self, primary: Rc<Primary>, server: Pipe) {
+        self.seen.connected(server.own);
+        self.upstream = Upstream::Open(primary, server);
+    }
+
+    fn connect(&mut self, primary: &Rc<Primary>, delay: Duration) {
+        let connecting = connect(&self.shared, (&primary.host, primary.addr), delay);
+        self.upstream = Upstream::Connecting(Rc::clone(primary), connecting);
+    }
+
+    fn connected(&mut self, primary: Rc<Primary>, result: io::Result<Pipe>) -> Result<(), End> {
         match result {
-            Ok(stream) => {
-                let mut server = Pipe::new(stream);
-                self.session.repeat_setup(&mut server.output);
-                self.upstream = Upstream::Open(primary, server);
+            Ok(mut server) => {
+                self.session.repeat_setup(primary.number, &mut server.output);
+                self.open(primary, server);
             }
             Err(error) => {
                 self.shared
@@ -245,22 +335,33 @@ impl Relay {
             self.confirmation = None;
             return Ok(true);
         }
-        if self.client.poll_flush(cx).map_err(|_| None)?.is_pending() {
+        self.is_client_slow = self.client.poll_flush(cx).map_err(|_| None)?.is_pending();
+        if self.is_client_slow {
             return Ok(false);
         }
         let Upstream::Open(primary, server) = &mut self.upstream else { return Ok(false) };
+        // Later messages come from the second connection, unless the switchover is undone.
+        if self.standby.is_some() && self.session.is_cut() {
+            return Ok(false);
+        }
         let Poll::Ready(bytes) = server.poll_read(cx, scratch) else { return Ok(false) };
         if bytes.is_empty() {
             self.upstream = Upstream::Ended(Rc::clone(primary));
             return Ok(true);
         }
-        let acknowledges = match self.session.receive(bytes, &mut self.client.output) {
+        let result =
+            self.session.receive(bytes, &mut self.shared.common.borrow_mut(), &mut self.client.output);
+        if result.is_err() && primary.confirmer.is_some() {
+            self.client.output.clear();
+        }
+        let acknowledges = match result {
             Ok(acknowledges) => acknowledges,
-            Err(Broken::Unblocked) => return Err(Some(Closed::CannotMove)),
+            Err(Broken::Unblocked) => return Err(self.unmoved(Obstacle::Blocked)),
+            Err(Broken::Stuck) => return Err(self.unmoved(Obstacle::Protocol)),
             Err(Broken::Refused(code)) => {
                 self.shared.warn(&format!(
-                    "Closed a client's connection after a switchover: '{}' has replied {code} to its repeated setup, or \
-                     to the SPUBLISH before its WAIT. Give all data nodes the same users, and see ACL LOG there",
+                    "Closed a client's connection after a switchover: '{}' has replied {code} to its repeated setup, to \
+                     the SPUBLISH before its WAIT, or to the DISCARD for its EXEC. Give all data nodes the same users, and see ACL LOG there",
                     primary.addr
                 ));
                 return Err(Some(Closed::SetupRefused));
@@ -283,7 +384,7 @@ impl Relay {
     ) -> Result<bool, End> {
         let mut is_busy = false;
         if !self.has_client_ended
-            && self.input.len() < CHUNK
+            && (self.input.len() < CHUNK || self.session.is_starved() && self.input.len() < MOST_WAITING)
             && let Poll::Ready(bytes) = self.client.poll_read(cx, scratch)
         {
             self.input.extend_from_slice(bytes);
@@ -293,10 +394,11 @@ impl Relay {
         if self.has_client_ended && route.open().is_none() {
             self.input.clear();
         }
-        let admit = match (self.is_outdated(route), route.is_held()) {
-            (true, _) => Admit::None,
-            (false, true) => Admit::Transaction,
+        let now = Instant::now();
+        let admit = match (self.is_outdated(route) || self.standby.is_some(), route.is_held()) {
             (false, false) => Admit::All,
+            (false, true) if route.patience.is_some_and(|end| now < end) => Admit::Transaction,
+            (true, _) | (false, true) => Admit::None,
         };
         let is_over = self.has_client_ended && self.input.is_empty() && self.session.can_move();
         if is_over && self.confirmation.is_none() {
@@ -312,9 +414,10 @@ impl Relay {
             }
             Poll::Ready(Err(_)) => return Ok(is_busy),
         }
-        if !self.input.is_empty() {
+        if !self.input.is_empty() || self.session.has_to_send() {
+            let turn = Turn { admit, is_lifted: self.has_client_ended || self.is_client_slow, now };
             let passed =
-                self.session.send(&self.input, admit, &self.shared.commands.borrow(), &mut server.output);
+                self.session.send(&self.input, turn, &self.shared.common.borrow(), &mut server.output);
             consume(&mut self.input, passed);
         }
         if self.session.is_unconfirmable() && self.confirmation.is_none() {
@@ -337,25 +440,34 @@ impl Relay {
     /// Ends the connection if it has waited too long for a primary, or for its last replies.
     fn limit_wait(&mut self, route: &Route, cx: &mut Context<'_>) -> Result<(), End> {
         let (limit, end) = match self.upstream {
-            Upstream::Missing(None) | Upstream::Connecting(..) if !route.is_held() => {
+            Upstream::Missing(None) | Upstream::Connecting(..) | Upstream::Standby(_) if !route.is_held() => {
                 (PATIENCE, Some(Closed::NoPrimary))
             }
             Upstream::Open(..) if self.is_outdated(route) => (LAST_REPLIES, Some(Closed::CannotMove)),
             Upstream::Open(..) if self.has_client_ended && self.client.is_flushed() => (PATIENCE, None),
-            Upstream::Missing(_) | Upstream::Connecting(..) | Upstream::Open(..) | Upstream::Ended(_) => {
+            Upstream::Missing(_)
+            | Upstream::Connecting(..)
+            | Upstream::Open(..)
+            | Upstream::Ended(_)
+            | Upstream::Standby(_) => {
                 self.deadline = None;
                 return Ok(());
             }
         };
         self.deadline.take_if(|(other, _)| *other != end);
         let (_, timer) = self.deadline.get_or_insert_with(|| (end, Box::pin(sleep(limit))));
-        if timer.as_mut().poll(cx).is_ready() { Err(end) } else { Ok(()) }
+        match (timer.as_mut().poll(cx), end) {
+            (Poll::Pending, _) => Ok(()),
+            (Poll::Ready(()), Some(Closed::CannotMove)) => {
+                Err(self.unmoved(self.session.obstacle().unwrap_or(Obstacle::Pipeline)))
+            }
+            (Poll::Ready(()), _) => Err(end),
+        }
     }
 }
 
 impl Drop for Relay {
     fn drop(&mut self) {
-        self.set_awaited(Awaited::Nothing);
-        self.shared.wakers.borrow_mut().remove(&self.id);
+        self.shared.clients.remove(self.id);
     }
 }

@@ -1,18 +1,17 @@
 //! What all tasks share. They run on one thread.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::rc::Rc;
-use std::task::Waker;
 
-use tokio::sync::{Notify, mpsc, oneshot};
-use tokio::time::{Instant, timeout_at};
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use crate::clients::Clients;
 use crate::link::client::Error;
 use crate::metrics::Metrics;
-use crate::session::{Awaited, Commands};
+use crate::session::Common;
 use crate::settings::{Credentials, Settings};
 use crate::telemetry::Telemetry;
 use crate::types::action::Level;
@@ -24,12 +23,32 @@ pub(crate) const CHUNK: usize = 64 * 1024;
 
 /// A server that clients are connected to.
 pub(crate) struct Primary {
+    /// From 1. A scan's cursor means nothing to a server with another number.
+    pub(crate) number: u64,
+    /// The number of the newest script that it was sent.
+    pub(crate) scripts: u64,
     pub(crate) host: String,
     pub(crate) addr: SocketAddr,
     /// With `--confirm`, its replication id. A restart or a promotion changes it.
     pub(crate) history: Option<String>,
     /// With `--confirm`. Each sender gets a value when enough replicas have all earlier writes, or is dropped.
     pub(crate) confirmer: Option<mpsc::Sender<oneshot::Sender<()>>>,
+}
+
+/// The next primary, while writes are paused and it has all of them.
+pub(crate) struct Candidate {
+    pub(crate) host: String,
+    pub(crate) addr: SocketAddr,
+    pub(crate) window: Cell<Window>,
+}
+
+/// The time in which a subscriber can change to the [`Candidate`] without missing a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Window {
+    Open,
+    Closed,
+    /// The daemon has said that writes were still paused after it was closed.
+    Proven,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -48,9 +67,14 @@ pub(crate) struct Route {
     /// Counts the changes that may have lost writes. No connection lasts through one.
     pub(crate) breaks: u64,
     pub(crate) holding: Holding,
+    /// During a hold: until when clients may end their transactions.
+    pub(crate) patience: Option<Instant>,
+    pub(crate) candidate: Option<Rc<Candidate>>,
+    /// The process ends, so each connection is closed when it has its replies.
+    pub(crate) is_ending: bool,
     /// The connection of the last check is lost, so another process may listen at the primary's address.
     pub(crate) is_doubted: bool,
-    /// Why new clients get an error at once. Waiting would not help them.
+    /// Why new clients are disconnected at once. Waiting would not help them.
     pub(crate) refusal: Option<String>,
 }
 
@@ -73,26 +97,27 @@ pub(crate) struct Shared {
     pub(crate) settings: Settings,
     pub(crate) credentials: RefCell<Credentials>,
     pub(crate) metrics: Metrics,
-    pub(crate) commands: RefCell<Commands>,
+    pub(crate) common: RefCell<Common>,
     /// The group's last known strict number.
     pub(crate) strict: Cell<u32>,
     /// The primary has refused the login or a command of a confirmation.
     pub(crate) lacks_rights: Cell<bool>,
     /// Only [`Self::change_route`] changes it.
     pub(crate) route: RefCell<Route>,
-    /// The clients' tasks, by their numbers.
-    pub(crate) wakers: RefCell<BTreeMap<u64, Waker>>,
+    pub(crate) clients: Clients,
+    /// The number of the last [`Primary`].
+    pub(crate) primaries: Cell<u64>,
     /// All connections read into this buffer, so an idle one needs none.
     pub(crate) scratch: RefCell<Vec<u8>>,
-    /// The process ends.
+    /// The process accepts no more clients.
     pub(crate) stop: CancellationToken,
+    /// It has got the signal to end.
+    pub(crate) is_leaving: Cell<bool>,
+    pub(crate) accepted_at: Cell<Option<Instant>>,
     /// A primary has been used. From then on no refusal ends the process.
     has_served: Cell<bool>,
     /// Why the options don't fit the group.
     pub(crate) failure: RefCell<Option<String>>,
-    /// The number of connections for each [`Awaited`]. That for `Nothing` is never read.
-    awaited: [Cell<isize>; 3],
-    progress: Notify,
     log: Telemetry,
     warnings: RefCell<WarningHistory>,
     started_at: Instant,
@@ -109,17 +134,18 @@ impl Shared {
             settings,
             credentials: RefCell::new(credentials),
             metrics,
-            commands: RefCell::default(),
+            common: RefCell::default(),
             strict: Cell::default(),
             lacks_rights: Cell::default(),
             route: RefCell::default(),
-            wakers: RefCell::default(),
+            clients: Clients::default(),
+            primaries: Cell::default(),
             scratch: RefCell::new(vec![0; CHUNK]),
             stop: CancellationToken::new(),
+            is_leaving: Cell::default(),
+            accepted_at: Cell::default(),
             has_served: Cell::default(),
             failure: RefCell::default(),
-            awaited: Default::default(),
-            progress: Notify::new(),
             log,
             warnings: RefCell::default(),
             started_at: Instant::now(),
@@ -129,18 +155,26 @@ impl Shared {
     pub(crate) fn change_route(&self, change: impl FnOnce(&mut Route)) {
         let mut route = self.route.borrow_mut();
         change(&mut route);
+        let is_held = route.is_held();
         route.is_doubted &= route.primary.is_some();
         self.has_served.set(self.has_served.get() || route.primary.is_some());
-        self.metrics
-            .ready
-            .set((route.primary.is_some() && !route.is_doubted && route.refusal.is_none()).into());
-        // The start of a hold gives no client anything to do.
-        if !route.is_held() || route.primary.is_none() {
-            self.wakers.borrow().values().for_each(Waker::wake_by_ref);
+        route.candidate.take_if(|_| !is_held);
+        self.set_ready(route.refusal.as_deref().or(match route.primary {
+            None => Some("no primary has passed its check"),
+            Some(_) => route.is_doubted.then_some("the primary doesn't answer"),
+        }));
+        // The start of a hold gives most clients nothing to do.
+        if !is_held || route.primary.is_none() || route.is_ending {
+            self.clients.wake(|_| true);
         }
     }
 
-    /// Sets the error that new clients get, or removes it.
+    /// `None`: it is ready.
+    pub(crate) fn set_ready(&self, why_not: Option<&str>) {
+        self.metrics.set_ready(if self.is_leaving.get() { Some("the forwarder stops") } else { why_not });
+    }
+
+    /// Sets the reason to disconnect new clients, or removes it.
     pub(crate) fn refuse(&self, why: Option<String>) {
         if self.route.borrow().refusal != why {
             why.iter().for_each(|why| self.warn(&format!("New clients are refused: {why}")));
@@ -155,30 +189,6 @@ impl Shared {
         } else {
             self.failure.replace(Some(why));
             self.stop.cancel();
-        }
-    }
-
-    /// A hold now has to wait for something else at one connection.
-    pub(crate) fn change_awaited(&self, before: Awaited, now: Awaited) {
-        self.awaited[before as usize].update(|count| count - 1);
-        self.awaited[now as usize].update(|count| count + 1);
-        if self.awaited[before as usize].get() == 0 && self.route.borrow().is_held() {
-            self.progress.notify_waiters();
-        }
-    }
-
-    /// During a hold: waits until no reply is due. Clients get until `patience` to end what they have begun.
-    pub(crate) async fn drained(&self, patience: Instant) {
-        let any = |kind: Awaited| self.awaited[kind as usize].get() > 0;
-        loop {
-            let progress = self.progress.notified();
-            if any(Awaited::Server) {
-                progress.await;
-            } else if any(Awaited::Client) && Instant::now() < patience {
-                let _ = timeout_at(patience, progress).await;
-            } else {
-                return;
-            }
         }
     }
 

@@ -1,13 +1,13 @@
 //! Finds the ends of a server's replies, in RESP2 and RESP3, without holding them.
 
-/// Enough for the code of an error, the kind of a message, and the cursor 0.
-const HEAD: usize = 24;
+/// Enough for the code of an error, the kind of a message, a cursor, and the id of a stream's entry.
+const HEAD: usize = 64;
 
 #[derive(Debug)]
 pub(super) struct Unreadable;
 
 /// The reply that is being read, or that has just ended.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug)]
 pub(super) struct Scanner {
     /// The values that the reply still lacks. Nesting needs no stack: each array adds its elements.
     missing: u64,
@@ -19,6 +19,12 @@ pub(super) struct Scanner {
     number: Option<u64>,
     head: [u8; HEAD],
     head_len: usize,
+}
+
+impl Default for Scanner {
+    fn default() -> Self {
+        Self { missing: 0, payload: 0, line: None, number: None, head: [0; HEAD], head_len: 0 }
+    }
 }
 
 impl Scanner {
@@ -89,8 +95,23 @@ impl Scanner {
         Ok(())
     }
 
+    /// The reply's first bytes.
+    pub(super) fn head(&self) -> &[u8] {
+        &self.head[..self.head_len]
+    }
+
+    /// Whether [`Self::head`] has all that it will get.
+    pub(super) const fn has_head(&self) -> bool {
+        self.head_len == HEAD || self.missing == 0
+    }
+
+    /// A whole line of the head, counted from 0.
+    pub(super) fn line(&self, index: usize) -> Option<&[u8]> {
+        self.head().split_inclusive(|byte| *byte == b'\n').nth(index)?.strip_suffix(b"\r\n")
+    }
+
     pub(super) fn starts_with(&self, start: &[u8]) -> bool {
-        self.head[..self.head_len].starts_with(start)
+        self.head().starts_with(start)
     }
 
     pub(super) const fn is_error(&self) -> bool {
@@ -103,13 +124,13 @@ impl Scanner {
 
     /// The first word of an error, such as WRONGPASS. The rest may repeat a password.
     pub(super) fn error_code(&self) -> String {
-        let code = self.head[..self.head_len].iter().skip(1).take_while(|byte| byte.is_ascii_uppercase());
+        let code = self.head().iter().skip(1).take_while(|byte| byte.is_ascii_uppercase());
         code.map(|byte| char::from(*byte)).collect()
     }
 
     /// The first element of an array or a push, if it is a short string.
     pub(super) fn first_word(&self) -> &[u8] {
-        self.head[..self.head_len].split(|byte| *byte == b'\n').nth(2).unwrap_or_default().trim_ascii_end()
+        self.line(2).unwrap_or_default()
     }
 
     /// The last element, if it is an integer.

@@ -6,21 +6,32 @@ use crate::protocol::resp::inline;
 
 /// A command up to this size is passed on only when it is complete, so a slow client's connection can still move.
 pub(super) const SMALL: usize = 8 * 1024;
-/// The words of a command that are read. HELLO has the most.
-pub(super) const WORDS: usize = 7;
+/// The same for a command whose words the next server needs, such as a script.
+pub(super) const LARGE: usize = 256 * 1024;
+/// The words of a command that are at hand.
+const WORDS: usize = 3;
 const MAX_DIGITS: usize = 10;
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Stop {
     Incomplete,
+    /// The command passes when the replies that are due have come.
+    Later,
     /// The server may divide these bytes into other commands than this parser would.
     Unreadable,
+}
+
+enum Source<'a> {
+    /// The bytes after the array's first line.
+    Array(&'a [u8]),
+    Inline(&'a [Bytes]),
 }
 
 /// The start of a command.
 pub(super) struct Request<'a> {
     words: [&'a [u8]; WORDS],
     known: usize,
+    source: Source<'a>,
     /// The number of all its words. An empty line has none, and gets no reply.
     pub(super) count: usize,
     /// The bytes that were read.
@@ -29,9 +40,16 @@ pub(super) struct Request<'a> {
 }
 
 impl<'a> Request<'a> {
-    /// Reads the first command of `input`. `spare` receives the words of an inline command.
-    pub(super) fn parse(input: &'a [u8], spare: &'a mut Vec<Bytes>) -> Result<Self, Stop> {
-        let mut request = Self { words: [&[]; WORDS], known: 0, count: 0, len: 0, rest: Rest::default() };
+    /// Reads the first command of `input`, as far as it is within `limit`. `spare` receives the words of an inline command.
+    pub(super) fn parse(input: &'a [u8], limit: usize, spare: &'a mut Vec<Bytes>) -> Result<Self, Stop> {
+        let mut request = Self {
+            words: [&[]; WORDS],
+            known: 0,
+            source: Source::Inline(&[]),
+            count: 0,
+            len: 0,
+            rest: Rest::default(),
+        };
         if input.first() != Some(&b'*') {
             let end = input.iter().take(SMALL).position(|byte| *byte == b'\n');
             let line =
@@ -39,14 +57,15 @@ impl<'a> Request<'a> {
             *spare = inline::split(line).filter(|_| !line.contains(&0)).ok_or(Stop::Unreadable)?;
             (request.count, request.len) = (spare.len(), line.len() + 1);
             spare.iter().for_each(|word| request.push(word));
+            request.source = Source::Inline(spare);
             return Ok(request);
         }
         (request.count, request.len) = header(b'*', input)?;
-        request.rest.words = request.count;
+        (request.rest.words, request.source) = (request.count, Source::Array(&input[request.len..]));
         while request.rest.words > 0 {
             let (size, line) = header(b'$', &input[request.len..])?;
             let start = request.len + line;
-            if start + size > SMALL {
+            if start + size > limit {
                 return if request.known == 0 { Err(Stop::Unreadable) } else { Ok(request) };
             }
             request.push(&input.get(start..start + size + 2).ok_or(Stop::Incomplete)?[..size]);
@@ -70,8 +89,20 @@ impl<'a> Request<'a> {
 
     /// `None` unless all words were read.
     pub(super) fn whole(&self) -> Option<Vec<Bytes>> {
-        let words = self.words.get(..self.count).filter(|_| self.known == self.count)?;
-        Some(words.iter().map(|word| Bytes::copy_from_slice(word)).collect())
+        let mut rest = match self.source {
+            _ if !self.rest.is_empty() => return None,
+            Source::Inline(words) => {
+                return Some(words.iter().map(|word| Bytes::copy_from_slice(word)).collect());
+            }
+            Source::Array(bytes) => bytes,
+        };
+        let next = |_| {
+            let (size, line) = header(b'$', rest).ok()?;
+            let word = Bytes::copy_from_slice(rest.get(line..line + size)?);
+            rest = rest.get(line + size + 2..)?;
+            Some(word)
+        };
+        (0..self.count).map(next).collect()
     }
 }
 
@@ -117,4 +148,8 @@ fn header(kind: u8, input: &[u8]) -> Result<(usize, usize), Stop> {
         [b'\r', b'\n', ..] if at > 1 && i32::try_from(number).is_ok() => Ok((number as usize, at + 2)),
         _ => Err(Stop::Unreadable),
     }
+}
+
+pub(super) fn number<T: std::str::FromStr>(word: &[u8]) -> Option<T> {
+    std::str::from_utf8(word).ok()?.parse().ok()
 }

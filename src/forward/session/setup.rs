@@ -9,20 +9,38 @@ pub(super) enum Setting {
     Hello,
     Database,
     Name,
+    NoEvict,
+    NoTouch,
+    Tracking,
     Library,
     LibraryVersion,
 }
 
+/// The libraries that are tested to empty their cache when the server invalidates all keys. That of Lettuce fails.
+const EMPTY_THEIR_CACHE: [&[u8]; 2] = [b"redis-py", b"node-redis"];
+
 /// The last accepted command for each [`Setting`]. It is empty if there was none.
-#[derive(Default)]
-pub(super) struct Setup([Vec<Bytes>; 6]);
+#[derive(Clone, Default)]
+pub(super) struct Setup([Vec<Bytes>; 9]);
 
 impl Setup {
-    pub(super) fn accept(&mut self, setting: Setting, words: Vec<Bytes>) {
-        if setting != Setting::Hello {
-            self.0[setting as usize] = words;
-            return;
+    /// Returns false if repeating the commands would not give the same state.
+    pub(super) fn accept(&mut self, setting: Setting, mut words: Vec<Bytes>) -> bool {
+        if setting == Setting::Hello {
+            self.accept_hello(&words);
+            return true;
         }
+        if setting == Setting::Tracking && words.get(2).is_some_and(|word| word.eq_ignore_ascii_case(b"off"))
+        {
+            words.clear();
+        }
+        // The prefixes of two CLIENT TRACKING ON add up.
+        let adds_up = setting == Setting::Tracking && self.is_tracking() && !words.is_empty();
+        let before = std::mem::replace(&mut self.0[setting as usize], words);
+        !adds_up || before == self.0[setting as usize]
+    }
+
+    fn accept_hello(&mut self, words: &[Bytes]) {
         let Some((start, mut options)) = words.split_at_checked(2) else { return };
         // The name stays in HELLO, because the user may lack the right for CLIENT SETNAME.
         let mut name = self.0[Setting::Hello as usize].get(2..).unwrap_or_default().to_vec();
@@ -52,7 +70,24 @@ impl Setup {
         self.0[Setting::Hello as usize].get(1).is_some_and(|version| version == "3")
     }
 
-    pub(super) fn commands(&self) -> impl Iterator<Item = &[Bytes]> {
-        self.0.iter().filter(|words| !words.is_empty()).map(Vec::as_slice)
+    pub(super) const fn is_tracking(&self) -> bool {
+        !self.0[Setting::Tracking as usize].is_empty()
+    }
+
+    /// The id after REDIRECT would be that of another client at the next server.
+    pub(super) fn can_repeat_tracking(&self) -> bool {
+        let redirects =
+            || self.0[Setting::Tracking as usize].iter().any(|word| word.eq_ignore_ascii_case(b"redirect"));
+        let library = || self.0[Setting::Library as usize].last()?.split(|byte| *byte == b'(').next();
+        !self.is_tracking()
+            || self.is_resp3()
+                && !redirects()
+                && library().is_some_and(|name| EMPTY_THEIR_CACHE.contains(&name))
+    }
+
+    /// Each with whether it turns tracking on.
+    pub(super) fn commands(&self) -> impl Iterator<Item = (&[Bytes], bool)> {
+        let all = self.0.iter().enumerate().filter(|(_, words)| !words.is_empty());
+        all.map(|(index, words)| (words.as_slice(), index == Setting::Tracking as usize))
     }
 }

@@ -32,6 +32,12 @@ impl Port {
         Ok(Self { listener, addr })
     }
 
+    /// Takes a listener that doesn't block.
+    #[doc(hidden)]
+    pub const fn of(listener: TcpListener, addr: SocketAddr) -> Self {
+        Self { listener, addr }
+    }
+
     pub const fn addr(&self) -> SocketAddr {
         self.addr
     }

@@ -12,7 +12,7 @@ use super::logins::LoginArgs;
 use super::{Exit, Failure};
 use crate::agent::options::seconds;
 use crate::config::general::{AuthClients, Tls};
-use crate::forward::{self, Credentials, Settings};
+use crate::forward::{self, Credentials, Place, Settings};
 use crate::link::login::Address;
 use crate::server::tls::configure;
 use crate::telemetry::{LogConfig, LogFormat, Telemetry};
@@ -25,9 +25,15 @@ use crate::telemetry::{LogConfig, LogFormat, Telemetry};
 pub(crate) struct ForwardArgs {
     /// The group.
     group: String,
-    /// The address for the clients. May be given several times.
-    #[arg(long, value_name = "IP:PORT", default_value = "127.0.0.1:6379")]
-    listen: Vec<SocketAddr>,
+    /// The address for the clients: IP:PORT, localhost:PORT, or the path of a Unix socket. May be given several times.
+    #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:6379")]
+    listen: Vec<Place>,
+    /// Let the next forwarder listen while this one still runs, so that a restart refuses no client. Both need it.
+    #[arg(long)]
+    reuse_port: bool,
+    /// After SIGTERM, go on for this time while /ready says no. In seconds, or with a unit.
+    #[arg(long, value_name = "TIME", default_value_t = 0, value_parser = |text: &str| seconds(text, 0..=3600))]
+    stop_delay: u64,
     /// Deliver the reply to a write only when the replicas have it. The group must be in strict mode.
     #[arg(long)]
     confirm: bool,
@@ -44,7 +50,7 @@ pub(crate) struct ForwardArgs {
     /// Refuse further clients at this number.
     #[arg(long, value_name = "NUMBER", default_value_t = 10_000, value_parser = value_parser!(u32).range(1..=1_000_000))]
     max_clients: u32,
-    /// Serve /metrics, /live and /ready at this address.
+    /// Serve /metrics, /live, /ready and /clients at this address.
     #[arg(long, value_name = "IP:PORT")]
     admin: Option<SocketAddr>,
     /// Write the log as JSON.
@@ -124,6 +130,8 @@ pub(super) async fn run(args: &ForwardArgs) -> Result<Exit, Failure> {
     let settings = Settings {
         group: args.group.clone(),
         listen: args.listen.clone(),
+        reuses_port: args.reuse_port,
+        stop_delay: Duration::from_secs(args.stop_delay),
         daemons: args.daemons()?,
         admin: args.admin,
         confirm: args.confirm.then(|| Duration::from_secs(args.confirm_timeout)),

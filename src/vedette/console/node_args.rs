@@ -21,7 +21,7 @@ pub(crate) enum NodeCommand {
     /// Give clients without Sentinel support one address that leads to the primary
     ///
     /// Clients log in with their own passwords. In a planned switchover their connections stay open, and one reply is
-    /// slow. After a failover they are closed. No command is sent twice. It runs until it is stopped.
+    /// slow. After a failover they are closed. No command runs twice. It runs until it is stopped.
     Forward(Box<ForwardArgs>),
 }
 

@@ -27,8 +27,10 @@ fn the_log_and_the_clients_learn_what_is_wrong_until_it_is_corrected() {
         Node::start(&NodeSpec { lines: vec!["cluster-enabled yes".to_owned()], ..NodeSpec::default() });
     let says = |forwarder: &Forwarder, text: &str| {
         forwarder.wait_for_log(text);
-        let reply = last_words(&mut forwarder.connect());
-        assert!(reply.starts_with("-ERR vedette forward: ") && reply.contains(text), "{reply}");
+        assert_eq!(last_words(&mut forwarder.connect()), "");
+        poll("/ready says why", || {
+            forwarder.get("/ready").ok().filter(|page| page.contains(text)).ok_or(text)
+        });
     };
     says(&launch(NAME, cluster.port(), &[]), "it is a data node");
     let forwarder = launch("shop", daemon.port(), &[]);

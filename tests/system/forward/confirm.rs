@@ -31,6 +31,7 @@ fn a_strict_group_switches_over_unnoticed_with_the_documented_rights() {
     let group = strict();
     let forwarder = holding(&group, &["--confirm", "--confirm-timeout=60", "--sentinel-user=forwarder"]);
     count_through_switchovers(&group, (0..4).map(|_| forwarder.connect()).collect());
+    super::moves::pass_numbers_through_switchovers(&group, &[&forwarder]);
     let logs = group.nodes.iter().map(|node| node.call(&["ACL", "LOG"]));
     for log in logs.chain(group.running().map(|daemon| daemon.call(&["ACL", "LOG"]))) {
         assert_eq!(log.items(), []);
@@ -84,7 +85,8 @@ fn no_write_is_acknowledged_before_a_replica_has_it() {
     group.nodes[0].call(&["ACL", "SETUSER", "forwarder", "-wait"]);
     assert!(forwarder.connect().command(&["INCR", "a"]).is_err());
     forwarder.wait_for("ready", 0);
-    assert!(last_words(&mut forwarder.connect()).contains("--confirm needs a login"));
+    assert_eq!(last_words(&mut forwarder.connect()), "");
+    assert!(forwarder.get("/ready").unwrap().contains("--confirm needs a login"));
     group.nodes[0].call(&["ACL", "SETUSER", "forwarder", "+wait"]);
     forwarder.wait_for("ready", 1);
     after(forwarder.connect(), "INCR a");

@@ -40,7 +40,9 @@ fn new_clients_wait_for_a_primary_unless_they_give_up() {
     let forwarder = Forwarder::start(&group, &[]);
     group.nodes[0].kill();
     forwarder.wait_for("ready", 0);
-    assert!(last_words(&mut forwarder.connect()).contains("was not reached in 10 s"));
+    assert_eq!(last_words(&mut forwarder.connect()), "", "workers end at an error");
+    forwarder.wait_for_log("was not reached in 10 s");
+    assert!(forwarder.get("/ready").unwrap().contains("no\nthe "));
     forwarder.connect().send(&["INCR", "a"]).unwrap();
     forwarder.wait_for("connections_total", 2);
     forwarder.wait_for("clients", 0);

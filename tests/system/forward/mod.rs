@@ -5,6 +5,8 @@ mod confirm;
 mod failovers;
 mod haproxy;
 mod libraries;
+pub(crate) mod moves;
+mod restarts;
 mod roles;
 mod scripts;
 mod streams;
@@ -64,6 +66,11 @@ fn after(mut client: Client, commands: &str) -> Client {
 #[track_caller]
 fn last_words(client: &mut Client) -> String {
     String::from_utf8(poll("the connection is closed", || client.read_to_close())).unwrap()
+}
+
+/// The metric of the connections that could not move for this reason.
+fn unmoved(kind: &str) -> String {
+    format!("unmoved_total{{kind=\"{kind}\"}}")
 }
 
 /// The metric of the connections that were closed for this reason.

@@ -32,5 +32,5 @@ fn no_transaction_of_ioredis_runs_without_its_script() {
     wait_for_whole_transfers(&group.nodes[0]);
     let new = switch_over(&group);
     wait_for_whole_transfers(group.node(new));
-    forwarder.wait_for(&closed("cannot_move"), 1);
+    assert_eq!(forwarder.metric(&closed("cannot_move")), Some(0));
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 
-use super::{after, begin_switchover, closed, holding, last_words, patient, switch_over};
+use super::{after, begin_switchover, closed, holding, last_words, patient, switch_over, unmoved};
 use crate::support::group::NAME;
 use crate::support::released::{check, metric_items};
 use crate::support::{Certs, Client, Forwarder, Group, Login, Spec, Value, eventually, poll};
@@ -81,14 +81,13 @@ fn connections_that_the_next_server_cannot_continue_are_closed() {
     // Replicas can't follow SELECT under another name, so all data are in database 0.
     let group = spec.start();
     let forwarder = holding(&group, &[]);
-    group.nodes[0].call(&["EVAL", "for i = 1, 200 do redis.call('set', i, i) end", "0"]);
     group.nodes[0].call(&["ACL", "SETUSER", "local", "on", ">hunter2", "+@all"]);
     let states =
-        ["SUBSCRIBE a", "WATCH a", "MULTI, INCR a", "SCAN 0", "CLIENT TRACKING ON", "MONITOR", "CHOOSE 1"];
+        ["MULTI, INCR a", "CLIENT TRACKING ON", "MONITOR", "CHOOSE 1", &format!("SCRIPT EXISTS {:040}", 0)];
     let mut bound = Vec::from(states.map(|commands| after(forwarder.connect(), commands)));
     bound.push(after(forwarder.connect(), "AUTH local hunter2"));
     let mut blocked = forwarder.connect();
-    blocked.send(&["BLPOP", "jobs", "0"]).unwrap();
+    blocked.send(&["WAIT", "9", "0"]).unwrap();
     eventually("the client is blocked", || group.nodes[0].info("blocked_clients") == "1");
     let mut free =
         after(forwarder.connect(), "SUBSCRIBE a, UNSUBSCRIBE, SCAN 0 COUNT 9999, WATCH a, UNWATCH");
@@ -97,7 +96,10 @@ fn connections_that_the_next_server_cannot_continue_are_closed() {
     switch_over(&group);
     assert_eq!(last_words(&mut blocked), "");
     bound.iter_mut().for_each(|client| drop(last_words(client)));
-    forwarder.wait_for(&closed("cannot_move"), 8);
+    forwarder.wait_for(&closed("cannot_move"), 6);
+    for kind in ["transaction", "tracking", "protocol", "state", "scripts", "blocked"] {
+        forwarder.wait_for(&unmoved(kind), 1);
+    }
     forwarder.wait_for(&closed("setup_refused"), 1);
     forwarder.wait_for_log("has replied WRONGPASS");
     free.send_bytes(b"\r\na\r\n").unwrap();

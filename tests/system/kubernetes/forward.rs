@@ -2,10 +2,21 @@
 
 use std::process::Command;
 
+use crate::forward::moves::pass_numbers;
 use crate::k8s::world::{GROUP, World};
 use crate::support::{Forwarder, Value, eventually, poll, vedette};
 
-/// A transaction is open when the hold begins, and the connection goes on at the next primary.
+fn begin_switchover(world: &World) {
+    poll("a member begins the switchover", || {
+        match world.members[2].command(&["SENTINEL", "FAILOVER", GROUP]) {
+            Ok(Value::Simple(_)) => Ok(()),
+            other => Err(other),
+        }
+    });
+}
+
+/// A transaction is open when the hold begins, and the connection goes on at the next primary. Workers and
+/// subscribers pass a second switchover.
 fn switch_over(world: &World, options: &[&str]) -> Forwarder {
     let mut command = Command::new(vedette());
     command.args(["forward", GROUP, &format!("--at={}:26379", world.members[0].address())]).args(options);
@@ -16,17 +27,17 @@ fn switch_over(world: &World, options: &[&str]) -> Forwarder {
     for words in [&["SELECT", "3"][..], &["SET", "a", "0"], &["MULTI"], &["INCR", "a"]] {
         assert!(!client.call(words).is_error());
     }
-    poll("a member begins the switchover", || {
-        match world.members[2].command(&["SENTINEL", "FAILOVER", GROUP]) {
-            Ok(Value::Simple(_)) => Ok(()),
-            other => Err(other),
-        }
-    });
+    begin_switchover(world);
     host.run(|| forwarder.wait_for("holds_total", 1));
     assert_eq!(client.call(&["EXEC"]).items(), [Value::Int(1)]);
     assert_eq!(client.call(&["INCR", "a"]), Value::Int(2));
     assert_eq!(host.run(|| forwarder.metric("moved_total")), Some(1), "{}", forwarder.log());
-    world.wait_for_other_primary(&old);
+    let second = world.wait_for_other_primary(&old);
+    pass_numbers(&|| host.run(|| forwarder.connect()), || {
+        begin_switchover(world);
+        world.wait_for_other_primary(&second);
+    });
+    assert!(!host.run(|| forwarder.connect()).call(&["DEL", "stream"]).is_error());
     forwarder
 }
 

@@ -1,0 +1,164 @@
+//! The scripts that clients rely on. A replica doesn't get them, so the next primary is sent them.
+//!
+//! ioredis sends a script's body once for each connection, and redis-py asks SCRIPT EXISTS before a transaction. Inside
+//! MULTI, NOSCRIPT comes only when the other commands have run. Outside it, libraries send the body and try again.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use sha1::{Digest as _, Sha1};
+
+use super::requests::Request;
+
+/// A server never evicts a loaded script, and clients wait while it compiles them.
+const MAX_SCRIPTS: usize = 1000;
+const MAX_BYTES: usize = 4 << 20;
+/// For one connection: scripts whose bodies aren't stored, and the bytes of those that await their reply.
+const MAX_UNKNOWN: usize = 128;
+const MAX_OFFERED: usize = 512 << 10;
+
+type Hash = [u8; 20];
+
+/// The bodies that a server has accepted, from all clients. They are numbered from 1, in the order of their arrival.
+#[derive(Debug, Default)]
+pub(crate) struct Scripts {
+    bodies: BTreeMap<Hash, (u64, Bytes)>,
+    size: usize,
+    newest: u64,
+}
+
+impl Scripts {
+    /// All bodies, and the number of the newest.
+    pub(crate) fn all(&self) -> (Vec<Bytes>, u64) {
+        (self.bodies.values().map(|(_, body)| body.clone()).collect(), self.newest)
+    }
+
+    pub(super) fn flush(&mut self) {
+        *self = Self { newest: self.newest, ..Self::default() };
+    }
+
+    fn number(&self, hash: &Hash) -> Option<u64> {
+        self.bodies.get(hash).map(|(number, _)| *number)
+    }
+
+    fn keep(&mut self, hash: Hash, body: Bytes) {
+        if self.bodies.len() < MAX_SCRIPTS
+            && self.size + body.len() <= MAX_BYTES
+            && self.number(&hash).is_none()
+        {
+            (self.size, self.newest) = (self.size + body.len(), self.newest + 1);
+            self.bodies.insert(hash, (self.newest, body));
+        }
+    }
+}
+
+/// What one client takes for granted.
+#[derive(Clone, Default)]
+pub(super) struct Reliance {
+    /// The highest number among its stored scripts.
+    newest: u64,
+    unknown: Vec<Hash>,
+    /// It relies on a script that can't be named.
+    is_beyond: bool,
+    /// Bodies with the numbers of their commands. They are stored only if the client may run scripts.
+    offered: Vec<(u64, Hash, Bytes)>,
+}
+
+impl Reliance {
+    /// Takes the command with this number. `name` is in lower case.
+    pub(super) fn note(
+        &mut self,
+        (number, name): (u64, &[u8]),
+        request: &Request<'_>,
+        is_queued: bool,
+        all: &Scripts,
+    ) {
+        let is = |word: &str| request.word(1).eq_ignore_ascii_case(word.as_bytes());
+        match name {
+            // A server refuses a wrong number of words before it asks for the login.
+            b"eval" | b"eval_ro" if request.count >= 3 => self.offer(number, request, 1, all),
+            b"script" if is("load") && request.count == 3 => self.offer(number, request, 2, all),
+            b"evalsha" | b"evalsha_ro" if is_queued => self.need_named(request.word(1), all),
+            b"script" if is("exists") || is("show") => match request.whole() {
+                Some(words) => words.iter().skip(2).for_each(|word| self.need_named(word, all)),
+                None => self.is_beyond = true,
+            },
+            _ => {}
+        }
+    }
+
+    fn offer(&mut self, number: u64, request: &Request<'_>, index: usize, all: &Scripts) {
+        let body = request.word(index);
+        self.is_beyond |= body.is_empty() && !request.rest.is_empty();
+        let hash: Hash = Sha1::digest(body).into();
+        self.need(hash, all);
+        let is_new =
+            || all.number(&hash).is_none() && self.offered.iter().all(|(_, other, _)| *other != hash);
+        let size = || self.offered.iter().map(|(.., body)| body.len()).sum::<usize>() + body.len();
+        if self.offered.len() < MAX_UNKNOWN && is_new() && size() <= MAX_OFFERED {
+            self.offered.push((number, hash, Bytes::copy_from_slice(body)));
+        }
+    }
+
+    /// No server has a script whose name isn't a hash.
+    fn need_named(&mut self, name: &[u8], all: &Scripts) {
+        let byte = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok();
+        let bytes: Option<Vec<u8>> = name.chunks(2).take(21).map(byte).collect();
+        if let Some(hash) = bytes.and_then(|bytes| bytes.try_into().ok()) {
+            self.need(hash, all);
+        }
+    }
+
+    fn need(&mut self, hash: Hash, all: &Scripts) {
+        match all.number(&hash) {
+            Some(number) => self.newest = self.newest.max(number),
+            None if self.unknown.contains(&hash) => {}
+            None if self.unknown.len() < MAX_UNKNOWN => self.unknown.push(hash),
+            None => self.is_beyond = true,
+        }
+    }
+
+    pub(super) fn awaits(&self, number: u64) -> bool {
+        self.offered.first().is_some_and(|(own, ..)| *own == number)
+    }
+
+    /// The command that [`Self::awaits`] has its reply. A server also keeps a script that ends with an error.
+    pub(super) fn answered(&mut self, is_allowed: bool, all: &mut Scripts) {
+        let (_, hash, body) = self.offered.remove(0);
+        if is_allowed {
+            all.keep(hash, body);
+        }
+        self.unknown.retain(|hash| {
+            all.number(hash).inspect(|number| self.newest = self.newest.max(*number)).is_none()
+        });
+    }
+
+    /// Whether a server that has all scripts up to the number `loaded` has those of this client.
+    pub(super) fn is_met(&self, loaded: u64, all: &Scripts) -> bool {
+        let is_loaded = |hash| all.number(hash).is_some_and(|number| number <= loaded);
+        !self.is_beyond && self.newest <= loaded && self.unknown.iter().all(is_loaded)
+    }
+}
+
+/// redis-py asks SCRIPT EXISTS, loads what is missing, and sends its pipeline. On a new connection it would repeat the
+/// pipeline without asking again, so a hold lets all of that pass.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum ScriptCheck {
+    #[default]
+    None,
+    Asked,
+    /// The pipeline has begun. It ends with EXEC, or when all its commands are answered.
+    Used,
+}
+
+impl ScriptCheck {
+    /// `name` is in lower case.
+    pub(super) fn after(self, name: &[u8], request: &Request<'_>) -> Self {
+        match (self, name) {
+            (_, b"script") if request.word(1).eq_ignore_ascii_case(b"exists") => Self::Asked,
+            (Self::None, _) | (_, b"exec") => Self::None,
+            (Self::Asked, b"script") => Self::Asked,
+            (Self::Asked | Self::Used, _) => Self::Used,
+        }
+    }
+}
