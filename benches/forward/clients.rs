@@ -138,7 +138,7 @@ fn key(index: u32) -> String {
     format!("client:{index}")
 }
 
-fn call(client: &mut Client, words: &[&str]) -> Result<Value, String> {
+pub(crate) fn call(client: &mut Client, words: &[&str]) -> Result<Value, String> {
     match client.command(words) {
         Ok(Value::Error(text)) => Err(format!("{}: {text}", words[0])),
         reply => reply.map_err(|error| format!("{}: {error}", words[0])),

@@ -1,4 +1,4 @@
-//! Measures `vedette forward`, with HAProxy as its peer. docs/internals/benchmarks.md describes the method.
+//! Measures `vedette forward`, with HAProxy and redis-sentinel as its peers. docs/internals/benchmarks.md describes the method.
 //!
 //! Run it with `make bench-forward OPTIONS=--help`, on an idle machine. `VEDETTE_BENCH_PROGRAM` names a program that is
 //! built already, and `VEDETTE_BENCH_FORWARDER` another one for the forwarder alone.
@@ -6,11 +6,13 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stdout, clippy::print_stderr)]
 #![allow(clippy::disallowed_methods, clippy::wildcard_enum_match_arm)]
 
+mod applications;
 mod clients;
 #[path = "../common/mod.rs"]
 mod common;
 mod cost;
 mod haproxy;
+mod stall;
 mod switches;
 
 use std::num::NonZeroUsize;
@@ -28,13 +30,16 @@ struct Options {
     /// Only these rows, separated by commas
     #[arg(long, value_delimiter = ',')]
     rows: Vec<Row>,
-    /// The number of switchovers through the forwarder
-    #[arg(long, default_value = "100")]
-    switchovers: NonZeroUsize,
+    /// The number of switchovers through the forwarder [default: 100; 20 in the rows applications and stall]
+    #[arg(long)]
+    switchovers: Option<NonZeroUsize>,
     /// The number of switchovers through HAProxy
     #[arg(long, default_value_t = 6)]
     peer_switchovers: usize,
-    /// The switchovers use a strict group, and a forwarder with --confirm
+    /// The number of switchovers by redis-sentinel, in the row applications
+    #[arg(long, default_value_t = 20)]
+    sentinel_switchovers: usize,
+    /// The row switchovers uses a strict group, and a forwarder with --confirm
     #[arg(long)]
     confirm: bool,
     /// The number of failovers
@@ -51,10 +56,20 @@ struct Options {
     _bench: bool,
 }
 
+impl Options {
+    fn switchovers_or(&self, default: usize) -> usize {
+        self.switchovers.map_or(default, NonZeroUsize::get)
+    }
+}
+
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Row {
     /// Errors, repeated and lost writes, and the longest reply of 50 clients without retries
     Switchovers,
+    /// Errors, and lost and repeated work, of Celery, BullMQ, Socket.IO, a consumer group and two caches
+    Applications,
+    /// The longest reply beside 200 blocked workers and 200 subscribers
+    Stall,
     /// The time from the daemon's switch to the first write
     Failover,
     /// CPU time per command, with and without pipelines
@@ -100,6 +115,10 @@ fn main() -> ExitCode {
     for row in if options.rows.is_empty() { Row::value_variants() } else { &options.rows } {
         let figures = match row {
             Row::Switchovers => switches::switchovers(&program, &options),
+            Row::Applications => {
+                applications::measure(&program, options.switchovers_or(20), options.sentinel_switchovers)
+            }
+            Row::Stall => stall::measure(&program, options.switchovers_or(20)),
             Row::Failover => vec![switches::failovers(&program, options.failovers.get())],
             Row::Cpu => [1, 16].map(|pipeline| cost::cpu(&program, pipeline, &options)).into(),
             Row::Memory => [1000, 10_000].map(|clients| cost::memory(&program, clients)).into(),

@@ -21,14 +21,17 @@ const PERIOD: Duration = Duration::from_millis(20);
 const HAPROXY_REST: Duration = Duration::from_secs(4);
 
 /// A primary, two replicas and three daemons.
-fn start_group(program: &Path, is_strict: bool) -> Group {
-    let mut spec = Spec {
+pub(crate) fn spec() -> Spec {
+    Spec {
         server: newest_valkey(),
-        programs: vec![Program::subject_at(program); 3],
         down_after: Duration::from_secs(2),
         failover_timeout: Duration::from_secs(5),
         ..Spec::default()
-    };
+    }
+}
+
+pub(crate) fn start_group(program: &Path, is_strict: bool) -> Group {
+    let mut spec = Spec { programs: vec![Program::subject_at(program); 3], ..spec() };
     if is_strict {
         spec.head.push(format!("vedette strict {NAME} 1"));
         spec.node_lines.extend(
@@ -47,37 +50,50 @@ fn start_group(program: &Path, is_strict: bool) -> Group {
 }
 
 pub(crate) fn switchovers(program: &Path, options: &Options) -> Vec<Figure> {
-    let group = start_group(program, options.confirm);
+    let mut group = start_group(program, options.confirm);
     let (name, arguments): (_, &[&str]) =
         if options.confirm { ("forwarder with --confirm", &["--confirm"]) } else { ("forwarder", &[]) };
     let forwarder = forwarder::start(program, &group, None, arguments);
-    let mut figures = switch_over(name, group, forwarder.port(), options.switchovers.get(), Duration::ZERO);
+    let clients = Clients::start(forwarder.port(), CLIENTS, PERIOD);
+    let mut figures = switch_over(name, &mut group, clients, options.switchovers_or(100), Duration::ZERO);
     if figures.iter().any(Figure::is_missed) {
         eprintln!("--- the forwarder's log ---\n{}", forwarder.log());
     }
-    drop(forwarder);
+    drop((forwarder, group));
     if options.peer_switchovers > 0 {
-        let group = start_group(program, options.confirm);
+        let mut group = start_group(program, options.confirm);
         let haproxy = Haproxy::start(&group);
-        let peer =
-            switch_over("HAProxy", group, haproxy.port.number(), options.peer_switchovers, HAPROXY_REST);
+        let clients = Clients::start(haproxy.port.number(), CLIENTS, PERIOD);
+        let peer = switch_over("HAProxy", &mut group, clients, options.peer_switchovers, HAPROXY_REST);
         figures.extend(peer.into_iter().map(|figure| Figure { limit: None, ..figure }));
     }
     figures
 }
 
-fn switch_over(name: &str, mut group: Group, port: u16, count: usize, rest: Duration) -> Vec<Figure> {
-    let clients = Clients::start(port, CLIENTS, PERIOD);
+/// Returns the new primary's port, when all other nodes are its replicas.
+pub(crate) fn switch_once(group: &Group, daemon: &Sentinel) -> u16 {
+    let old = group.primary_port();
+    poll("SENTINEL FAILOVER is accepted", || match daemon.call(&["SENTINEL", "FAILOVER", NAME]) {
+        Value::Error(text) => Err(text),
+        _ => Ok(()),
+    });
+    let new = group.wait_for_switch_from(old);
+    group.wait_for_replicas(new);
+    group.wait_until_settled();
+    new
+}
+
+pub(crate) fn switch_over(
+    name: &str,
+    group: &mut Group,
+    clients: Clients,
+    count: usize,
+    rest: Duration,
+) -> Vec<Figure> {
     let (mut primary, mut starts) = (group.primary_port(), Vec::new());
     for daemon in group.sentinels.iter().cycle().take(count) {
         starts.push(Instant::now());
-        poll("SENTINEL FAILOVER is accepted", || match daemon.call(&["SENTINEL", "FAILOVER", NAME]) {
-            Value::Error(text) => Err(text),
-            _ => Ok(()),
-        });
-        primary = group.wait_for_switch_from(primary);
-        group.wait_for_replicas(primary);
-        group.wait_until_settled();
+        primary = switch_once(group, daemon);
         sleep(rest);
         clients.wait_for_writes();
     }

@@ -1,5 +1,6 @@
 //! One address for clients without Sentinel support.
 
+mod applications;
 mod bad_input;
 mod confirm;
 mod failovers;
