@@ -68,7 +68,7 @@ impl Steps {
     pub(crate) async fn differs_from(&self, told: Option<(u64, Step)>) {
         let is_new = |step: &Step| *step != Step::Draining && told != Some((self.number, *step));
         if self.step.clone().wait_for(is_new).await.is_err() {
-            std::future::pending().await
+            std::future::pending::<()>().await;
         }
     }
 }

@@ -80,7 +80,9 @@ async fn serve(shared: Rc<Shared>) -> Result<(), Error> {
     let mut sockets = Sockets::new(settings);
     for place in &settings.listen {
         let failed = |error| Error::Listen(place.clone(), error);
-        for (socket, name) in sockets.open(place).map_err(failed)? {
+        // An earlier `--listen` may have left a socket in the way. It is gone at the next start.
+        let opened = sockets.open(place).inspect_err(|_| drop(sockets.release_others()));
+        for (socket, name) in opened.map_err(failed)? {
             shared.note(&format!("Listening on {name} for clients of '{}'", settings.group));
             let socket = listener::Listener::new(socket).map_err(failed)?;
             spawn_local(listener::accept(Rc::clone(&shared), socket, sockets.are_kept(), max_clients));
@@ -129,7 +131,7 @@ async fn serve(shared: Rc<Shared>) -> Result<(), Error> {
     drop(fleet);
     let end = Instant::now() + STOP_LIMIT;
     shared.change_route(|route| {
-        (route.holding, route.is_ending, route.patience) = (Holding::Yes, true, Some(end))
+        (route.holding, route.is_ending, route.patience) = (Holding::Yes, true, Some(end));
     });
     let _ = timeout_at(end, hold::drain(&shared, end)).await;
     Ok(())

@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use tokio::net::TcpSocket;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -217,7 +218,7 @@ impl Probe {
             self.examined_at = Some(Instant::now());
         }
         if self.present().is_none_or(|primary| primary.history != history) {
-            let scripts = self.load_scripts().await?;
+            let scripts = self.load_scripts(addr).await;
             self.adopt(addr, history, scripts);
         }
         Ok(())
@@ -304,25 +305,22 @@ impl Probe {
     }
 
     /// Sends the server the clients' scripts. Returns the number of the newest, or 0 if it has refused them.
-    async fn load_scripts(&mut self) -> io::Result<u64> {
-        let ((bodies, newest), mut refusal) = (self.shared.common.borrow().scripts.all(), None);
-        let Some((addr, mut wire)) = self.wire.take() else { return Ok(0) };
-        bodies.iter().for_each(|body| wire.queue(&[b"SCRIPT", b"LOAD", body]));
-        wire.flush().await?;
-        for _ in &bodies {
-            let reply = wire.reply().await?;
-            // Most errors with this code are the script's own fault, which the last server has found too.
-            let is_general = reply.text().is_some_and(|text| text.starts_with("ERR"));
-            refusal = refusal.or(accepted(reply).err().filter(|error| !is_general || is_forbidden(error)));
-        }
-        self.wire = Some((addr, wire));
-        let Some(error) = refusal else { return Ok(newest) };
+    async fn load_scripts(&mut self, addr: SocketAddr) -> u64 {
+        let (bodies, newest) = self.shared.common.borrow().scripts.all();
+        let result = match self.wire.as_mut().filter(|_| !self.is_locked_out) {
+            _ if bodies.is_empty() => Ok(()),
+            Some((_, wire)) => load(wire, &bodies).await,
+            None => Err(Error::other("the forwarder has no login there".to_owned())),
+        };
+        let Err(error) = result else { return newest };
+        // Replies may be left.
+        self.wire.take_if(|_| !self.is_locked_out);
         self.shared.warn(&format!(
-            "Connections that rely on scripts are closed in a switchover, because '{addr}' refuses SCRIPT LOAD: {}. The \
-             forwarder's user needs +script|load",
+            "Connections that rely on scripts are closed in a switchover, because SCRIPT LOAD has failed at '{addr}': {}. \
+             The forwarder's user needs +script|load",
             error.to_string().trim_end_matches('.')
         ));
-        Ok(0)
+        0
     }
 
     fn adopt(&self, addr: SocketAddr, history: Option<String>, scripts: u64) {
@@ -342,6 +340,23 @@ impl Probe {
         });
         shared.note(&format!("Forwarding the clients of '{}' to '{addr}'", shared.settings.group));
     }
+}
+
+async fn load(wire: &mut Wire, bodies: &[Bytes]) -> Result<(), Error> {
+    bodies.iter().for_each(|body| wire.queue(&[b"SCRIPT", b"LOAD", body]));
+    wire.flush().await?;
+    for _ in bodies {
+        let reply = wire.reply().await?;
+        // The last server has refused such a script too, so no client relies on it.
+        let is_faulty = |text: &str| {
+            text.starts_with("ERR")
+                && ["compiling", "shebang", "engine"].iter().any(|word| text.contains(word))
+        };
+        if !reply.text().is_some_and(is_faulty) {
+            accepted(reply)?;
+        }
+    }
+    Ok(())
 }
 
 /// Whether the server will refuse the same request again.

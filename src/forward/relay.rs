@@ -111,7 +111,9 @@ impl Relay {
             }
         };
         (self.upstream, self.standby) = (Upstream::Missing(None), None);
-        self.shared.clients.remove(self.id);
+        // The end of the process would reset a connection that has unread input.
+        let lingers = self.shared.route.borrow().is_ending && !self.input.is_empty();
+        self.shared.clients.set(&self.seen, if lingers { Awaited::Server } else { Awaited::Nothing }, false);
         end.inspect(|reason| self.shared.metrics.count(*reason));
         if self.confirmation.is_some() {
             self.client.output.clear();
@@ -336,7 +338,8 @@ impl Relay {
             return Ok(true);
         }
         self.is_client_slow = self.client.poll_flush(cx).map_err(|_| None)?.is_pending();
-        if self.is_client_slow {
+        // Its commands wait for the forwarder's own replies, and it may read only when it has written them.
+        if self.is_client_slow && !(self.session.awaits_own_reply() && self.client.output.len() < 2 * CHUNK) {
             return Ok(false);
         }
         let Upstream::Open(primary, server) = &mut self.upstream else { return Ok(false) };
@@ -444,6 +447,15 @@ impl Relay {
                 (PATIENCE, Some(Closed::NoPrimary))
             }
             Upstream::Open(..) if self.is_outdated(route) => (LAST_REPLIES, Some(Closed::CannotMove)),
+            // A command waits for earlier replies, and the client doesn't read them.
+            Upstream::Open(_, ref server)
+                if self.is_client_slow
+                    && self.input.len() >= CHUNK
+                    && server.is_flushed()
+                    && !route.is_held() =>
+            {
+                (PATIENCE, Some(Closed::CannotMove))
+            }
             Upstream::Open(..) if self.has_client_ended && self.client.is_flushed() => (PATIENCE, None),
             Upstream::Missing(_)
             | Upstream::Connecting(..)

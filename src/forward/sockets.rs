@@ -74,8 +74,7 @@ impl<'s> Sockets<'s> {
             let (socket, name) = self.passed.remove(index);
             return socket.set_nonblocking(true).map(|()| (socket, name));
         }
-        // An earlier `--listen` may have left a socket in the way. It is gone at the next start.
-        let socket = bind(self).inspect_err(|_| drop(self.release_others()))?;
+        let socket = bind(self)?;
         let name = name(&socket).filter(|_| wanted.ends_with(":0")).unwrap_or(wanted);
         // Without systemd this does nothing. If it fails, clients are refused during a restart.
         let _ = sd_notify::notify_with_fds(

@@ -89,7 +89,7 @@ impl Standby {
         let Stage::Subscribing(pipe) = &mut self.stage else { return Poll::Pending };
         // The server keeps its replies in memory, so it goes on reading.
         ready!(pipe.poll_flush(cx))?;
-        while !self.session.is_set_up() {
+        while self.session.awaits_own_reply() {
             let bytes = ready!(pipe.poll_read(cx, scratch));
             let why = match self.session.receive(bytes, &mut shared.common.borrow_mut(), &mut self.early) {
                 Err(Broken::Refused(code)) => format!("it has replied {code}"),

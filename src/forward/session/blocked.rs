@@ -65,7 +65,7 @@ pub(super) enum Stage {
     Sent(u64),
     /// CLIENT UNBLOCK has ended it. But a command that CLIENT PAUSE had postponed gets the same error, and still runs.
     Unblocked,
-    /// A PING is on its way. Its reply shows that the command is gone.
+    /// An ECHO is on its way. Its reply shows that the command is gone.
     Proving,
     Withdrawn,
 }

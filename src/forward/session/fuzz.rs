@@ -97,6 +97,7 @@ impl Server {
             }
             (["evalsha", ..], _) => return vec![Reply::Int(self.has_script.into())],
             (["CLIENT", "ID"], _) => return vec![Reply::Int(1)],
+            (["ECHO", word], _) => return vec![Reply::bulk((*word).to_owned())],
             (["PING"], _) => return vec![Reply::Simple("PONG".into())],
             (["XREVRANGE", ..], _) => return vec![Reply::Array(Vec::new())],
             (["SUBSCRIBE", names @ ..], _) => return self.subscribe("subscribe", names),
@@ -300,6 +301,9 @@ pub fn fuzz(data: &[u8]) {
         world.send(world.input.len(), Admit::All, false);
         world.push();
         world.receive(usize::MAX);
+        if world.received.len() >= expected.len() && !world.session.awaits_reply() {
+            break;
+        }
     }
     assert!(expected.starts_with(&world.received) && world.counter <= counter);
     if !world.session.is_unconfirmable() {

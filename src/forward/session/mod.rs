@@ -93,7 +93,7 @@ enum Own {
     Tracking,
     ClientId,
     LastId,
-    /// To the PING after CLIENT UNBLOCK.
+    /// To the ECHO after CLIENT UNBLOCK.
     Proof,
     /// To the PING after the last message of this server.
     Cut,

@@ -107,9 +107,9 @@ impl Session {
         self.link.is_cut && self.link.reply.is_between_replies()
     }
 
-    /// Whether the new server has accepted all of [`Self::repeat_setup`].
-    pub(crate) fn is_set_up(&self) -> bool {
-        self.link.own.is_empty()
+    /// Whether a command of the forwarder is unanswered, such as one of [`Self::repeat_setup`].
+    pub(crate) fn awaits_own_reply(&self) -> bool {
+        !self.link.own.is_empty()
     }
 
     /// Tells a second connection's session the number of its server.

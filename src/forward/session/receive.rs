@@ -47,7 +47,9 @@ impl Session {
             }
             if self.link.fate == Fate::Passed {
                 self.link.is_cut = false;
-                if self.is_unblocked() {
+                // It is unknown whether the command or the ECHO has got this error.
+                let is_unproven = self.link.reply.is_error() && self.stage() == Some(Stage::Proving);
+                if self.is_unblocked() || is_unproven {
                     return Err(Broken::Unblocked);
                 }
             } else {
@@ -91,7 +93,7 @@ impl Session {
         let reply = &self.link.reply;
         let is_dropped = match self.link.own.front() {
             _ if self.state.is_message(reply) => false,
-            Some(Own::Proof) => reply.starts_with(b"+PONG") || reply.starts_with(b"-NOPERM"),
+            Some(Own::Proof) => reply.starts_with(b"$11\r\n__vedette__") || reply.starts_with(b"-NOPERM"),
             Some(_) => true,
             None => {
                 matches!(self.next_effect(), Some(Effect::Conflict))

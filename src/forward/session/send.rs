@@ -168,10 +168,9 @@ impl Session {
                 (effect, instead) = (Some(Effect::Conflict), Some(vec![Bytes::from("DISCARD")]));
             }
             Some(Effect::Scan(scan)) => {
-                if common.cursors.is_stale(scan, self.link.server, self.link.last_cursor) {
-                    instead = request.whole();
-                    instead.iter_mut().for_each(|words| words[scan.index] = Bytes::from("0"));
-                }
+                let is_stale = common.cursors.is_stale(scan, self.link.server, self.link.last_cursor);
+                instead = is_stale.then(|| request.whole()).flatten();
+                instead.iter_mut().for_each(|words| words[scan.index] = Bytes::from("0"));
             }
             _ => {}
         }
@@ -244,7 +243,8 @@ impl Session {
     fn continue_blocked(&mut self, turn: Turn, out: &mut BytesMut) {
         let Some(mut blocked) = self.blocked.take() else { return };
         if blocked.stage == Stage::Unblocked {
-            self.ask(&["PING"], Own::Proof, out);
+            // A server whose disk is full refuses PING.
+            self.ask(&["ECHO", "__vedette__"], Own::Proof, out);
             blocked.stage = Stage::Proving;
         } else if turn.admit == Admit::All && self.link.own.is_empty() && !self.link.is_demoted {
             self.ask_id(out);

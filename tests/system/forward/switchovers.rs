@@ -62,6 +62,12 @@ fn busy_clients_of_two_forwarders_notice_no_switchover() {
     forwarders[1].wait_for("holding_daemons", 3);
     let setups = ["AUTH hunter2, SELECT 3", "HELLO 3 AUTH default hunter2 SETNAME shop, SELECT 5"];
     let mut idle = after(forwarders[0].connect(), setups[1]);
+    // A server closes a connection without a login that sends so much.
+    after(forwarders[1].connect(), "AUTH hunter2").call(&[
+        "SCRIPT",
+        "LOAD",
+        &format!("return '{:20000}'", ""),
+    ]);
     let clients = (0..8).map(|number| after(forwarders[number / 4].connect(), setups[number / 2 % 2]));
     count_through_switchovers(&group, clients.collect());
     assert_eq!(idle.call(&["CLIENT", "GETNAME"]).text(), "shop");

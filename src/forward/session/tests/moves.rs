@@ -70,8 +70,11 @@ fn a_command_that_was_unblocked_is_repeated_with_the_rest_of_its_time() {
         let mut rig = blocked(command, ":7;");
         assert_eq!((rig.awaited(), rig.session.unblock()), (Awaited::Unblock, Some(7)));
         assert_eq!(receive(&mut rig, UNBLOCKED).unwrap(), "");
-        assert_eq!((words(&send(&mut rig, "", Admit::None)).as_str(), rig.can_move()), ("PING", false));
-        assert_eq!(receive(&mut rig, "+PONG;").unwrap(), "");
+        assert_eq!(
+            (words(&send(&mut rig, "", Admit::None)).as_str(), rig.can_move()),
+            ("ECHO __vedette__", false)
+        );
+        assert_eq!(receive(&mut rig, "$11;__vedette__;").unwrap(), "");
         assert_eq!(send(&mut rig, "GET behind;", Admit::Transaction), "");
         move_to(&mut rig, 1);
         rig.later = Duration::from_secs(60);
@@ -86,8 +89,17 @@ fn a_command_that_runs_after_its_error_is_not_repeated() {
     rig.session.unblock();
     receive(&mut rig, UNBLOCKED).unwrap();
     send(&mut rig, "", Admit::None);
-    assert_eq!(receive(&mut rig, "*2;$1;a;$1;b;+PONG;").unwrap(), "*2;$1;a;$1;b;");
+    assert_eq!(receive(&mut rig, "*2;$1;a;$1;b;$11;__vedette__;").unwrap(), "*2;$1;a;$1;b;");
     assert_eq!(send(&mut rig, "GET behind;", Admit::All), "GET behind;");
+}
+
+#[test]
+fn an_error_that_may_be_the_forwarders_own_closes_the_connection() {
+    let mut rig = blocked("BRPOP a 0", ":7;");
+    rig.session.unblock();
+    receive(&mut rig, UNBLOCKED).unwrap();
+    send(&mut rig, "", Admit::None);
+    assert_eq!(receive(&mut rig, "-BUSY;"), Err(Broken::Unblocked));
 }
 
 #[test]
