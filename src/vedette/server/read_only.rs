@@ -77,8 +77,11 @@ fn allows(
         ("sentinel", "backup-report") => {
             relations.is_backup(ip, fingerprint, group) || relations.is_node(ip, group)
         }
-        // No switchover waits for this id.
-        ("sentinel", "forwarder") => args.get(3).is_some_and(|id| id == "*"),
+        // No switchover waits for the id '*'.
+        ("sentinel", "forwarder") => {
+            args.get(3).is_some_and(|id| id == "*")
+                || fingerprint.is_some_and(|fingerprint| relations.is_forwarder(fingerprint, group))
+        }
         ("sentinel", "info-cache") => args.len() == 3 && relations.is_node(ip, group),
         ("sentinel", "failover" | "check-failover" | "pause" | "resume" | "set" | "reset") => {
             relations.is_node(ip, group)
@@ -161,8 +164,28 @@ mod tests {
         fn is_backup(&self, _: IpAddr, _: Option<&str>, _: &str) -> bool {
             false
         }
+        fn is_forwarder(&self, fingerprint: &str, group: &str) -> bool {
+            fingerprint == "of cache" && group == "cache"
+        }
         fn is_primary_deleted(&self, group: &str) -> bool {
             group == "drained"
+        }
+    }
+
+    #[test]
+    fn the_password_of_a_forwarder_opens_one_command_for_one_group() {
+        let table = Table::new(Identity::Redis80);
+        let [remote, local] = [OTHER, OWN].map(|ip| SocketAddr::new(ip.parse().unwrap(), 1));
+        for (fingerprint, request, expected) in [
+            ("of cache", "SENTINEL FORWARDER cache id 0", true),
+            ("of cache", "SENTINEL FORWARDER cache id 1 SUBSCRIBING", true),
+            ("of cache", "SENTINEL FORWARDER orders id 0", false),
+            ("of cache", "SENTINEL FAILOVER cache", false),
+            ("of orders", "SENTINEL FORWARDER cache id 0", false),
+        ] {
+            let args: Vec<Bytes> = request.split(' ').map(Bytes::from).collect();
+            let (peer, spec) = (Peer::Tcp { remote, local }, table.find(&args).ok().unwrap());
+            assert_eq!(allows(&Namespace, &peer, Some(fingerprint), spec, &args), expected, "{request}");
         }
     }
 

@@ -10,6 +10,8 @@ pub(crate) trait Relations {
     fn is_node(&self, ip: IpAddr, group: &str) -> bool;
     /// Whether the address, or the fingerprint of a password, is that of the group's backups.
     fn is_backup(&self, ip: IpAddr, fingerprint: Option<&str>, group: &str) -> bool;
+    /// Whether this is the fingerprint of the password of the group's forwarders.
+    fn is_forwarder(&self, fingerprint: &str, group: &str) -> bool;
     /// Whether the Pod of the group's primary is being deleted.
     fn is_primary_deleted(&self, group: &str) -> bool;
 }

@@ -15,6 +15,8 @@ use crate::types::objects::POD_KEY;
 
 /// The label of a Service that defines a group.
 const GROUP: &str = "vedette.dev/group";
+/// The label of that Service with the fingerprint of the password of the group's forwarders.
+const FORWARDER_LOGIN: &str = "vedette.dev/forwarder-login";
 
 fn label<'m>(object: &'m ObjectMeta, name: &str) -> Option<&'m str> {
     object.labels.as_ref()?.get(name).map(String::as_str)
@@ -75,6 +77,11 @@ impl Relations for Cluster {
         fingerprint.is_some()
             && services(&view, group).any(|service| label(&service.metadata, REPORTER) == fingerprint)
             || is_only_of(&view, ip, |pod| label(pod, BACKUP_OF) == Some(group))
+    }
+
+    fn is_forwarder(&self, fingerprint: &str, group: &str) -> bool {
+        let view = self.replicas.borrow();
+        services(&view, group).any(|service| label(&service.metadata, FORWARDER_LOGIN) == Some(fingerprint))
     }
 
     fn is_primary_deleted(&self, group: &str) -> bool {
