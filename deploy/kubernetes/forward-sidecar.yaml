@@ -1,7 +1,7 @@
-# An application that reaches the RedisGroup of cache.yaml at 127.0.0.1:6379: see docs/machines/install.md.
+# An application that reaches the RedisGroup of cache.yaml at 127.0.0.1:6379: see docs/operator/forwarder.md.
 # Apply it in the group's namespace, whose Pods the operator's NetworkPolicies admit. It needs Kubernetes 1.29.
 #
-# Connections stay open in a switchover only with the chart value fleet.openPort=true.
+# The group needs spec.forwarder, which creates the Secret cache-forwarder. "forwarder: {replicas: 0}" creates nothing else.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -26,12 +26,15 @@ spec:
           imagePullPolicy: IfNotPresent
           # A sidecar starts before the application, and ends after it.
           restartPolicy: Always
-          # For a strict group, add --confirm. With spec.tls, mount its ca.crt, and add --tls=node and --cacert.
+          # For a strict group, add --confirm. With spec.tls, add --tls=node and --cacert=/auth/ca.crt.
           args:
             - forward
             - cache
             - --at=vedette:26379
-            - --node-pass-file=/auth/password
+            - --sentinel-user=default
+            - --sentinel-pass-file=/auth/fleet-password
+            - --node-user=vedette-forwarder
+            - --node-pass-file=/auth/node-password
             - --admin=[::]:9355
             - --max-clients=1000
           ports:
@@ -68,5 +71,4 @@ spec:
       volumes:
         - name: auth
           secret:
-            secretName: cache-auth
-            items: [{key: password, path: password}]
+            secretName: cache-forwarder

@@ -158,6 +158,7 @@ fn the_rules_for_data_nodes_are_the_same_by_helm_and_kustomize_and_promtool_acce
             "PodMonitor vedette-operator",
             "PodMonitor vedette-operator-clusters",
             "PodMonitor vedette-operator-followers",
+            "PodMonitor vedette-operator-forwarders",
             "PrometheusRule vedette-operator",
             "PrometheusRule vedette-operator-fleets",
         ]

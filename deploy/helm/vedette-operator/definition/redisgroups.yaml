@@ -483,6 +483,73 @@ spec:
                     description: "With false, a strict failover doesn't take 4.5 seconds longer. It still loses no confirmed write, but a primary that is cut off accepts unconfirmed writes beside its successor for up to 4 seconds. Default: true."
                     type: boolean
                 type: object
+              forwarder:
+                description: >-
+                  Forwarders behind the Service NAME-forwarder. Their clients stay connected in a
+                  switchover or an update, and need no support for Sentinel. Adding, changing or
+                  removing it restarts no instance.
+                properties:
+                  confirm:
+                    default: false
+                    description: "Whether a client gets the reply to a write only when as many replicas have it as failover.strictReplicas says. No failover then loses that write, and the client needs no WAIT. It requires failover.strictReplicas. Default: false."
+                    type: boolean
+                  replicas:
+                    default: 2
+                    description: "Number of forwarders. With 0, the operator creates only the Secret NAME-forwarder, which has the logins for sidecars. Default: 2."
+                    format: int32
+                    maximum: 64
+                    minimum: 0
+                    type: integer
+                  resources:
+                    description: "CPU and memory of each forwarder. Default: at most 512Mi of memory."
+                    properties:
+                      limits:
+                        additionalProperties:
+                          anyOf:
+                          - type: integer
+                          - type: string
+                          maxLength: 32
+                          x-kubernetes-int-or-string: true
+                        description: Amounts that an instance cannot exceed.
+                        maxProperties: 16
+                        type: object
+                      requests:
+                        additionalProperties:
+                          anyOf:
+                          - type: integer
+                          - type: string
+                          maxLength: 32
+                          x-kubernetes-int-or-string: true
+                        description: Amounts that the scheduler reserves on the node.
+                        maxProperties: 16
+                        type: object
+                    type: object
+                  service:
+                    description: The Service NAME-forwarder. Without this field, it has the type ClusterIP.
+                    properties:
+                      annotations:
+                        additionalProperties:
+                          maxLength: 4096
+                          type: string
+                        description: Annotations of the Service.
+                        maxProperties: 64
+                        type: object
+                      type:
+                        default: ClusterIP
+                        description: "Type of the Service. Default: ClusterIP."
+                        enum:
+                        - ClusterIP
+                        - NodePort
+                        - LoadBalancer
+                        type: string
+                    type: object
+                  template:
+                    description: >-
+                      Any part of a Pod template. It is merged into that of the forwarders, as
+                      spec.template is for the instances. The container is named forwarder.
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                type: object
               image:
                 description: >-
                   Image with redis-server 6.2 or later, or with valkey-server. The image needs
@@ -1062,6 +1129,10 @@ spec:
               rule: "!has(self.failover) || !has(self.failover.strictReplicas) || self.failover.strictReplicas == 0 || self.replicas >= self.failover.strictReplicas + 2 || self.replicas == 0"
             - message: "failover.strictReplicas cannot be used with shards: a Redis Cluster does its own failovers"
               rule: "!has(self.shards) || !has(self.failover) || !has(self.failover.strictReplicas) || self.failover.strictReplicas == 0"
+            - message: "forwarder cannot be used with shards: a client of a Redis Cluster must reach each instance"
+              rule: "!has(self.shards) || !has(self.forwarder)"
+            - message: "forwarder.confirm needs failover.strictReplicas: without strict mode, a failover can lose confirmed writes"
+              rule: "!has(self.forwarder) || !has(self.forwarder.confirm) || !self.forwarder.confirm || has(self.failover) && has(self.failover.strictReplicas) && self.failover.strictReplicas > 0"
             - message: >-
                 shards cannot be added or removed after creation; create a new RedisGroup, and
                 restore a backup into it
@@ -1139,7 +1210,7 @@ spec:
                 - name
                 type: object
               conditions:
-                description: "Available: the Service leads to a primary that accepts writes; with spec.shards, each slot has one. Ready: the observed state matches the spec. Reconciling and Stalled: present only while Ready is not true. Spread: present only while the loss of one node would take all instances, a majority of the vedettes, or half of the primaries. PasswordClean: present only while a password ends with a line feed. BackedUp: the last backup is stored and verified; present only with spec.backup. Restored: present once the data of spec.source have arrived. DataKept: present for an hour after a shard has restarted without its data, and while a new group lacks the data of an earlier one in its store. RequestAccepted: present only while an annotation has a request that was refused. PodsPublished: the hashes are up to date; present only with spec.publishPods. Protected: strict mode is in force, and the instances have what it needs; present only with spec.failover.strictReplicas. Following: new writes become restorable; present only with spec.backup.continuous. CanGrow: false while the group needs more than it can get; present only with spec.autoscale."
+                description: "Available: the Service leads to a primary that accepts writes; with spec.shards, each slot has one. Ready: the observed state matches the spec. Reconciling and Stalled: present only while Ready is not true. Spread: present only while the loss of one node would take all instances, a majority of the vedettes, or half of the primaries. PasswordClean: present only while a password ends with a line feed. BackedUp: the last backup is stored and verified; present only with spec.backup. Restored: present once the data of spec.source have arrived. DataKept: present for an hour after a shard has restarted without its data, and while a new group lacks the data of an earlier one in its store. RequestAccepted: present only while an annotation has a request that was refused. PodsPublished: the hashes are up to date; present only with spec.publishPods. Protected: strict mode is in force, and the instances have what it needs; present only with spec.failover.strictReplicas. Following: new writes become restorable; present only with spec.backup.continuous. CanGrow: false while the group needs more than it can get; present only with spec.autoscale. Forwarding: all forwarders are ready and up to date; present only with spec.forwarder."
                 items:
                   description: One condition, in the form of metav1.Condition.
                   properties:

@@ -57,3 +57,25 @@ spec:
   podMetricsEndpoints:
     - port: admin
       path: /metrics
+---
+# The forwarders of spec.forwarder.
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: vedette-operator-forwarders
+  labels:
+    app.kubernetes.io/name: vedette-operator
+spec:
+  jobLabel: app.kubernetes.io/name
+  namespaceSelector:
+    any: true
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: vedette-forward
+      app.kubernetes.io/managed-by: vedette-operator
+  podMetricsEndpoints:
+    - port: admin
+      path: /metrics
+    # Only a group with tls.plain has this port.
+    - port: admin-tls
+      path: /metrics

@@ -28,7 +28,7 @@ use super::slowlog;
 use super::usage::Usage;
 use super::watches::GroupKey;
 use crate::operator::insight::{OfGroup, PROOF, SlowLog};
-use crate::operator::types::RedisGroup;
+use crate::operator::types::{FORWARDING, RedisGroup};
 use crate::types::conditions::{Kind, Status};
 use crate::web::{self, Parameters};
 
@@ -209,10 +209,11 @@ impl Admin {
                 group.spec.continuous().map(|_| Kind::Following),
                 group.spec.autoscale.as_ref().map(|_| Kind::CanGrow),
             ];
-            for kind in CONDITIONS.into_iter().chain(optional.into_iter().flatten()) {
-                let holds = group.status.get(kind).is_some_and(|condition| condition.has(Status::True));
+            let kinds = CONDITIONS.into_iter().chain(optional.into_iter().flatten()).map(Kind::as_str);
+            for kind in kinds.chain(group.spec.forwarder.as_ref().map(|_| FORWARDING)) {
+                let holds = group.status.condition(kind).is_some_and(|condition| condition.has(Status::True));
                 conditions
-                    .get_metric_with_label_values(&[group.namespace(), group.name(), kind.as_str()])?
+                    .get_metric_with_label_values(&[group.namespace(), group.name(), kind])?
                     .set(holds.into());
             }
         }

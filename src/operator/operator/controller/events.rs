@@ -6,7 +6,7 @@ use tokio::time::timeout;
 
 use super::{LIMIT, Operator};
 use crate::operator::hazards;
-use crate::operator::types::{GroupStatus, RedisGroup, Request, RequestState};
+use crate::operator::types::{FORWARDING, GroupStatus, RedisGroup, Request, RequestState};
 use crate::types::action::Level;
 use crate::types::conditions::{Kind, Reason, Status};
 use crate::types::text::cut;
@@ -48,13 +48,14 @@ impl Operator {
             self.publish(group, &reason, &note, *state == RequestState::Refused).await;
         }
         for condition in &new.conditions {
-            if condition.kind == hazards::CONDITION
+            if [hazards::CONDITION, FORWARDING].contains(&condition.kind.as_str())
                 && group
                     .status
                     .condition(&condition.kind)
                     .is_none_or(|known| known.reason != condition.reason)
             {
-                self.publish(group, &condition.reason, &condition.message, true).await;
+                self.publish(group, &condition.reason, &condition.message, condition.has(Status::False))
+                    .await;
             }
             let Some(kind) = Kind::parse(&condition.kind) else { continue };
             let is_known = group.status.get(kind).is_some_and(|known| known.reason == condition.reason);

@@ -26,10 +26,10 @@ const LONGEST_ANSWER: usize = 256 << 10;
 impl Operator {
     /// Needs the Pods of the backups. A group without a follower costs no request.
     pub(super) async fn read_follower(&self, group: &RedisGroup, source: Source, seen: &mut Observed) {
-        if group.spec.continuous().is_none() && !self.watched.has_follower(group) {
+        let [policy, deployment] = follower_ids(group);
+        if group.spec.continuous().is_none() && !self.watched.has_deployment(group, &deployment.name) {
             return;
         }
-        let [policy, deployment] = follower_ids(group);
         match tokio::try_join!(self.get(&policy, source), self.get(&deployment, source)) {
             Ok(found) => seen.backups.follower.objects = found.into(),
             Err(error) => seen.backups.follower.error = Some(error.to_string()),

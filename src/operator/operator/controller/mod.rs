@@ -10,6 +10,7 @@ mod copies;
 mod events;
 mod exported;
 mod follower;
+mod forwarder;
 mod hangs;
 mod leader;
 mod publisher;

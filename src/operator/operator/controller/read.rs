@@ -42,7 +42,11 @@ impl Operator {
     }
 
     /// The objects among these that exist.
-    async fn get_all(&self, ids: Vec<ObjectId>, source: Source) -> Result<BTreeMap<ObjectId, Value>, Error> {
+    pub(super) async fn get_all(
+        &self,
+        ids: Vec<ObjectId>,
+        source: Source,
+    ) -> Result<BTreeMap<ObjectId, Value>, Error> {
         let mut objects = BTreeMap::new();
         for batch in ids.chunks(MOST_REQUESTS) {
             for (id, object) in batch.iter().zip(join_all(batch.iter().map(|id| self.get(id, source))).await)
@@ -100,6 +104,7 @@ impl Operator {
         }
         self.read_backups(&group, source, &mut seen).await;
         self.read_follower(&group, source, &mut seen).await;
+        self.read_forwarders(&group, source, &mut seen).await;
         add_own_source(&mut group, &seen);
         postpone(&mut group, &mut seen);
         if let Some(inquiries) = inquiries(&group, &seen) {

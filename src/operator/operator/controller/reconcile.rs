@@ -33,23 +33,23 @@ impl Operator {
     pub(super) async fn reconcile(&self, watched: &RedisGroup) -> Result<Option<Duration>, Error> {
         let mut servers = Connections::default();
         let mut decided = self.decide(watched, Source::Copies, &mut servers).await?;
-        if decided
-            .as_ref()
-            .is_some_and(|(.., plan)| !plan.steps.iter().chain(&plan.backup_steps).all(Step::is_reversible))
-        {
+        if decided.as_ref().is_some_and(|(.., plan)| {
+            !plan.steps.iter().chain(&plan.backup_steps).chain(&plan.forwarder_steps).all(Step::is_reversible)
+        }) {
             servers = Connections::default();
             decided = self.decide(watched, Source::ApiServer, &mut servers).await?;
         }
-        let Some((group, seen, Plan { steps, backup_steps, cluster_commands, mut status, again, situation })) =
-            decided
-        else {
-            return Ok(None);
-        };
+        let Some((group, seen, plan)) = decided else { return Ok(None) };
+        let Plan { steps, backup_steps, forwarder_steps, cluster_commands, mut status, again, situation } =
+            plan;
         let contact = contact(&group, &seen);
         self.admin.usage().follow(&group, &contact);
         self.admin.usage().follow_size(&group, situation, &status);
         self.publishers.follow(&group, publication(&group, &seen), contact);
         let retry = self.write_backups(&group, &seen, &backup_steps, &mut status).await;
+        let retry = retry
+            .into_iter()
+            .chain(self.write_forwarders(&group, &seen, &forwarder_steps, &mut status).await);
         self.export(&group, &seen, &mut servers).await;
         let is_done = self.change_cluster(&group, &seen, &cluster_commands, &mut servers, &mut status).await;
         let again = if is_done { again } else { Some(RETRY) };

@@ -24,8 +24,9 @@ use serde_json::Value;
 
 use super::copies::Copies;
 use crate::kubernetes::ObjectId;
-use crate::operator::plan::{changes_fleet, follower_ids, is_managed, is_ready_node, keeper};
+use crate::operator::plan::{changes_fleet, is_managed, is_ready_node, keeper};
 use crate::operator::render::backups::{BACKUP_OF, cron_job_name};
+use crate::operator::render::forwarder::FORWARDER_OF;
 use crate::operator::render::{GROUP_LABEL, MANAGED_BY, fleet};
 use crate::operator::types::{BACKUP_KIND, KIND, RedisBackup, RedisGroup};
 use crate::telemetry::Telemetry;
@@ -79,7 +80,7 @@ pub(super) struct Watched {
     pub(super) copies: Copies,
     nodes: Store<Node>,
     cron_jobs: Store<PartialObjectMeta<CronJob>>,
-    followers: Store<PartialObjectMeta<Deployment>>,
+    deployments: Store<PartialObjectMeta<Deployment>>,
     records: Store<RedisBackup>,
     /// Whether the RedisBackups were listed. Their definition may not be installed.
     has_records: Arc<AtomicBool>,
@@ -108,9 +109,8 @@ impl Watched {
         self.cron_jobs.get(&ObjectRef::new(&cron_job_name(group)).within(group.namespace())).is_some()
     }
 
-    pub(super) fn has_follower(&self, group: &RedisGroup) -> bool {
-        let [_, deployment] = follower_ids(group);
-        self.followers.get(&ObjectRef::new(&deployment.name).within(group.namespace())).is_some()
+    pub(super) fn has_deployment(&self, group: &RedisGroup, name: &str) -> bool {
+        self.deployments.get(&ObjectRef::new(name).within(group.namespace())).is_some()
     }
 
     /// The RedisBackups that the plan of a group depends on.
@@ -134,7 +134,7 @@ impl Watched {
     fn concerned_by(&self, object: &ObjectMeta, is_shared: bool) -> Groups {
         let namespace = object.namespace.as_deref().unwrap_or_default();
         let label = |label: &str| object.labels.as_ref()?.get(label).map(String::as_str);
-        let owner = label(GROUP_LABEL).or_else(|| label(BACKUP_OF));
+        let owner = [GROUP_LABEL, BACKUP_OF, FORWARDER_OF].into_iter().find_map(label);
         // The Pods of an older fleet, or of the user's, lack the operator's label.
         let is_managed =
             label(MANAGED_BY.0) == Some(MANAGED_BY.1) || label("app.kubernetes.io/name") == Some(fleet::NAME);
@@ -171,13 +171,13 @@ pub(super) fn begin(
     log: &Telemetry,
 ) -> (Watched, impl Stream<Item = ObjectRef<RedisGroup>> + Send + use<>) {
     let (groups, nodes) = (Writer::default(), Writer::default());
-    let (cron_jobs, followers, records) = (Writer::default(), Writer::default(), Writer::default());
+    let (cron_jobs, deployments, records) = (Writer::default(), Writer::default(), Writer::default());
     let watched = Watched {
         groups: groups.as_reader(),
         copies: Copies::new(is_selected),
         nodes: nodes.as_reader(),
         cron_jobs: cron_jobs.as_reader(),
-        followers: followers.as_reader(),
+        deployments: deployments.as_reader(),
         records: records.as_reader(),
         has_records: Arc::default(),
     };
@@ -195,7 +195,7 @@ pub(super) fn begin(
         watches.objects::<NetworkPolicy>(managed(), false),
         watches.objects::<Job>(managed(), false),
         watches.listed(managed(), cron_jobs),
-        watches.listed(managed(), followers),
+        watches.listed(managed(), deployments),
         watches.records(records),
         // The user's Secrets have no label of the operator.
         watches.objects::<Secret>(Config::default().fields(&secrets), true),

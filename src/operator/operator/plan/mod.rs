@@ -17,6 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub(super) use self::observed::data::saves;
+pub(super) use self::observed::forwarders::ids as forwarder_ids;
 pub(super) use self::observed::ids::id;
 pub(super) use self::observed::jobs::{ended, pods_of};
 pub(super) use self::observed::model::{ForResize, NewPasswords, Observed, Obstacle};
@@ -56,11 +57,12 @@ use self::rules::shards::{survey, turns};
 pub(super) use self::rules::source::adoption::adopted;
 use self::rules::source::restore;
 pub(super) use self::rules::step::Step;
-use self::rules::{autoscale, fleet, live, objects, precautions, requests, rivals};
+use self::rules::{autoscale, fleet, forwarder, live, objects, precautions, requests, rivals};
+pub(super) use self::status::forwarding::forwarder_refused;
 pub(super) use self::status::refusals::{
     backup_refused, has_two_budgets, is_certificate, out_of_memory, refused,
 };
-use self::status::{fields, following, ready, size};
+use self::status::{fields, following, forwarding, ready, size};
 use super::render::{self, Inputs, Password};
 use super::scaling::{self, Situation};
 use super::settings::Settings;
@@ -80,6 +82,8 @@ pub(in crate::operator) struct Plan {
     pub(in crate::operator) steps: Vec<Step>,
     /// The writes for backups. Neither kind of steps waits for the other.
     pub(in crate::operator) backup_steps: Vec<Step>,
+    /// The writes for the forwarders. They wait for no other steps either.
+    pub(in crate::operator) forwarder_steps: Vec<Step>,
     /// The commands that form, repair or change a Redis Cluster. They wait for no write.
     pub(in crate::operator) cluster_commands: Vec<redis_cluster::Command>,
     pub(in crate::operator) status: GroupStatus,
@@ -221,7 +225,9 @@ pub(super) fn plan(group: &RedisGroup, seen: &Observed, settings: &Settings) -> 
     let mut backup_steps =
         [schedule::steps, follower::steps, tasks::steps].map(|steps| steps(group, seen, settings)).concat();
     backup_steps.extend(stream::step(group, seen, status.restorable.as_ref()));
-    Plan { steps, backup_steps, cluster_commands, status, again, situation }
+    let forwarder_steps = forwarder::steps(group, seen, settings);
+    status.conditions.extend(forwarding::condition(group, seen, !forwarder_steps.is_empty()));
+    Plan { steps, backup_steps, forwarder_steps, cluster_commands, status, again, situation }
 }
 
 /// The writes for the fleet, and then those for the group's own objects.

@@ -8,6 +8,7 @@ pub(super) mod cluster;
 pub(super) mod directives;
 pub(super) mod fleet;
 pub(super) mod follower;
+pub(super) mod forwarder;
 mod lease;
 mod merge;
 mod monitoring;
@@ -35,8 +36,9 @@ pub(super) use self::pods::{
 };
 pub(super) use self::restore::{Origin, RESTORE};
 pub(super) use self::secrets::{
-    BACKUP, BACKUP_USER, FleetLogin, IDENTITY, OPERATOR, OPERATOR_USER, PUBLISHER_USER, Password, Passwords,
-    REPORT, SOURCE_CA, password_hash, publisher_password, record_keys, text, user_secret,
+    BACKUP, BACKUP_USER, FORWARDER_USER, FleetLogin, IDENTITY, OPERATOR, OPERATOR_USER, PUBLISHER_USER,
+    Password, Passwords, REPORT, SOURCE_CA, password_hash, publisher_password, record_keys, text,
+    user_secret,
 };
 pub(super) use self::server::{
     APPENDONLY, AUTH_CLIENTS, DISKLESS_LOAD, MAX_LAG, MAXMEMORY, MIN_REPLICAS, backlog, maxmemory, mistake,
@@ -98,6 +100,8 @@ pub(super) struct Inputs<'a> {
     pub(super) source_authority: Option<String>,
     /// The number of replicas for strict mode that the vedettes are asked for. 0 is off.
     pub(super) strict_replicas: u32,
+    /// The DNS name of the forwarders, for the Secrets of applications.
+    pub(super) forwarder_host: Option<String>,
     /// Whether no further instance may be evicted.
     pub(super) forbids_evictions: bool,
     /// Which may be evicted otherwise.
@@ -150,7 +154,8 @@ pub(super) fn certificate(group: &RedisGroup, settings: &Settings) -> Option<Wan
         format!(".{namespace}.svc.{domain}"),
     ];
     let services = ["", "-replicas"]
-        .iter()
+        .into_iter()
+        .chain(group.spec.forwarder_with_pods().map(|_| forwarder::SUFFIX))
         .flat_map(|suffix| ends.iter().map(move |end| format!("{name}{suffix}{end}")));
     let pods = ends[2..].iter().map(|end| format!("*.{name}-pods{end}"));
     let spec = json!({

@@ -2,7 +2,10 @@
 
 use serde_json::{Value, json};
 
-use super::{Budget, GROUP_LABEL, IDENTITY, Inputs, Wanted, fleet, merge, object, selector, strict};
+use super::secrets::forwarder_passwords;
+use super::{
+    Budget, GROUP_LABEL, IDENTITY, Inputs, Wanted, fleet, forwarder, merge, object, selector, strict,
+};
 use crate::kubernetes::logins::{OWN_PASSWORD, REPORTER, fingerprint};
 use crate::operator::types::{BUS_PORT, PLAIN_PORT, RedisGroup, ServiceType, TLS_PORT};
 use crate::types::hang;
@@ -70,6 +73,10 @@ pub(super) fn primary_service(group: &RedisGroup, inputs: &Inputs<'_>) -> Wanted
     if inputs.passwords.fleet.is_own {
         labels[OWN_PASSWORD] = "yes".into();
     }
+    if group.spec.forwarder.is_some() {
+        let [_, for_fleet] = forwarder_passwords(&inputs.passwords.operator);
+        labels[forwarder::LOGIN] = fingerprint(for_fleet.as_bytes()).into();
+    }
     Wanted::created(first, service)
 }
 
@@ -106,7 +113,7 @@ pub(super) fn ports(group: &RedisGroup) -> Vec<Value> {
     ports
 }
 
-fn service(group: &RedisGroup, suffix: &str, spec: Value) -> Value {
+pub(super) fn service(group: &RedisGroup, suffix: &str, spec: Value) -> Value {
     // Those of a load balancer name its address or its DNS name, which only one Service can have.
     let is_shared = group.spec.service.kind == ServiceType::ClusterIp;
     let annotations = if is_shared { json!(group.spec.service.annotations) } else { json!({}) };
@@ -146,7 +153,7 @@ pub(super) fn disruption_budget(group: &RedisGroup, inputs: &Inputs<'_>) -> Want
 
 /// Pods of the namespace and the operator may connect. Any client may connect if the Service is reachable from
 /// outside.
-pub(super) fn policy(group: &RedisGroup, operator_namespace: &str) -> Wanted {
+pub(super) fn client_rule(group: &RedisGroup, operator_namespace: &str) -> Value {
     let ports = group.spec.ports().into_iter();
     let ports: Vec<Value> = ports.map(|(_, port)| json!({"port": port, "protocol": "TCP"})).collect();
     let replicas = group.spec.service.replicas.as_ref().map(|own| own.kind).unwrap_or_default();
@@ -156,6 +163,12 @@ pub(super) fn policy(group: &RedisGroup, operator_namespace: &str) -> Wanted {
     {
         rule["from"] = json!([{"podSelector": {}}, operator_pods(operator_namespace)]);
     }
+    rule
+}
+
+/// The NetworkPolicy of the instances.
+pub(super) fn policy(group: &RedisGroup, operator_namespace: &str) -> Wanted {
+    let rule = client_rule(group, operator_namespace);
     // The bus has no password.
     let own = json!({"podSelector": {"matchLabels": {(GROUP_LABEL): group.name()}}});
     let bus =

@@ -323,7 +323,8 @@ fn render(group: &RedisGroup, settings: &Settings, image: &str, restart_for: &st
         more["spec"]["volumes"] = json!([{"name": "tls", "secret": secret}]);
         more["spec"]["containers"] = json!([{"name": "redis", "volumeMounts": [mount]}]);
     }
-    if let Some(affinity) = anti_affinity(group) {
+    let apart = if group.is_cluster() { cluster::of_any_shard(group) } else { selector(group) };
+    if let Some(affinity) = anti_affinity(group, &apart) {
         more["spec"]["affinity"] = affinity;
     }
     if !group.spec.image_pull_secrets.is_empty() {
@@ -339,11 +340,10 @@ fn render(group: &RedisGroup, settings: &Settings, image: &str, restart_for: &st
     template
 }
 
-/// Spreads the instances over nodes and zones.
-fn anti_affinity(group: &RedisGroup) -> Option<Value> {
+/// Spreads the Pods with the labels `apart` over nodes and zones.
+pub(super) fn anti_affinity(group: &RedisGroup, apart: &Value) -> Option<Value> {
     let placement = group.spec.placement;
     let (mut required, mut preferred) = (Vec::new(), Vec::new());
-    let apart = if group.is_cluster() { cluster::of_any_shard(group) } else { selector(group) };
     for (spread, key) in
         [(placement.nodes, "kubernetes.io/hostname"), (placement.zones, "topology.kubernetes.io/zone")]
     {

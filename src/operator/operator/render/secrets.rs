@@ -4,8 +4,8 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use super::{Inputs, Wanted, lasting_owners, object, secret_data};
-use crate::operator::types::RedisGroup;
+use super::{Inputs, MIN_REPLICAS, Wanted, directives, lasting_owners, object, secret_data};
+use crate::operator::types::{GroupSpec, RedisGroup};
 use crate::protocol::hex::hex;
 use crate::redis_cluster;
 
@@ -26,6 +26,12 @@ pub(in crate::operator) const PUBLISHER_USER: &str = "vedette-pods";
 /// Its rights.
 const PUBLISHER_RIGHTS: &str =
     "resetchannels -@all +eval +type +hget +hkeys +hset +hdel +del +expire +dbsize +info +ping";
+/// The ACL user by which the forwarders ask the primary. Their clients log in themselves.
+pub(in crate::operator) const FORWARDER_USER: &str = "vedette-forwarder";
+/// Its rights.
+const FORWARDER_RIGHTS: &str = "resetchannels -@all +role +info +command +script|load +client|unblock";
+/// What it needs to confirm writes. Redis 6.2 refuses a file with SPUBLISH, so only a strict group gets these.
+const CONFIRM_RIGHTS: &str = " +wait +spublish &__vedette__:*";
 /// The key with the CA certificates of the group and of `spec.source.address`.
 pub(in crate::operator) const SOURCE_CA: &str = "source-ca.crt";
 /// The rights of the operator on the instances.
@@ -162,6 +168,18 @@ impl Passwords {
         )
     }
 
+    /// The ACL rules of the user `vedette-forwarder`.
+    pub(in crate::operator) fn forwarder_rules(&self, spec: &GroupSpec) -> String {
+        let [password, _] = forwarder_passwords(&self.operator);
+        let confirms = if self.is_strict { CONFIRM_RIGHTS } else { "" };
+        // CONFIG GET also reveals masterauth. A forwarder needs it only for a number of replicas that it can't know otherwise.
+        let needed =
+            super::settings(spec).get(MIN_REPLICAS).and_then(|text| directives::argument(text).parse().ok());
+        let is_higher = needed.is_some_and(|needed: i32| needed > spec.failover.strict_replicas.max(1));
+        let reads = if is_higher { " +config|get" } else { "" };
+        format!("on #{} {FORWARDER_RIGHTS}{confirms}{reads}", password_hash(&password))
+    }
+
     /// The rules of an additional user, as ACL SETUSER takes them.
     pub(in crate::operator) fn user_rules(&self, rules: &str, password: &Password) -> String {
         // A line feed would begin another user.
@@ -191,6 +209,12 @@ pub(in crate::operator) fn password_hash(password: &str) -> String {
 /// The password of the user `vedette-pods`, from that of the operator.
 pub(in crate::operator) fn publisher_password(operator: &str) -> String {
     password_hash(&format!("{PUBLISHER_USER} {operator}"))
+}
+
+/// The passwords of the forwarders for the instances and for the fleet, from that of the operator. The fleet's port has no
+/// TLS, so the second opens nothing else.
+pub(super) fn forwarder_passwords(operator: &str) -> [String; 2] {
+    ["nodes", "fleet"].map(|place| password_hash(&format!("{FORWARDER_USER} {place} {operator}")))
 }
 
 /// The rights of the user `vedette`: those that the fleet needs, and those of a replica.
@@ -234,12 +258,17 @@ fn connection(group: &RedisGroup, inputs: &Inputs<'_>, suffix: &str, user: &str,
     let host = format!("{}.{}.svc", group.name(), group.namespace());
     let scheme = if group.spec.is_encrypted() { "rediss" } else { "redis" };
     let port = group.spec.port().to_string();
-    let uri = format!("{scheme}://{user}:{}@{host}:{port}", percent_encoded(password));
+    let uri_of = |host: &str| format!("{scheme}://{user}:{}@{host}:{port}", percent_encoded(password));
+    let uri = uri_of(&host);
     let secret = |data| {
         object(group, "v1", "Secret", suffix, json!({"type": "servicebinding.io/redis", "data": data}))
     };
     let rest = [("type", "redis"), ("host", &*host), ("port", &*port), ("username", user), ("uri", &*uri)];
     let mut applied = secret(secret_data(rest));
+    if let Some(host) = &inputs.forwarder_host {
+        let more = secret_data([("forwarder-host", host.as_str()), ("forwarder-uri", uri_of(host).as_str())]);
+        super::merge::merge(&mut applied["data"], &more);
+    }
     applied["metadata"]["ownerReferences"] = lasting_owners(group, inputs).into();
     Wanted::created(secret(secret_data([("password", password)])), applied)
 }
@@ -260,7 +289,9 @@ pub(super) fn users(group: &RedisGroup, inputs: &Inputs<'_>) -> Wanted {
         additional().map(|(user, password)| (&*user.name, passwords.user_rules(&user.rules, password)));
     let publisher =
         group.spec.publish_pods.iter().map(|own| (PUBLISHER_USER, passwords.publisher_rules(&own.prefix)));
-    let users = publisher.chain(users);
+    let forwarder =
+        group.spec.forwarder.iter().map(|_| (FORWARDER_USER, passwords.forwarder_rules(&group.spec)));
+    let users = publisher.chain(forwarder).chain(users);
     let users = fixed.into_iter().chain(backup.map(|_| (BACKUP_USER, passwords.backup_rules()))).chain(users);
     let files = [
         ("users.acl", users.map(|(name, rules)| format!("user {name} {rules}\n")).collect()),

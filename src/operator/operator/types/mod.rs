@@ -8,6 +8,7 @@ pub(super) mod config;
 mod continuous;
 #[cfg(test)]
 mod definition;
+mod forwarder;
 mod notes;
 mod publish;
 mod quantity;
@@ -35,6 +36,7 @@ pub(crate) use self::autoscale::{Autoscale, SizeStatus};
 pub(crate) use self::backup::{BACKUP_KIND, BackupStatus, Phase, RedisBackup, Stored};
 pub use self::backup::{Backup, Destination, LastBackup, Verify};
 pub use self::continuous::{Continuous, GapStatus, RestorableStatus};
+pub(crate) use self::forwarder::{FORWARDING, Forwarder};
 pub(crate) use self::notes::{SNAPSHOT_NOTE, STREAM_NOTE, SnapshotNote, StreamNote, stream_record_name};
 pub use self::publish::{LabelRequirement, PodSelector, PublishPods};
 pub use self::quantity::Quantity;
@@ -139,6 +141,16 @@ impl RedisGroup {
     /// The DNS name of one of its Pods. The search list of each Pod completes it.
     pub(super) fn host_of(&self, pod: &str) -> String {
         format!("{pod}.{}-pods.{}.svc", self.name(), self.namespace())
+    }
+
+    /// The name of the Deployment, the Service, the PodDisruptionBudget and the Secret of its forwarders.
+    pub(crate) fn forwarder_name(&self) -> String {
+        format!("{}-forwarder", self.name())
+    }
+
+    /// The DNS name of that Service. The search list of each Pod completes it.
+    pub(crate) fn forwarder_host(&self) -> String {
+        format!("{}.{}.svc", self.forwarder_name(), self.namespace())
     }
 
     /// The StatefulSet that it takes over.

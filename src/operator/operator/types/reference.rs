@@ -64,7 +64,10 @@ fn reasons(page: &mut String) {
             writeln!(page, "| `{}` | `{}` | {} |", kind.as_str(), reason.as_str(), reason.meaning()).unwrap();
         }
     }
-    page.push_str("\n`SpecSafe` has [its own list](../operator/change.md#edits-that-cant-work).\n");
+    page.push_str(
+        "\n[`SpecSafe`](../operator/change.md#edits-that-cant-work) and \
+         [`Forwarding`](../operator/forwarder.md#the-condition-forwarding) have lists of their own.\n",
+    );
 }
 
 fn page(definition: &Value) -> String {

@@ -51,7 +51,7 @@ macro_rules! part_of {
 
 part_of! {
     "super::GroupSpec",
-    /// Desired state, without `autoscale`. `kubectl explain redisgroup.spec` describes the fields.
+    /// Desired state, without `autoscale` and `forwarder`. `kubectl explain redisgroup.spec` describes the fields.
     GroupSpec {
         replicas: i32,
         shards: Option<i32>,
@@ -110,7 +110,8 @@ part_of! {
 
 part_of! {
     "super::RedisGroup",
-    /// One RedisGroup. Change it by a patch: replacing it by this value removes `spec.autoscale` and `spec.failover.strictWait`.
+    /// One RedisGroup. Change it by a patch: replacing it by this value removes `spec.autoscale`, `spec.forwarder` and
+    /// `spec.failover.strictWait`.
     RedisGroup {
         metadata: ObjectMeta,
         spec: GroupSpec,

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{Autoscale, Backup, PublishPods, Quantity, Service, Source};
+use super::{Autoscale, Backup, Forwarder, PublishPods, Quantity, Service, Source};
 
 /// Desired state. An empty spec creates one primary and two replicas, without volumes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -25,6 +25,10 @@ use super::{Autoscale, Backup, PublishPods, Quantity, Service, Source};
      "message": "failover.strictReplicas needs 2 more replicas than its value, so that writes go on after the loss of one instance; raise replicas, or lower strictReplicas"},
     {"rule": "!has(self.shards) || !has(self.failover) || !has(self.failover.strictReplicas) || self.failover.strictReplicas == 0",
      "message": "failover.strictReplicas cannot be used with shards: a Redis Cluster does its own failovers"},
+    {"rule": "!has(self.shards) || !has(self.forwarder)",
+     "message": "forwarder cannot be used with shards: a client of a Redis Cluster must reach each instance"},
+    {"rule": "!has(self.forwarder) || !has(self.forwarder.confirm) || !self.forwarder.confirm || has(self.failover) && has(self.failover.strictReplicas) && self.failover.strictReplicas > 0",
+     "message": "forwarder.confirm needs failover.strictReplicas: without strict mode, a failover can lose confirmed writes"},
     {"rule": "has(self.shards) == has(oldSelf.shards)",
      "message": "shards cannot be added or removed after creation; create a new RedisGroup, and restore a backup into it"},
     {"rule": "!has(self.shards) || self.shards * self.replicas <= 1024",
@@ -96,6 +100,10 @@ pub struct GroupSpec {
     pub tls: Option<Tls>,
     /// Services through which clients reach the instances.
     pub service: Service,
+    /// Forwarders behind the Service NAME-forwarder. Their clients stay connected in a switchover or an update, and need no
+    /// support for Sentinel. Adding, changing or removing it restarts no instance.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) forwarder: Option<Forwarder>,
     /// How instances are spread over nodes and zones.
     pub placement: Placement,
     /// When the primary is considered down, and how many replicas it needs for writes.
@@ -134,6 +142,7 @@ impl Default for GroupSpec {
             users: Vec::new(),
             tls: None,
             service: Service::default(),
+            forwarder: None,
             placement: Placement::default(),
             failover: Failover::default(),
             update: Update::default(),

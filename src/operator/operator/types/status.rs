@@ -55,6 +55,7 @@ pub struct GroupStatus {
     /// date; present only with spec.publishPods. Protected: strict mode is in force, and the instances have what it needs;
     /// present only with spec.failover.strictReplicas. Following: new writes become restorable; present only with
     /// spec.backup.continuous. CanGrow: false while the group needs more than it can get; present only with spec.autoscale.
+    /// Forwarding: all forwarders are ready and up to date; present only with spec.forwarder.
     #[cfg_attr(test, schemars(length(max = 32), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"])))]
     pub conditions: Vec<Condition>,
 }

@@ -46,6 +46,12 @@ fn bad_input_is_refused_with_a_sentence_that_says_what_to_do() {
         "failover.minReplicas must be less than replicas",
     );
     refused("bad", json!({"failover": {"strictReplicas": 2}}), "needs 2 more replicas than its value");
+    refused(
+        "bad",
+        json!({"forwarder": {"confirm": true}}),
+        "forwarder.confirm needs failover.strictReplicas",
+    );
+    refused("bad", json!({"forwarder": {}, "shards": 3}), "forwarder cannot be used with shards");
     refused("bad", json!({"failover": {"downAfter": "soon"}}), "spec.failover.downAfter");
     refused("bad", json!({"config": {"port": "1"}}), "config cannot contain these directives");
     refused("bad", json!({"config": {"tls-port": 1}}), "config cannot contain these directives");

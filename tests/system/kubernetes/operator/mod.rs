@@ -11,6 +11,7 @@ mod definition;
 mod disaster;
 mod disk;
 mod edits;
+mod forwarder;
 mod full;
 mod installation;
 mod losses;

@@ -1,6 +1,7 @@
 //! Facts: what exists, and the questions about it that several rules ask.
 
 pub(super) mod data;
+pub(super) mod forwarders;
 pub(super) mod ids;
 pub(super) mod jobs;
 pub(super) mod model;

@@ -67,6 +67,8 @@ pub(in crate::operator) struct Observed {
     pub(in crate::operator) nodes: Vec<Arc<Node>>,
     /// The objects of the backups.
     pub(in crate::operator) backups: Backups,
+    /// The objects of the forwarders.
+    pub(in crate::operator) forwarders: Forwarders,
     /// What the servers have replied.
     pub(in crate::operator) servers: Servers,
     /// How the last writes for `spec.publishPods` have ended. `None` before the first.
@@ -259,6 +261,16 @@ pub(in crate::operator) struct Follower {
     pub(in crate::operator) error: Option<String>,
     /// What the Pod at `follower::address` has answered.
     pub(in crate::operator) answer: Option<Result<Following, String>>,
+}
+
+/// What exists of a group's forwarders.
+#[derive(Clone, Debug, Default)]
+pub(in crate::operator) struct Forwarders {
+    /// The objects that `forwarders::ids` names, if they exist.
+    pub(in crate::operator) objects: BTreeMap<ObjectId, Value>,
+    pub(in crate::operator) pods: Vec<Pod>,
+    /// Why they are unknown.
+    pub(in crate::operator) error: Option<String>,
 }
 
 /// Why a part of the spec isn't carried out.

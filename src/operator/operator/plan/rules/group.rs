@@ -8,7 +8,7 @@ use super::{live, objects, precautions};
 use crate::kubernetes::ObjectId;
 use crate::operator::plan::observed::model::Observed;
 use crate::operator::plan::observed::set::{self, Set};
-use crate::operator::plan::observed::{data, owners, secrets, source, start, volumes};
+use crate::operator::plan::observed::{data, forwarders, owners, secrets, source, start, volumes};
 use crate::operator::plan::rules::access::certificates::{self, Certificates};
 use crate::operator::plan::rules::access::{fleet_login, outside, passwords};
 use crate::operator::plan::rules::instances::rollout::{self, POLL_INTERVAL};
@@ -253,6 +253,7 @@ fn inputs<'s>(
         held,
         awaits_last_primary: data::awaited_primary(group, seen).is_some(),
         strict_replicas: strict::for_fleet(group, seen),
+        forwarder_host: forwarders::host(group, seen),
         needs_restart: live::needs_restart(group, seen),
         record: seen.record(group),
         authority: certificates.map(|certificates| certificates.authority.as_str()),

@@ -14,8 +14,8 @@ use crate::operator::plan::rules::access::{fleet_login, outside, passwords};
 use crate::operator::plan::rules::instances::{formats, maxmemory, safety, strict};
 use crate::operator::plan::rules::source::moving;
 use crate::operator::render::{
-    self, APPENDONLY, AUTH_CLIENTS, BACKUP_USER, FleetLogin, MAX_LAG, MAXMEMORY, MIN_REPLICAS, OPERATOR_USER,
-    PUBLISHER_USER, directives,
+    self, APPENDONLY, AUTH_CLIENTS, BACKUP_USER, FORWARDER_USER, FleetLogin, MAX_LAG, MAXMEMORY,
+    MIN_REPLICAS, OPERATOR_USER, PUBLISHER_USER, directives,
 };
 use crate::operator::types::{PLAIN_PORT, RedisGroup, TLS_PORT};
 use crate::types::conditions::Reason;
@@ -171,7 +171,7 @@ fn for_own(
     let known = report.users.iter().filter_map(|line| line.split(' ').nth(1));
     let surplus = known.filter(|name| {
         !users.contains_key(*name)
-            && (!name.starts_with("vedette") || [BACKUP_USER, PUBLISHER_USER].contains(name))
+            && (!name.starts_with("vedette") || [BACKUP_USER, FORWARDER_USER, PUBLISHER_USER].contains(name))
     });
     commands.extend(surplus.map(|name| Command::DeleteUser(name.to_owned())));
     let differs = settings.into_iter().filter(|(name, value)| report.setting(name) != Some(value));

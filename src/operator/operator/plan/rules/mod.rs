@@ -6,6 +6,7 @@ pub(super) mod backups;
 pub(super) mod contact;
 pub(super) mod finding;
 pub(super) mod fleet;
+pub(super) mod forwarder;
 pub(super) mod group;
 pub(super) mod instances;
 pub(super) mod live;

@@ -5,6 +5,7 @@ pub(super) mod cluster;
 pub(super) mod conditions;
 pub(super) mod fields;
 pub(super) mod following;
+pub(super) mod forwarding;
 mod pending;
 pub(super) mod protected;
 pub(super) mod published;

@@ -7,7 +7,7 @@ use crate::operator::plan::rules::backups::follower;
 use crate::operator::plan::rules::finding;
 use crate::operator::plan::rules::problem::Problem;
 use crate::operator::plan::rules::step::Step;
-use crate::operator::types::{GroupStatus, RedisGroup};
+use crate::operator::types::{FORWARDING, GroupStatus, RedisGroup};
 use crate::types::conditions::{Kind, Reason, Status};
 
 /// The status after the API server refused a step. `why` names the object and the field.
@@ -59,6 +59,7 @@ fn with_problem(group: &RedisGroup, seen: &Observed, status: GroupStatus, proble
         conditions.retain(|condition| !condition.is(kind));
         conditions.extend(status.get(kind).cloned());
     }
+    conditions.extend(status.condition(FORWARDING).cloned());
     GroupStatus { conditions, ..status }
 }
 

@@ -16,7 +16,7 @@ use crate::operator::types::{RedisGroup, StreamNote};
 use crate::types::restorable::{Following, Gap, Restorable};
 
 /// An object as the API server stores it.
-fn stored(object: &Value) -> Value {
+pub(super) fn stored(object: &Value) -> Value {
     let mut object = object.clone();
     object["metadata"]["uid"] = "u".into();
     object["metadata"]["managedFields"] = json!([{"manager": MANAGER, "operation": "Apply", "fieldsV1": {}}]);

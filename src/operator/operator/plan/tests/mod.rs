@@ -10,6 +10,7 @@ mod consent;
 mod data;
 mod faults;
 mod follower;
+mod forwarder;
 mod hazards;
 mod healing;
 mod kubelet;

@@ -183,6 +183,10 @@ pub(in crate::operator) fn live_users(
     if group.spec.backup.is_some() {
         users.insert(render::BACKUP_USER.to_owned(), format!("reset {}", passwords.backup_rules()));
     }
+    if group.spec.forwarder.is_some() {
+        let rules = passwords.forwarder_rules(&group.spec);
+        users.insert(render::FORWARDER_USER.to_owned(), format!("reset {rules}"));
+    }
     if let Some(publish) = &group.spec.publish_pods {
         let rules = passwords.publisher_rules(&publish.prefix);
         users.insert(render::PUBLISHER_USER.to_owned(), format!("reset {rules}"));

@@ -71,6 +71,7 @@ fn spec(group: &RedisGroup) -> Value {
     let mut spec = group.spec.clone();
     (spec.source, spec.template) = (None, None);
     spec.backup.iter_mut().for_each(|backup| backup.template = None);
+    spec.forwarder.iter_mut().for_each(|forwarder| forwarder.template = None);
     let mut spec = json!(spec);
     remove_unset(&mut spec);
     spec

@@ -4,6 +4,7 @@
 //!
 //! - To begin or to raise the number, enough replicas are in sync first. Then the servers get the directives, and then the
 //!   Service asks the vedettes.
+//! - Forwarders that confirm writes get a higher number before the servers do. They would learn of it too late.
 //! - To end or to lower it, the Service changes first. The servers keep the directives until the record has changed.
 //! - No instance is taken away while the record doesn't count all others.
 
@@ -15,7 +16,7 @@ use super::rollout::{self, POLL_INTERVAL};
 use crate::operator::plan::observed::model::Observed;
 use crate::operator::plan::observed::servers::Report;
 use crate::operator::plan::observed::set::Set;
-use crate::operator::plan::observed::{data, pods, source};
+use crate::operator::plan::observed::{data, forwarders, pods, source};
 use crate::operator::plan::rules::problem::Problem;
 use crate::operator::plan::rules::source::moving::PRIORITY;
 use crate::operator::render::strict::{BACKLOG_TTL, WANTED, conflicts, settings};
@@ -62,6 +63,26 @@ pub(in crate::operator) fn is_concerned(group: &RedisGroup, seen: &Observed) -> 
 
 /// Why the number of the spec can't be set yet: the reason and the message.
 pub(in crate::operator) fn obstacle(group: &RedisGroup, seen: &Observed) -> Option<(Reason, String)> {
+    let wanted = in_spec(group);
+    obstacle_of_instances(group, seen).or_else(|| {
+        let is_raised = (1..wanted).contains(&in_use(seen));
+        (is_raised && forwarders::may_confirm_below(wanted, seen)).then(|| {
+            let message = format!(
+                "The number {wanted} is set when all forwarders wait for it. See the condition Forwarding"
+            );
+            (Reason::Preparing, message)
+        })
+    })
+}
+
+/// The number of replicas that the forwarders are to wait for. It rises when enough are in sync, and then stays.
+pub(in crate::operator) fn for_forwarders(group: &RedisGroup, seen: &Observed) -> u32 {
+    let wanted = in_spec(group);
+    let present = in_use(seen).max(forwarders::deployed_number(seen).unwrap_or(1));
+    if obstacle_of_instances(group, seen).is_some() { present.min(wanted) } else { wanted }
+}
+
+fn obstacle_of_instances(group: &RedisGroup, seen: &Observed) -> Option<(Reason, String)> {
     let wanted = in_spec(group) as usize;
     if wanted <= in_use(seen) as usize {
         return None;
