@@ -17,6 +17,8 @@ pub(super) struct Connect {
     secret: Option<String>,
     /// For reads that may be a little old.
     replica_host: Option<String>,
+    /// Its clients stay connected in a switchover, and the examples use it. Null without forwarders.
+    forwarder_host: Option<String>,
     /// For clients that support Sentinel.
     sentinel: Option<String>,
     examples: Vec<Example>,
@@ -62,6 +64,7 @@ impl Connect {
             is_cluster,
             secret: password_place(group).map(|(secret, _)| secret),
             replica_host: (!is_cluster).then(|| format!("{name}-replicas.{namespace}.svc")),
+            forwarder_host: group.spec.forwarder_with_pods().map(|_| group.forwarder_host()),
             sentinel: (!is_cluster).then(|| format!("vedette.{namespace}.svc:26379")),
             examples: Vec::new(),
             terminal: terminal(group),
@@ -71,7 +74,8 @@ impl Connect {
     }
 
     fn examples(&self, group: &RedisGroup) -> Vec<Example> {
-        let Self { host, port, tls, is_cluster, .. } = self;
+        let Self { port, tls, is_cluster, .. } = self;
+        let host = self.forwarder_host.as_ref().unwrap_or(&self.host);
         let when = |holds: bool, text: &'static str| if holds { text } else { "" };
         let (password, certificate) =
             (self.secret.is_some(), *tls && group.spec.requires_client_certificates());

@@ -3,6 +3,7 @@
 //! Only the object is known here. Where the outcome depends on the servers, the sentence says so.
 
 mod continuous;
+mod forwarder;
 mod sizes;
 
 use std::cmp::Ordering;
@@ -89,6 +90,7 @@ pub(crate) fn of_creation(spec: &GroupSpec) -> Vec<Effect> {
     all.extend(sizes::of_autoscale(&GroupSpec::default(), spec));
     all.extend(continuous::of_edit(&GroupSpec::default(), spec));
     all.extend(of_strict_mode(0, spec.failover.strict_replicas));
+    all.extend(forwarder::of_edit(&GroupSpec::default(), spec));
     if let Some(source) = &spec.source {
         all.extend(source.backup.as_ref().map(|name| {
             plain(format!("It starts with the data of the backup '{name}'. No other group changes."))
@@ -140,6 +142,7 @@ pub(crate) fn of_edit(group: &RedisGroup, new: &GroupSpec) -> Vec<Effect> {
     all.extend(of_storage(old, new));
     all.extend(of_access(old, new));
     all.extend(of_strict_mode(old.failover.strict_replicas, new.failover.strict_replicas));
+    all.extend(forwarder::of_edit(old, new));
     all.extend(of_backups(old, new));
     all.extend(continuous::of_edit(old, new));
     all.extend(weakness(new).filter(|weakness_now| weakness(old).as_ref() != Some(weakness_now)));

@@ -196,7 +196,7 @@ async fn of_deleted(
         )));
     };
     // The operator notes no templates, and the form wouldn't show them.
-    for path in ["/template", "/backup/template"] {
+    for path in ["/template", "/backup/template", "/forwarder/template"] {
         spec.pointer_mut(path).map(Value::take);
     }
     // The follower has gone on after the operator last asked it.

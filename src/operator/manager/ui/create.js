@@ -40,12 +40,12 @@ function definitions(namespace, name, hasSource) {
     ...under("Autoscaling", spec.autoscale(hasVolumes, hasShards)),
     ...under("Storage", [{ ...spec.storageClass, isHalf: false, when: hasVolumes }, ...spec.backup]),
     ...under("Access", [...tls, ...user(undefined, true)]),
-    ...under("Settings", [...spec.failover(hasShards), directives]),
+    ...under("Settings", [...spec.failover(hasShards), ...spec.forwarder(hasShards), directives]),
   ];
 }
 
 function form(place, signal, namespace, draft, hasSource) {
-  const inputs = fields(definitions(namespace, draft.name, hasSource), draft.spec, "Autoscaling, StorageClass, backups, TLS, users, strict mode, settings");
+  const inputs = fields(definitions(namespace, draft.name, hasSource), draft.spec, "Autoscaling, StorageClass, backups, TLS, users, strict mode, forwarders, settings");
   // A gateway's login reloads the page.
   const [kept, origin] = [stored("sessionStorage", "form"), location.hash];
   if (kept.get()?.origin === origin) inputs.fill(kept.get().values);

@@ -6,7 +6,7 @@ import { change, edit } from "./actions.js";
 import { located } from "./commands.js";
 import { directives, others, policy } from "./directives.js";
 import { button, count, facts, note, section } from "./parts.js";
-import { autoscale, failover } from "./spec.js";
+import { autoscale, failover, forwarder } from "./spec.js";
 
 const amounts = (memory, storage, shards) =>
   [memory && `${memory} of memory`, storage && `volumes of ${storage}`, shards && count(shards, "shard")].filter(Boolean).join(", ");
@@ -34,6 +34,13 @@ function failoverOf({ strictReplicas, minReplicas } = {}) {
   return `${strictReplicas ? `strict mode for WAIT ${strictReplicas}` : "no strict mode"}${minReplicas ? `, writes need ${count(minReplicas, "replica")}` : ""}`;
 }
 
+function forwardersOf({ row, spec, conditions }) {
+  if (!spec.forwarder) return "none; a switchover disconnects the clients";
+  const { replicas = 2, confirm } = spec.forwarder;
+  const pending = conditions.find(({ type, status }) => type === "Forwarding" && status !== "True");
+  return [replicas ? `${replicas}${confirm ? ", each write is confirmed" : ""}` : "only the logins for sidecars", pending && note(located(pending.message, row.namespace))];
+}
+
 const tlsOf = (own) => (own ? `on${own.plain ? ", the port without TLS is open too" : ""}${own.clients === "Required" ? ", clients need certificates" : ""}` : "off");
 
 const removeUser = (group, name) => change(group, `Remove the user ${name}?`, "Remove", [],
@@ -50,6 +57,7 @@ export default function (group, whyNot) {
     entry("Autoscaling", growthOf(group), form("the autoscaling", autoscale(() => Boolean(spec.storage), () => isCluster))),
     entry("Server", serverOf(spec), form("the settings", [policy, directives])),
     entry("Failover", failoverOf(spec.failover), form("the failover", failover(() => isCluster))),
+    !isCluster && entry("Forwarders", forwardersOf(group), form("the forwarders", forwarder(() => false))),
     isCluster && !spec.tls ? entry("TLS", "off; a Redis Cluster gets TLS only when it is created") : entry("TLS", tlsOf(spec.tls), form("TLS", tls)),
     entry("Users", spec.users?.length ? `default, and ${spec.users.length} more` : "only default", form("a user", user(), "Add")),
     ...(spec.users ?? []).map(({ name, rules }) => entry(`User ${name}`, [rules, note(`Its login is in the Secret ${row.name}-user-${name}.`)],

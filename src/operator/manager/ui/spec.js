@@ -75,6 +75,17 @@ export const failover = (hasShards) => [
   at("failover.minReplicas", "Replicas that a write needs", { isNumber: true, isHalf: true, placeholder: "0", hint: "With 1, a primary that is cut off refuses writes." }),
 ];
 
+export const forwarder = (hasShards) => [
+  at("forwarder.replicas", "Forwarders", {
+    isNumber: true, isHalf: true, when: (values) => !hasShards(values), placeholder: "none", suggestions: ["2", "3"],
+    hint: "Their clients stay connected in a switchover. Use 2 or more.",
+    read: (spec) => spec.forwarder && (spec.forwarder.replicas ?? 2), write: (patch, number) => put(patch, number === null ? "forwarder" : "forwarder.replicas", number),
+  }),
+  toggle("forwarder.confirm", "Reply to a write", ["At once", "When the replicas have it"], {
+    when: (values) => !hasShards(values) && values["forwarder-replicas"] !== "", hint: "With strict mode, clients then need no WAIT.",
+  }),
+];
+
 const hasStore = ({ store }) => store !== "";
 const isBucket = ({ store }) => store === "bucket";
 const isNewClaim = ({ store }) => store === "new-claim";

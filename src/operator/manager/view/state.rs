@@ -6,7 +6,7 @@ use utoipa::ToSchema;
 use super::{Group, created, milliseconds};
 use crate::manager::cluster::sentence;
 use crate::operator::hazards;
-use crate::operator::types::{Condition, RedisGroup};
+use crate::operator::types::{Condition, FORWARDING, RedisGroup};
 use crate::types::conditions::{Kind, Reason, Status};
 use crate::types::explanation::Tone;
 
@@ -71,7 +71,12 @@ impl Group {
         // With one node, all groups would have this warning, and no change of a group would end it.
         let warns = |one: &&Condition| one.has(Status::False) && one.reason() != Some(Reason::SingleNode);
         let hazard = || self.typed.status.condition(hazards::CONDITION);
-        WARNINGS.into_iter().find_map(|kind| self.condition(kind).filter(warns)).or_else(hazard)
+        let forwarders = || self.typed.status.condition(FORWARDING).filter(warns);
+        WARNINGS
+            .into_iter()
+            .find_map(|kind| self.condition(kind).filter(warns))
+            .or_else(forwarders)
+            .or_else(hazard)
     }
 
     /// Orders the groups of one tone. The worst has the highest number.

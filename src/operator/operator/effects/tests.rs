@@ -26,6 +26,15 @@ fn each_edit_names_its_consequence() {
     let cases = [
         (json!({}), json!({"replicas": 3}), "Nothing changes.", "restart"),
         (json!({}), json!({"replicas": 5}), "It adds 2 replicas.", "!"),
+        (json!({}), json!({"forwarder": {}}), "It adds 2 forwarders", "It replaces"),
+        (json!({"forwarder": {}}), json!({}), "!The forwarders are removed", "It replaces"),
+        (json!({"forwarder": {}}), json!({"forwarder": {}, "image": "redis:8"}), "3 instances", "forwarder"),
+        (
+            json!({"forwarder": {}}),
+            json!({"forwarder": {"confirm": true}}),
+            "It replaces the forwarders",
+            "!",
+        ),
         (json!({}), json!({"replicas": 2}), "role moves away from cache-2", "!"),
         (json!({"replicas": 4}), json!({"replicas": 3}), "It removes 1 instance,", "role"),
         (json!({}), json!({"replicas": 1}), "the data are lost when an instance stops", "!"),
