@@ -221,8 +221,8 @@ pub(super) fn forwarder_passwords(operator: &str) -> [String; 2] {
 const FLEET_RIGHTS: &str = "resetchannels &* -@all +multi +slaveof +ping +exec +subscribe +config|rewrite +role \
     +publish +info +client|setname +client|kill +client|list +script|kill +client|pause +client|unpause \
     +failover +sync +psync +replconf";
-/// What it needs for marks.
-const MARK_RIGHTS: &str = " +fcall_ro +function|load +function|delete +command|list";
+/// What it needs for marks. Redis 6.2 refuses a file that names FCALL_RO or FUNCTION, so their category stands for them.
+const MARK_RIGHTS: &str = " +@scripting -eval -evalsha -script +script|kill +command|list";
 
 /// What a backup of a Redis Cluster needs.
 const CLUSTER_BACKUP_RIGHTS: &str = "+cluster|nodes +cluster|info";
@@ -328,4 +328,21 @@ fn percent_encoded(text: &str) -> String {
     text.bytes()
         .map(|byte| if plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") })
         .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_rights_of_a_group_with_volumes_name_no_command_that_redis_6_2_lacks() {
+        for rule in
+            [FLEET_RIGHTS, MARK_RIGHTS, OPERATOR_RIGHTS, FORWARDER_RIGHTS].join(" ").split_whitespace()
+        {
+            assert!(
+                !["fcall", "function", "_ro", "spublish"].iter().any(|name| rule.contains(name)),
+                "{rule}"
+            );
+        }
+    }
 }
