@@ -64,7 +64,7 @@ impl Client {
 pub(crate) struct Clients {
     all: RefCell<BTreeMap<u64, (Rc<Client>, Waker)>>,
     /// The number of clients for each [`Awaited`]. That for `Nothing` is never read.
-    awaited: [Cell<isize>; 4],
+    awaited: [Cell<isize>; 5],
     needing_standby: Cell<isize>,
     /// How many tasks wait for `progress`. Without one, no command pays for it.
     watchers: Cell<usize>,

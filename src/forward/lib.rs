@@ -23,15 +23,17 @@ mod settings;
 mod shared;
 mod sockets;
 mod standby;
+mod stop;
 
 use std::io;
+use std::net::SocketAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::{LocalSet, spawn_blocking, spawn_local};
-use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
+use tokio::time::{sleep, timeout};
 use vedette_core::{protocol, types};
 use vedette_io::{dns, link, telemetry, web};
 
@@ -40,16 +42,12 @@ use self::metrics::Metrics;
 #[cfg(feature = "fuzz")]
 pub use self::session::fuzz::fuzz;
 pub use self::settings::{Credentials, Place, Settings};
-use self::shared::{Holding, Shared};
+use self::shared::Shared;
 use self::sockets::Sockets;
 use self::telemetry::Telemetry;
 
 /// How often passwords and certificates are read again.
 const RELOAD: Duration = Duration::from_secs(10);
-/// How long the last replies may take before the process ends.
-const STOP_LIMIT: Duration = Duration::from_secs(2);
-/// A client that has just connected gets this time for its login and its first commands.
-const FIRST_COMMANDS: Duration = Duration::from_millis(100);
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -58,6 +56,8 @@ pub enum Error {
     Usage(String),
     #[error("failed to listen on {0}: {1}. --listen names another address")]
     Listen(Place, io::Error),
+    #[error("failed to serve the admin port on {0}: {1}")]
+    SharedAdmin(SocketAddr, io::Error),
     #[error(transparent)]
     Admin(#[from] web::admin::Error),
     #[error(transparent)]
@@ -78,6 +78,17 @@ async fn serve(shared: Rc<Shared>) -> Result<(), Error> {
     spawn_local(reload(Rc::clone(&shared), signal(SignalKind::hangup())?));
     let (settings, max_clients) = (&shared.settings, listener::make_room(&shared));
     let mut sockets = Sockets::new(settings);
+    // It comes first, so that a start which fails here takes no socket from another process.
+    if let Some(addr) = settings.admin {
+        let port = if settings.reuses_port {
+            let socket = sockets.bind(addr).map_err(|error| Error::SharedAdmin(addr, error))?;
+            web::admin::Port::of(socket.into(), addr)
+        } else {
+            web::admin::Port::open(&addr.to_string())?
+        };
+        let owner = Rc::clone(&shared);
+        port.serve(shared.metrics.routes().merge(clients::route(move || owner.clients.list())))?;
+    }
     for place in &settings.listen {
         let failed = |error| Error::Listen(place.clone(), error);
         // An earlier `--listen` may have left a socket in the way. It is gone at the next start.
@@ -87,20 +98,13 @@ async fn serve(shared: Rc<Shared>) -> Result<(), Error> {
             let socket = listener::Listener::new(socket).map_err(failed)?;
             spawn_local(listener::accept(Rc::clone(&shared), socket, sockets.are_kept(), max_clients));
         }
+        if let (Place::Unix(path), true) = (place, settings.reuses_port) {
+            spawn_local(listener::keep_path(Rc::clone(&shared), path.clone(), max_clients));
+        }
     }
     sockets.release_others().iter().for_each(|name| {
         shared.warn(&format!("The socket {name} was passed to this process, but --listen doesn't name it"));
     });
-    if let Some(addr) = settings.admin {
-        let port = if settings.reuses_port {
-            let socket = sockets.bind(addr).map_err(|error| Error::Listen(Place::Tcp(addr), error))?;
-            web::admin::Port::of(socket.into(), addr)
-        } else {
-            web::admin::Port::open(&addr.to_string())?
-        };
-        let owner = Rc::clone(&shared);
-        port.serve(shared.metrics.routes().merge(clients::route(move || owner.clients.list())))?;
-    }
     let fleet = Fleet::start(Rc::clone(&shared));
     tokio::select! {
         _ = terminate.recv() => {}
@@ -121,19 +125,7 @@ async fn serve(shared: Rc<Shared>) -> Result<(), Error> {
             () = sleep(settings.stop_delay) => {}
         }
     }
-    shared.note("Stopping after the replies that are due");
-    shared.stop.cancel();
-    // The listeners accept their last clients.
-    tokio::task::yield_now().await;
-    if let Some(at) = shared.accepted_at.get() {
-        sleep_until(at + FIRST_COMMANDS).await;
-    }
-    drop(fleet);
-    let end = Instant::now() + STOP_LIMIT;
-    shared.change_route(|route| {
-        (route.holding, route.is_ending, route.patience) = (Holding::Yes, true, Some(end));
-    });
-    let _ = timeout_at(end, hold::drain(&shared, end)).await;
+    stop::stop(&shared, fleet).await;
     Ok(())
 }
 

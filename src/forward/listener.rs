@@ -1,8 +1,10 @@
 //! Accepts clients, as many as there are descriptors for.
 
-use std::io;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
+use std::{fs, io};
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use socket2::{SockRef, Socket, TcpKeepalive};
@@ -10,14 +12,16 @@ use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_rustls::TlsAcceptor;
+use tokio_util::task::AbortOnDropHandle;
 
 use crate::link::raw::Duplex;
 use crate::metrics::Closed;
 use crate::relay::Relay;
 use crate::shared::Shared;
-use crate::sockets::BACKLOG;
+use crate::sockets::{BACKLOG, bind_unix};
 
 const HANDSHAKE_LIMIT: Duration = Duration::from_secs(10);
+const PATH_CHECK: Duration = Duration::from_millis(200);
 const ACCEPT_RETRY: Duration = Duration::from_millis(100);
 /// The server's own probes end at the forwarder, so it must find the clients that are gone.
 const KEEPALIVE: TcpKeepalive = TcpKeepalive::new()
@@ -102,6 +106,30 @@ pub(crate) async fn accept(shared: Rc<Shared>, listener: Listener, is_kept: bool
     waiting
         .take(if is_kept { 0 } else { BACKLOG.into() })
         .for_each(|client| admit(&shared, client, max_clients));
+}
+
+/// With `--reuse-port`: listens at the path again if a later process has taken it and has ended.
+pub(crate) async fn keep_path(shared: Rc<Shared>, path: PathBuf, max_clients: u64) {
+    let identity = || fs::symlink_metadata(&path).ok().map(|file| file.ino());
+    let (mut own, mut _accepting) = (identity(), None);
+    while shared.stop.run_until_cancelled(sleep(PATH_CHECK)).await.is_some() && !shared.is_leaving.get() {
+        let is_dead = |error: io::Error| {
+            [io::ErrorKind::ConnectionRefused, io::ErrorKind::NotFound].contains(&error.kind())
+        };
+        if identity() == own || !UnixStream::connect(&path).await.is_err_and(is_dead) {
+            continue;
+        }
+        match bind_unix(&path, true).and_then(Listener::new) {
+            Ok(listener) => {
+                shared.note(&format!("Listening on {} again, because no other process does", path.display()));
+                let task = spawn_local(accept(Rc::clone(&shared), listener, false, max_clients));
+                (own, _accepting) = (identity(), Some(AbortOnDropHandle::new(task)));
+            }
+            Err(error) => shared.warn(&format!("Failed to listen on {} again: {error}", path.display())),
+        }
+    }
+    // The last listener ends by itself.
+    std::future::pending::<()>().await;
 }
 
 fn admit(shared: &Rc<Shared>, client: Accepted, max_clients: u64) {

@@ -60,6 +60,17 @@ pub(crate) enum Holding {
     UntilChecked,
 }
 
+/// Whether the process ends.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Ending {
+    #[default]
+    No,
+    /// Each connection is closed when it has its replies.
+    AfterReplies,
+    /// The same, but the server is told that a blocked client has left.
+    WithoutWaiting,
+}
+
 /// Where the clients go.
 #[derive(Default)]
 pub(crate) struct Route {
@@ -70,8 +81,7 @@ pub(crate) struct Route {
     /// During a hold: until when clients may end their transactions.
     pub(crate) patience: Option<Instant>,
     pub(crate) candidate: Option<Rc<Candidate>>,
-    /// The process ends, so each connection is closed when it has its replies.
-    pub(crate) is_ending: bool,
+    pub(crate) ending: Ending,
     /// The connection of the last check is lost, so another process may listen at the primary's address.
     pub(crate) is_doubted: bool,
     /// Why new clients are disconnected at once. Waiting would not help them.
@@ -164,7 +174,7 @@ impl Shared {
             Some(_) => route.is_doubted.then_some("the primary doesn't answer"),
         }));
         // The start of a hold gives most clients nothing to do.
-        if !is_held || route.primary.is_none() || route.is_ending {
+        if !is_held || route.primary.is_none() || route.ending != Ending::No {
             self.clients.wake(|_| true);
         }
     }

@@ -52,7 +52,9 @@ impl<'s> Sockets<'s> {
     pub(crate) fn open(&mut self, place: &Place) -> io::Result<Vec<(Socket, String)>> {
         if let Place::Unix(path) = place {
             let path = std::path::absolute(path)?;
-            return Ok(vec![self.take_or(path.display().to_string(), |own| own.bind_unix(&path))?]);
+            return Ok(vec![
+                self.take_or(path.display().to_string(), |own| bind_unix(&path, own.settings.reuses_port))?,
+            ]);
         }
         let mut sockets = Vec::new();
         for addr in place.addrs() {
@@ -106,31 +108,30 @@ impl<'s> Sockets<'s> {
         socket.bind(&addr.into())?;
         socket.listen(BACKLOG.into()).map(|()| socket)
     }
+}
 
-    /// Replaces a socket that an earlier process has left, but no other file.
-    fn bind_unix(&self, path: &Path) -> io::Result<Socket> {
-        match fs::symlink_metadata(path) {
-            Ok(file) if !file.file_type().is_socket() => {
-                return Err(io::Error::other("it exists, and is no socket"));
-            }
-            Ok(_) if !self.settings.reuses_port && UnixStream::connect(path).is_ok() => {
-                return Err(io::Error::other("another process listens there"));
-            }
-            Ok(_) | Err(_) => {}
+/// Replaces a socket that an earlier process has left, but no other file.
+pub(crate) fn bind_unix(path: &Path, is_shared: bool) -> io::Result<Socket> {
+    match fs::symlink_metadata(path) {
+        Ok(file) if !file.file_type().is_socket() => {
+            return Err(io::Error::other("it exists, and is no socket"));
         }
-        // With `--reuse-port`, a client finds one of the two processes at each moment.
-        let first =
-            if self.settings.reuses_port { path.with_added_extension("new") } else { path.to_owned() };
-        if fs::symlink_metadata(&first).is_ok_and(|file| file.file_type().is_socket()) {
-            fs::remove_file(&first)?;
+        Ok(_) if !is_shared && UnixStream::connect(path).is_ok() => {
+            return Err(io::Error::other("another process listens there"));
         }
-        let socket = Socket::new(Domain::UNIX, Type::STREAM.nonblocking(), None)?;
-        socket.bind(&SockAddr::unix(&first)?)?;
-        socket.listen(BACKLOG.into())?;
-        // As at 127.0.0.1, each user of the machine may connect. The folder's mode can restrict that.
-        fs::set_permissions(&first, fs::Permissions::from_mode(0o666))?;
-        fs::rename(first, path).map(|()| socket)
+        Ok(_) | Err(_) => {}
     }
+    // With `--reuse-port`, a client finds one of the two processes at each moment.
+    let first = if is_shared { path.with_added_extension("new") } else { path.to_owned() };
+    if fs::symlink_metadata(&first).is_ok_and(|file| file.file_type().is_socket()) {
+        fs::remove_file(&first)?;
+    }
+    let socket = Socket::new(Domain::UNIX, Type::STREAM.nonblocking(), None)?;
+    socket.bind(&SockAddr::unix(&first)?)?;
+    socket.listen(BACKLOG.into())?;
+    // As at 127.0.0.1, each user of the machine may connect. The folder's mode can restrict that.
+    fs::set_permissions(&first, fs::Permissions::from_mode(0o666))?;
+    fs::rename(first, path).map(|()| socket)
 }
 
 fn name(socket: &Socket) -> Option<String> {

@@ -3,6 +3,8 @@
 //! A side is read only while the other side has taken what was read before. The two directions don't wait for each
 //! other, because a client may send a whole pipeline before it reads.
 
+mod moves;
+
 use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
@@ -19,10 +21,10 @@ use tokio::time::{Instant, Sleep, sleep, timeout};
 
 use crate::clients::Client;
 use crate::link::raw::Duplex;
-use crate::metrics::{Closed, OBSTACLES};
+use crate::metrics::Closed;
 use crate::pipe::{Connecting, Pipe, connect, consume};
 use crate::session::{Admit, Awaited, Broken, Obstacle, Session, Turn};
-use crate::shared::{CHUNK, Primary, Route, Shared, Window};
+use crate::shared::{CHUNK, Ending, Primary, Route, Shared};
 use crate::standby::Standby;
 
 /// How long a client waits for a primary, and for the last replies after it has closed its side.
@@ -30,8 +32,6 @@ const PATIENCE: Duration = Duration::from_secs(10);
 const CONNECT_RETRY: Duration = Duration::from_millis(100);
 /// After a switchover, the old primary's last replies may take this long.
 const LAST_REPLIES: Duration = Duration::from_secs(1);
-/// After a switchover, idle clients are connected over this many milliseconds, so that busy ones come first.
-const SPREAD: u64 = 2000;
 /// Bytes of a command that passes only as a whole.
 const MOST_WAITING: usize = 5 * CHUNK;
 /// Reads of each side before other clients get their turn.
@@ -112,7 +112,7 @@ impl Relay {
         };
         (self.upstream, self.standby) = (Upstream::Missing(None), None);
         // The end of the process would reset a connection that has unread input.
-        let lingers = self.shared.route.borrow().is_ending && !self.input.is_empty();
+        let lingers = self.shared.route.borrow().ending != Ending::No && !self.input.is_empty();
         self.shared.clients.set(&self.seen, if lingers { Awaited::Server } else { Awaited::Nothing }, false);
         end.inspect(|reason| self.shared.metrics.count(*reason));
         if self.confirmation.is_some() {
@@ -126,16 +126,6 @@ impl Relay {
             ));
         }
         let _ = Box::pin(timeout(PATIENCE, self.close())).await;
-    }
-
-    /// Counts and logs why the connection ends.
-    fn unmoved(&self, obstacle: Obstacle) -> End {
-        self.shared.metrics.count_unmoved(obstacle);
-        self.shared.warn(&format!(
-            "Closed a client's connection in a switchover: {}",
-            OBSTACLES[obstacle as usize].1
-        ));
-        Some(Closed::CannotMove)
     }
 
     /// To close with unread input would reset the connection, and the client could lose its last replies.
@@ -165,7 +155,11 @@ impl Relay {
             _ if self.confirmation.is_some() => Awaited::Server,
             _ if !is_open => Awaited::Nothing,
             _ if !self.client.is_flushed() => Awaited::Client,
-            awaited @ (Awaited::Nothing | Awaited::Client | Awaited::Server | Awaited::Unblock) => awaited,
+            awaited @ (Awaited::Nothing
+            | Awaited::Client
+            | Awaited::Server
+            | Awaited::Unblock
+            | Awaited::Element) => awaited,
         };
         let needs_standby = is_open
             && self.session.needs_standby()
@@ -175,34 +169,15 @@ impl Relay {
         if awaited == Awaited::Unblock && route.is_held() {
             shared.clients.unblock(&self.seen, || self.session.unblock());
         }
-        if route.is_ending && awaited == Awaited::Nothing && !is_busy && !self.session.awaits_reply() {
+        if route.ending != Ending::No
+            && awaited == Awaited::Nothing
+            && !is_busy
+            && !self.session.awaits_reply()
+        {
             return Poll::Ready(Err(None));
         }
         self.limit_wait(&route, cx)?;
         if is_busy { Poll::Ready(Ok(())) } else { Poll::Pending }
-    }
-
-    /// The second step of a hold: subscribes at the candidate, and finds the last message of the primary.
-    fn prepare(&mut self, route: &Route, scratch: &mut [u8], cx: &mut Context<'_>) -> bool {
-        if self.standby.is_none() && route.candidate.is_none() || self.is_outdated(route) {
-            return false;
-        }
-        let is_current =
-            |standby: &Standby| route.candidate.as_ref().is_some_and(|it| Rc::ptr_eq(it, &standby.candidate));
-        // The switchover is undone, so the messages of the primary go on.
-        if self.standby.take_if(|standby| !is_current(standby)).is_some() {
-            return true;
-        }
-        if let Some(standby) = &mut self.standby {
-            return standby.advance(&self.shared, self.session.is_cut(), scratch, cx);
-        }
-        let candidate = route.candidate.as_ref().filter(|it| it.window.get() == Window::Open);
-        let (Some(candidate), Upstream::Open(_, server)) = (candidate, &mut self.upstream) else {
-            return false;
-        };
-        let Some(session) = self.session.cut(&mut server.output) else { return false };
-        self.standby = Some(Box::new(Standby::new(&self.shared, candidate, session)));
-        true
     }
 
     /// Whether the connection leads to a server that is no longer the primary.
@@ -253,48 +228,6 @@ impl Relay {
                 self.connected(primary, result)?;
             }
         }
-        Ok(true)
-    }
-
-    /// Leaves a server that has handed its role over.
-    fn leave(&mut self) -> Result<bool, End> {
-        if let Some(standby) = self.standby.take_if(|standby| standby.is_exact() && self.session.is_cut()) {
-            self.upstream = Upstream::Standby(standby);
-            return Ok(true);
-        }
-        let Some(obstacle) = self.session.obstacle() else {
-            self.has_left = !self.session.is_unused();
-            let turn = Duration::from_millis(self.id % SPREAD);
-            self.upstream = Upstream::Missing(Some(Box::pin(sleep(turn))));
-            return Ok(true);
-        };
-        let is_due = matches!(self.upstream, Upstream::Open(..))
-            && (self.session.awaits_reply() || self.session.is_in_reply());
-        if is_due || self.confirmation.is_some() { Ok(false) } else { Err(self.unmoved(obstacle)) }
-    }
-
-    /// Ends a move, unless the new primary lacks the client's scripts.
-    fn arrive(&mut self, primary: &Primary) -> Result<(), End> {
-        if !self.session.finds_its_scripts(primary.scripts, &self.shared.common.borrow()) {
-            return Err(self.unmoved(Obstacle::Scripts));
-        }
-        self.shared.metrics.moved.inc_by(std::mem::take(&mut self.has_left).into());
-        Ok(())
-    }
-
-    fn take_standby(&mut self, route: &Route) -> Result<bool, End> {
-        let Some(primary) = route.open() else { return Ok(false) };
-        let Upstream::Standby(standby) = std::mem::replace(&mut self.upstream, Upstream::Missing(None))
-        else {
-            return Ok(true);
-        };
-        let Some((session, server, early)) = standby.finish(primary) else {
-            return Err(self.unmoved(Obstacle::Subscriptions));
-        };
-        (self.session, self.has_left) = (session, true);
-        self.arrive(primary)?;
-        self.client.output.extend_from_slice(&early);
-        self.open(Rc::clone(primary), server);
         Ok(true)
     }
 
@@ -432,7 +365,8 @@ impl Relay {
         }
         let may_send_more =
             !self.input.is_empty() && (admit != Admit::All || self.session.awaited() == Awaited::Server);
-        if self.has_client_ended && server.is_flushed() && !may_send_more {
+        let gives_up = route.ending == Ending::WithoutWaiting && self.session.awaited().is_blocked();
+        if (self.has_client_ended && !may_send_more || gives_up) && server.is_flushed() {
             // A blocked command must end now: the server would give it an element that no client receives.
             self.input.clear();
             let _ = Pin::new(&mut *server.stream).poll_shutdown(cx);

@@ -74,6 +74,9 @@ impl Effect {
             }
             b"client" if is(1, "reply") => Self::Opaque,
             b"client" if STATELESS.iter().any(|word| is(1, word)) => return None,
+            // It isn't replicated. Some applications send it again whenever they connect.
+            b"config" if is(1, "set") => Self::Pin,
+            b"config" => return None,
             b"script" if is(1, "debug") => Self::Opaque,
             b"script" if is(1, "flush") => Self::FlushScripts,
             b"script" if ["exists", "help", "kill", "load", "show"].iter().any(|word| is(1, word)) => {

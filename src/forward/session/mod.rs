@@ -61,6 +61,14 @@ pub(crate) enum Awaited {
     Server,
     /// The result of CLIENT UNBLOCK.
     Unblock,
+    /// A blocked command without an id. A hold doesn't wait for it, because the demotion of the server ends it.
+    Element,
+}
+
+impl Awaited {
+    pub(crate) const fn is_blocked(self) -> bool {
+        matches!(self, Self::Unblock | Self::Element)
+    }
 }
 
 /// Why the connection must be closed.
@@ -228,8 +236,7 @@ impl Session {
         } else if !self.link.own.is_empty() {
             Awaited::Server
         } else if self.is_blocked() {
-            // Without an id, the demotion of the server ends it.
-            if self.link.id.flatten().is_some() { Awaited::Unblock } else { Awaited::Nothing }
+            if self.link.id.flatten().is_some() { Awaited::Unblock } else { Awaited::Element }
         } else if self.may_wait_long() || !self.rest.is_empty() {
             Awaited::Client
         } else if self.awaits_reply() {

@@ -103,6 +103,7 @@ fn any_other_connection_stays_and_delays_a_hold_only_if_that_helps() {
         ("GET a;", "$2;a", Awaited::Server),
         ("MULTI;EXEC;", "+OK;", Awaited::Server),
         ("MULTI;BLPOP a 0;", "+OK;+QUEUED;", Awaited::Client),
+        ("CONFIG SET notify-keyspace-events Ex;", "+OK;", Awaited::Nothing),
         ("HIMPORT PREPARE a b;", "+OK;", Awaited::Nothing),
         ("FT.AGGREGATE a b WITHCURSOR;", "*0;", Awaited::Nothing),
         ("WAIT 9 0;", "", Awaited::Client),

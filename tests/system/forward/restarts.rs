@@ -8,7 +8,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
 use super::bad_input::{alone, launch};
-use super::last_words;
+use super::{after, last_words};
 use crate::support::group::NAME;
 use crate::support::{Client, Port, Value, eventually, poll, vedette};
 
@@ -39,6 +39,12 @@ fn the_next_process_listens_before_the_last_one_ends_and_no_job_is_lost() {
     assert_eq!(other.process.wait().code(), Some(1));
     assert!(other.log().replace('\n', " ").contains("another process listens there"), "{}", other.log());
 
+    let failed = start(&["--reuse-port"]);
+    failed.wait_for("ready", 1);
+    drop(failed);
+    first.wait_for_log("again, because no other process does");
+    assert_eq!(Client::connect_unix(&path).unwrap().call(&["PING"]).text(), "PONG");
+
     let second = start(&["--reuse-port"]);
     second.wait_for("ready", 1);
     first.process.signal(Signal::TERM);
@@ -55,6 +61,24 @@ fn the_next_process_listens_before_the_last_one_ends_and_no_job_is_lost() {
 
     drop(second);
     start(&[]).wait_for("ready", 1);
+}
+
+#[test]
+fn a_worker_that_cannot_be_unblocked_is_disconnected_at_the_server_first() {
+    let group = alone();
+    let (mut forwarder, server) = (launch(NAME, group.sentinels[0].port(), &[]), &group.nodes[0]);
+    server.call(&["ACL", "SETUSER", "worker", "on", "nopass", "~*", "+brpop"]);
+    forwarder.wait_for("ready", 1);
+    let mut worker = after(forwarder.connect(), "AUTH worker any");
+    worker.send(&["BRPOP", "jobs", "0"]).unwrap();
+    eventually("the worker waits", || server.info("blocked_clients") == "1");
+    forwarder.process.signal(Signal::TERM);
+    assert_eq!(last_words(&mut worker), "");
+    assert!(
+        forwarder.process.wait().success() && forwarder.log().contains("+client|id"),
+        "{}",
+        forwarder.log()
+    );
 }
 
 /// A process that is killed when the test ends.

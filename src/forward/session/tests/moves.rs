@@ -113,7 +113,7 @@ fn the_client_gets_the_errors_that_no_switchover_has_caused() {
 #[test]
 fn xread_goes_on_after_the_last_entry_also_without_an_id() {
     let mut rig = blocked("XREAD BLOCK 0 STREAMS a b c $ 5-0 +", "-NOPERM;*1;*2;$3;7-1;*2;$1;f;$1;v;*0;");
-    assert_eq!((rig.awaited(), receive(&mut rig, DEMOTED)), (Awaited::Nothing, Ok(String::new())));
+    assert_eq!((rig.awaited(), receive(&mut rig, DEMOTED)), (Awaited::Element, Ok(String::new())));
     assert_eq!(send(&mut rig, "", Admit::All), "");
     move_to(&mut rig, 1);
     assert_eq!(words(&send(&mut rig, "", Admit::All)), "CLIENT ID XREAD BLOCK 0 STREAMS a b c 7-1 5-0 0-0");
