@@ -76,7 +76,8 @@ pub async fn run(settings: Settings, log: Telemetry) -> Result<(), Error> {
 async fn serve(shared: Rc<Shared>) -> Result<(), Error> {
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     spawn_local(reload(Rc::clone(&shared), signal(SignalKind::hangup())?));
-    let (settings, max_clients) = (&shared.settings, listener::make_room(&shared));
+    let settings = &shared.settings;
+    shared.max_clients.set(listener::make_room(&shared));
     let mut sockets = Sockets::new(settings);
     // It comes first, so that a start which fails here takes no socket from another process.
     if let Some(addr) = settings.admin {
@@ -96,10 +97,10 @@ async fn serve(shared: Rc<Shared>) -> Result<(), Error> {
         for (socket, name) in opened.map_err(failed)? {
             shared.note(&format!("Listening on {name} for clients of '{}'", settings.group));
             let socket = listener::Listener::new(socket).map_err(failed)?;
-            spawn_local(listener::accept(Rc::clone(&shared), socket, sockets.are_kept(), max_clients));
+            spawn_local(listener::accept(Rc::clone(&shared), socket, sockets.are_kept()));
         }
         if let (Place::Unix(path), true) = (place, settings.reuses_port) {
-            spawn_local(listener::keep_path(Rc::clone(&shared), path.clone(), max_clients));
+            spawn_local(listener::keep_path(Rc::clone(&shared), path.clone()));
         }
     }
     sockets.release_others().iter().for_each(|name| {

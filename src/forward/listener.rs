@@ -36,7 +36,8 @@ pub(crate) fn make_room(shared: &Shared) -> u64 {
     let (wanted, Rlimit { current, maximum }) =
         (shared.settings.max_clients as u64, getrlimit(Resource::Nofile));
     let needed = 2 * wanted + RESERVED;
-    let (present, target) = (current.unwrap_or(u64::MAX), maximum.unwrap_or(u64::MAX).min(needed));
+    // In a switchover a subscriber needs a third one.
+    let (present, target) = (current.unwrap_or(u64::MAX), maximum.unwrap_or(u64::MAX).min(needed + wanted));
     let is_raised =
         present < target && setrlimit(Resource::Nofile, Rlimit { current: Some(target), maximum }).is_ok();
     let allowed = if is_raised { target } else { present };
@@ -90,10 +91,10 @@ impl Listener {
 }
 
 /// `is_kept`: the socket outlives this process, so the next one accepts the clients that wait.
-pub(crate) async fn accept(shared: Rc<Shared>, listener: Listener, is_kept: bool, max_clients: u64) {
+pub(crate) async fn accept(shared: Rc<Shared>, listener: Listener, is_kept: bool) {
     while let Some(accepted) = shared.stop.run_until_cancelled(listener.accept()).await {
         match accepted {
-            Ok(client) => admit(&shared, client, max_clients),
+            Ok(client) => admit(&shared, client),
             Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => {}
             Err(error) => {
                 shared.warn(&format!("Failed to accept a client: {error}"));
@@ -103,13 +104,11 @@ pub(crate) async fn accept(shared: Rc<Shared>, listener: Listener, is_kept: bool
     }
     // Closing the socket would reset them.
     let waiting = std::iter::from_fn(|| listener.accept_now().ok());
-    waiting
-        .take(if is_kept { 0 } else { BACKLOG.into() })
-        .for_each(|client| admit(&shared, client, max_clients));
+    waiting.take(if is_kept { 0 } else { BACKLOG.into() }).for_each(|client| admit(&shared, client));
 }
 
 /// With `--reuse-port`: listens at the path again if a later process has taken it and has ended.
-pub(crate) async fn keep_path(shared: Rc<Shared>, path: PathBuf, max_clients: u64) {
+pub(crate) async fn keep_path(shared: Rc<Shared>, path: PathBuf) {
     let identity = || fs::symlink_metadata(&path).ok().map(|file| file.ino());
     let (mut own, mut _accepting) = (identity(), None);
     while shared.stop.run_until_cancelled(sleep(PATH_CHECK)).await.is_some() && !shared.is_leaving.get() {
@@ -122,7 +121,7 @@ pub(crate) async fn keep_path(shared: Rc<Shared>, path: PathBuf, max_clients: u6
         match bind_unix(&path, true).and_then(Listener::new) {
             Ok(listener) => {
                 shared.note(&format!("Listening on {} again, because no other process does", path.display()));
-                let task = spawn_local(accept(Rc::clone(&shared), listener, false, max_clients));
+                let task = spawn_local(accept(Rc::clone(&shared), listener, false));
                 (own, _accepting) = (identity(), Some(AbortOnDropHandle::new(task)));
             }
             Err(error) => shared.warn(&format!("Failed to listen on {} again: {error}", path.display())),
@@ -132,7 +131,8 @@ pub(crate) async fn keep_path(shared: Rc<Shared>, path: PathBuf, max_clients: u6
     std::future::pending::<()>().await;
 }
 
-fn admit(shared: &Rc<Shared>, client: Accepted, max_clients: u64) {
+fn admit(shared: &Rc<Shared>, client: Accepted) {
+    let max_clients = shared.max_clients.get();
     if shared.metrics.clients.get().unsigned_abs() >= max_clients {
         shared.metrics.count(Closed::TooManyClients);
         shared.warn(&format!("Refused a client: {max_clients} are connected. See --max-clients"));

@@ -335,8 +335,15 @@ impl Probe {
             }
             shared.primaries.update(|number| number + 1);
             let number = shared.primaries.get();
-            route.primary =
-                Some(Rc::new(Primary { number, scripts, host: host.clone(), addr, history, confirmer }));
+            route.primary = Some(Rc::new(Primary {
+                number,
+                scripts,
+                workers: Cell::default(),
+                host: host.clone(),
+                addr,
+                history,
+                confirmer,
+            }));
         });
         shared.note(&format!("Forwarding the clients of '{}' to '{addr}'", shared.settings.group));
     }

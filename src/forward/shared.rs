@@ -27,6 +27,8 @@ pub(crate) struct Primary {
     pub(crate) number: u64,
     /// The number of the newest script that it was sent.
     pub(crate) scripts: u64,
+    /// The blocked commands that have moved to it.
+    pub(crate) workers: Cell<u32>,
     pub(crate) host: String,
     pub(crate) addr: SocketAddr,
     /// With `--confirm`, its replication id. A restart or a promotion changes it.
@@ -115,6 +117,8 @@ pub(crate) struct Shared {
     /// Only [`Self::change_route`] changes it.
     pub(crate) route: RefCell<Route>,
     pub(crate) clients: Clients,
+    /// The clients for which there are two descriptors.
+    pub(crate) max_clients: Cell<u64>,
     /// The number of the last [`Primary`].
     pub(crate) primaries: Cell<u64>,
     /// All connections read into this buffer, so an idle one needs none.
@@ -149,6 +153,7 @@ impl Shared {
             lacks_rights: Cell::default(),
             route: RefCell::default(),
             clients: Clients::default(),
+            max_clients: Cell::default(),
             primaries: Cell::default(),
             scratch: RefCell::new(vec![0; CHUNK]),
             stop: CancellationToken::new(),

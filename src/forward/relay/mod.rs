@@ -220,7 +220,7 @@ impl Relay {
                 if !is_due {
                     return Ok(false);
                 }
-                self.connect(primary, Duration::ZERO);
+                self.connect(primary, self.delay(primary));
             }
             Upstream::Connecting(primary, connecting) => {
                 let Poll::Ready(result) = connecting.as_mut().poll(cx) else { return Ok(false) };

@@ -4,6 +4,7 @@ use std::rc::Rc;
 use std::task::Context;
 use std::time::Duration;
 
+use tokio::task::spawn_local;
 use tokio::time::sleep;
 
 use super::{End, Relay, Upstream};
@@ -14,6 +15,10 @@ use crate::standby::Standby;
 
 /// After a switchover, idle clients are connected over this many milliseconds, so that busy ones come first.
 const SPREAD: u64 = 2000;
+const CLOSE_AFTER: Duration = Duration::from_millis(200);
+const WORKERS_AFTER: Duration = Duration::from_millis(15);
+/// About the time that connecting one worker takes here and at the server.
+const WORKER_STEP: Duration = Duration::from_micros(250);
 
 impl Relay {
     /// Counts and logs why the connection ends.
@@ -52,18 +57,42 @@ impl Relay {
     /// Leaves a server that has handed its role over.
     pub(super) fn leave(&mut self) -> Result<bool, End> {
         if let Some(standby) = self.standby.take_if(|standby| standby.is_exact() && self.session.is_cut()) {
-            self.upstream = Upstream::Standby(standby);
+            self.replace_upstream(Upstream::Standby(standby));
             return Ok(true);
         }
         let Some(obstacle) = self.session.obstacle() else {
             self.has_left = !self.session.is_unused();
             let turn = Duration::from_millis(self.id % SPREAD);
-            self.upstream = Upstream::Missing(Some(Box::pin(sleep(turn))));
+            self.replace_upstream(Upstream::Missing(Some(Box::pin(sleep(turn)))));
             return Ok(true);
         };
         let is_due = matches!(self.upstream, Upstream::Open(..))
             && (self.session.awaits_reply() || self.session.is_in_reply());
         if is_due || self.confirmation.is_some() { Ok(false) } else { Err(self.unmoved(obstacle)) }
+    }
+
+    /// Closing hundreds of connections takes longer than the rest of a switchover, so that comes afterwards.
+    fn replace_upstream(&mut self, next: Upstream) {
+        let (clients, most) =
+            (self.shared.metrics.clients.get().unsigned_abs(), self.shared.max_clients.get());
+        if let Upstream::Open(_, old) = std::mem::replace(&mut self.upstream, next)
+            && 3 * clients <= 2 * most
+        {
+            let turn = CLOSE_AFTER + Duration::from_millis(self.id % SPREAD);
+            spawn_local(async move {
+                sleep(turn).await;
+                drop(old);
+            });
+        }
+    }
+
+    /// How long a client waits before it is connected. Workers come after the clients that await a reply.
+    pub(super) fn delay(&self, primary: &Primary) -> Duration {
+        if self.session.has_to_send() {
+            WORKERS_AFTER + WORKER_STEP * primary.workers.replace(primary.workers.get() + 1)
+        } else {
+            Duration::ZERO
+        }
     }
 
     /// Ends a move, unless the new primary lacks the client's scripts.
