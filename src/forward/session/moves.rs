@@ -59,7 +59,7 @@ impl Session {
 
     /// `loaded` is the number of the newest script that the server was sent.
     pub(crate) fn finds_its_scripts(&self, loaded: u64, common: &Common) -> bool {
-        self.reliance.is_met(loaded, &common.scripts)
+        self.reliance.is_met(loaded, self.script_check, &common.scripts)
     }
 
     /// Whether the client awaits something of the server although it sends nothing.

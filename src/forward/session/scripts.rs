@@ -58,6 +58,8 @@ pub(super) struct Reliance {
     /// The highest number among its stored scripts.
     newest: u64,
     unknown: Vec<Hash>,
+    /// Those that it has only named in its last [`ScriptCheck`].
+    checked: Vec<Hash>,
     /// It relies on a script that can't be named.
     is_beyond: bool,
     /// Bodies with the numbers of their commands. They are stored only if the client may run scripts.
@@ -84,6 +86,28 @@ impl Reliance {
                 None => self.is_beyond = true,
             },
             _ => {}
+        }
+    }
+
+    /// The same for a command in a [`ScriptCheck`] of redis-py, which asks again before each pipeline. Another forwarder
+    /// may have loaded these scripts.
+    pub(super) fn note_checked(
+        &mut self,
+        command: (u64, &[u8]),
+        request: &Request<'_>,
+        is_queued: bool,
+        all: &Scripts,
+    ) {
+        if command.1 == b"script" && request.word(1).eq_ignore_ascii_case(b"exists") {
+            self.checked.clear();
+        }
+        let before = self.unknown.len();
+        self.note(command, request, is_queued, all);
+        for hash in self.unknown.split_off(before) {
+            if !self.checked.contains(&hash) {
+                self.is_beyond |= self.checked.len() == MAX_UNKNOWN;
+                self.checked.extend((!self.is_beyond).then_some(hash));
+            }
         }
     }
 
@@ -134,9 +158,10 @@ impl Reliance {
     }
 
     /// Whether a server that has all scripts up to the number `loaded` has those of this client.
-    pub(super) fn is_met(&self, loaded: u64, all: &Scripts) -> bool {
+    pub(super) fn is_met(&self, loaded: u64, check: ScriptCheck, all: &Scripts) -> bool {
+        let checked = self.checked.iter().filter(|_| check != ScriptCheck::None);
         let is_loaded = |hash| all.number(hash).is_some_and(|number| number <= loaded);
-        !self.is_beyond && self.newest <= loaded && self.unknown.iter().all(is_loaded)
+        !self.is_beyond && self.newest <= loaded && self.unknown.iter().chain(checked).all(is_loaded)
     }
 }
 

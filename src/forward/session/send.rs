@@ -7,7 +7,7 @@ use super::blocked::{Blocked, Stage};
 use super::commands::is_script;
 use super::effect::{self, Effect};
 use super::requests::{LARGE, Request, SMALL, Stop};
-use super::scripts::ScriptCheck;
+use super::scripts::{Reliance, ScriptCheck};
 use super::{Common, MARK, Mode, Own, Session};
 use crate::protocol::resp::encode_request;
 
@@ -183,10 +183,13 @@ impl Session {
         if is_script(name) {
             self.last_script = self.sent;
         }
-        if self.mode == Mode::Counted {
-            self.reliance.note((self.sent, name), &request, is_queued, &common.scripts);
-        }
         self.script_check = self.script_check.after(name, &request);
+        if self.mode == Mode::Counted {
+            let is_checked =
+                self.script_check != ScriptCheck::None && self.state.setup.library() == b"redis-py";
+            let note = if is_checked { Reliance::note_checked } else { Reliance::note };
+            note(&mut self.reliance, (self.sent, name), &request, is_queued, &common.scripts);
+        }
         self.blocked = blocked.map(|blocked| Box::new(blocked.sent_as(self.sent)));
         if let Some(effect) = effect {
             self.expected.apply(&effect);

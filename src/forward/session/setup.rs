@@ -78,11 +78,13 @@ impl Setup {
     pub(super) fn can_repeat_tracking(&self) -> bool {
         let redirects =
             || self.0[Setting::Tracking as usize].iter().any(|word| word.eq_ignore_ascii_case(b"redirect"));
-        let library = || self.0[Setting::Library as usize].last()?.split(|byte| *byte == b'(').next();
-        !self.is_tracking()
-            || self.is_resp3()
-                && !redirects()
-                && library().is_some_and(|name| EMPTY_THEIR_CACHE.contains(&name))
+        !self.is_tracking() || self.is_resp3() && !redirects() && EMPTY_THEIR_CACHE.contains(&self.library())
+    }
+
+    /// Its name, without those of the programs that use it.
+    pub(super) fn library(&self) -> &[u8] {
+        let name = self.0[Setting::Library as usize].last();
+        name.and_then(|name| name.split(|byte| *byte == b'(').next()).unwrap_or_default()
     }
 
     /// Each with whether it turns tracking on.

@@ -31,6 +31,22 @@ fn a_script_moves_if_its_body_is_known_and_the_server_has_loaded_it() {
 }
 
 #[test]
+fn redis_py_needs_the_script_of_another_forwarder_only_until_its_pipeline_has_ended() {
+    for (library, moves) in [("redis-py", true), ("other", false)] {
+        let mut rig = after(&format!("CLIENT SETINFO LIB-NAME {library};"), "+OK;");
+        for (requests, replies, moves) in [
+            (format!("SCRIPT EXISTS {HASH};"), "*1;:1;", false),
+            (format!("MULTI;EVALSHA {HASH} 0;EXEC;"), "+OK;+QUEUED;*1;:1;", moves),
+            (format!("MULTI;EVALSHA {HASH} 0;EXEC;"), "+OK;+QUEUED;*1;:1;", false),
+        ] {
+            send(&mut rig, &requests, Admit::All);
+            receive(&mut rig, replies).unwrap();
+            assert_eq!(rig.finds_its_scripts(u64::MAX, &rig.common), moves, "{library}: {requests}");
+        }
+    }
+}
+
+#[test]
 fn the_stored_scripts_are_bounded_and_end_with_script_flush() {
     let mut rig = Rig::default();
     for number in 0..=1000 {
