@@ -15,11 +15,21 @@ const MOST_RECIPIENTS: usize = 64;
 pub struct Recipients(Vec<String>);
 
 impl Recipients {
-    pub fn parse(keys: &[String]) -> Result<Self, Error> {
+    /// One value may have a key on each line, as `age-keygen -y` prints them.
+    pub fn parse(values: &[String]) -> Result<Self, Error> {
+        let mut keys = Vec::new();
+        for value in values {
+            let before = keys.len();
+            keys.extend(value.lines().map(text::trim).filter(|line| !line.is_empty()));
+            // An empty value comes from a command that has failed. It must be refused, and not turn encryption off.
+            if keys.len() == before {
+                keys.push("");
+            }
+        }
         if keys.len() > MOST_RECIPIENTS {
             return Err(Error::Usage(format!("--encrypt-to takes at most {MOST_RECIPIENTS} keys")));
         }
-        let recipients = Self(keys.iter().map(|key| text::trim(key).to_ascii_lowercase()).collect());
+        let recipients = Self(keys.iter().map(|key| key.to_ascii_lowercase()).collect());
         recipients.encryptor()?;
         Ok(recipients)
     }
@@ -161,6 +171,15 @@ pub(super) mod tests {
             assert!(!error.to_uppercase().contains(&secret[20..40]), "{error}");
         }
         assert!(errors[0].contains("a private key") && errors[3].contains("line 2"), "{errors:?}");
+    }
+
+    #[test]
+    fn one_value_may_have_several_keys_but_not_none() {
+        let keys = [pair(), pair()].map(|(public, _)| public.names()[0].clone());
+        assert_eq!(Recipients::parse(&[keys.join("\r\n") + "\n\n"]).unwrap().names(), keys);
+        assert!(
+            Recipients::parse(&["\n".to_owned()]).is_err() && Recipients::parse(&[String::new()]).is_err()
+        );
     }
 
     #[test]
