@@ -32,6 +32,8 @@ pub struct Catalog {
     pub(super) origin: Option<Provenance>,
     /// The snapshots of other origins, after one was selected.
     pub(super) foreign: Vec<Snapshot>,
+    /// The replication ids of the snapshots that `--claim` gives to the origin of a new one.
+    pub(super) claimed: Vec<String>,
     /// Objects of commands that were killed, or that still run.
     pub leftovers: Vec<Object>,
     /// The owners whose snapshots and timelines a restore leaves out.
@@ -44,6 +46,8 @@ pub struct Snapshot {
     pub manifest: Manifest,
     /// The name of its origin. `None` if the store knows none.
     pub origin: Option<String>,
+    /// Nothing proves that origin, so it is never pruned.
+    pub(super) is_unclaimed: bool,
     /// The latest one.
     pub verification: Option<Verification>,
     /// Why the record of the latest verification can't be read.
@@ -172,6 +176,7 @@ impl Catalog {
             unknown,
             origin: None,
             foreign: Vec::new(),
+            claimed: Vec::new(),
             leftovers,
             skipped_owners: Vec::new(),
             is_marked: marker.is_some(),

@@ -84,6 +84,9 @@ pub struct Provenance {
     pub since: Timestamp,
     /// The replication ids and the addresses of the group. A loopback address ends with `@` and the machine's name.
     pub traces: BTreeSet<String>,
+    /// No snapshot of this origin is from 8afec87 or earlier. Those releases took all older snapshots for its own.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_new: bool,
 }
 
 /// The part of a snapshot that has one shard of a Redis Cluster. The other fields are those of [`Manifest`].

@@ -1,21 +1,25 @@
 //! Distinguishes the snapshots of groups that have the same name in one store. It does no IO.
 //!
 //! A name that the user has given always counts. Otherwise snapshots that share a trace have one origin.
+//! A snapshot of 9bb3922 records none. A guess may decide under which origin it is read, but only a proof lets it be pruned.
 
 #[cfg(test)]
 mod tests;
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Error;
 use super::catalog::{Catalog, Snapshot};
 use super::format::{Manifest, Provenance};
-use super::traces::Traces;
+use super::traces::{Traces, is_loopback};
 
 /// Begins `taken_by` of a snapshot that undoes a restore.
 const RESTORE: &str = "vedette restore";
 /// Most origins that a message lists.
 const MOST_LISTED: usize = 8;
+/// Most replication ids that one claim records.
+const MOST_CLAIMED: usize = 2000;
 
 /// What a snapshot has in common with those of earlier releases, which name only the servers that have sent them.
 fn old_traces(manifest: &Manifest) -> BTreeSet<String> {
@@ -49,45 +53,74 @@ fn aliases<'a>(manifests: &[&'a Manifest]) -> BTreeMap<&'a str, &'a str> {
     aliases
 }
 
-/// The origin of each snapshot, as far as names and traces show it.
-fn evident(manifests: &[&Manifest]) -> Vec<Option<String>> {
-    let aliases = aliases(manifests);
-    let mut names: Vec<Option<&str>> =
-        manifests.iter().map(|one| Some(aliases[&*one.origin.as_ref()?.name])).collect();
-    let traces: Vec<_> = manifests.iter().map(|one| old_traces(one)).collect();
-    let mut next: Vec<usize> = (0..names.len()).rev().filter(|index| names[*index].is_some()).collect();
+/// The same without loopback addresses: an earlier release didn't record whose they are.
+fn proofs(manifest: &Manifest) -> BTreeSet<String> {
+    let mut traces = old_traces(manifest);
+    traces.retain(|trace| {
+        !trace.rsplit_once(':').is_some_and(|(host, _)| is_loopback(host.trim_matches(['[', ']'])))
+    });
+    traces
+}
+
+/// Passes the names of `next` on to all snapshots without one that a chain of shared traces leads to.
+fn spread(names: &mut [Option<String>], traces: &[BTreeSet<String>], mut next: Vec<usize>) {
     while let Some(known) = next.pop() {
         for index in 0..names.len() {
             if names[index].is_none() && !traces[index].is_disjoint(&traces[known]) {
-                names[index] = names[known];
+                names[index] = names[known].clone();
                 next.push(index);
             }
         }
     }
-    names.into_iter().map(|name| name.map(str::to_owned)).collect()
 }
 
-/// The origin of each snapshot. The first origin inherits the older snapshots that have none. A later one was taken
-/// beside that group from other servers, and is named after its server.
+fn spread_all(
+    mut names: Vec<Option<String>>,
+    manifests: &[&Manifest],
+    traces: fn(&Manifest) -> BTreeSet<String>,
+) -> Vec<Option<String>> {
+    let known = (0..names.len()).rev().filter(|index| names[*index].is_some()).collect();
+    spread(&mut names, &Vec::from_iter(manifests.iter().map(|one| traces(one))), known);
+    names
+}
+
+/// The origin of each snapshot, as far as it is certain.
+fn proven(manifests: &[&Manifest]) -> Vec<Option<String>> {
+    let aliases = aliases(manifests);
+    let names = manifests.iter().map(|one| Some(aliases[&*one.origin.as_ref()?.name].to_owned()));
+    spread_all(names.collect(), manifests, proofs)
+}
+
+/// The origin of each snapshot, as far as names and traces show it.
+fn evident(manifests: &[&Manifest]) -> Vec<Option<String>> {
+    spread_all(proven(manifests), manifests, old_traces)
+}
+
+/// The origin under which each snapshot is read. One that shares no trace with any origin is named after its server.
+///
+/// If an earlier release has already stored the first origin, the older snapshots are still read as part of it, so that
+/// a restore gives what it gave before. The same holds if both have owners, as a RedisGroup that was created again has.
 fn resolve(manifests: &[&Manifest]) -> Vec<Option<String>> {
-    let names = evident(manifests);
-    let known = manifests
-        .iter()
-        .zip(&names)
-        .filter(|(one, _)| !one.is_of_target())
-        .filter_map(|(one, name)| Some((one.origin.as_ref()?.since, name.clone())));
-    let Some((since, heir)) = known.min() else { return vec![None; names.len()] };
-    let later = manifests.iter().zip(&names).filter(|(one, name)| name.is_none() && one.time > since);
-    let later: Vec<_> = later
-        .filter(|(one, _)| !one.replication_id.is_empty() || !one.shards.is_empty())
-        .map(|(one, _)| (&one.server.address, old_traces(one)))
-        .collect();
-    let guess = |manifest: &Manifest| {
-        let traces = old_traces(manifest);
-        let other = later.iter().find(|(_, other)| !other.is_disjoint(&traces));
-        other.map(|(address, _)| (*address).clone()).or_else(|| heir.clone())
-    };
-    manifests.iter().zip(&names).map(|(one, name)| name.clone().or_else(|| guess(one))).collect()
+    let mut names = evident(manifests);
+    let backups = || manifests.iter().zip(&names).filter(|(one, _)| !one.is_of_target());
+    let known = backups().filter_map(|(one, name)| Some((one.origin.as_ref()?.since, name.clone())));
+    let Some((since, first)) = known.min() else { return vec![None; names.len()] };
+    let own = || backups().filter(|(_, name)| **name == first).map(|(one, _)| one);
+    let (is_new, has_owner) = (own().all(|one| one.has_new_origin()), own().any(|one| one.owner.is_some()));
+    let mut apart = Vec::from_iter((0..names.len()).filter(|index| {
+        let one = manifests[*index];
+        one.time > since || (is_new && !(has_owner && one.owner.is_some()))
+    }));
+    // The newest gives the name, because it is pruned last.
+    apart.sort_by_key(|index| Reverse(manifests[*index].time));
+    let traces = Vec::from_iter(manifests.iter().map(|one| old_traces(one)));
+    for index in apart {
+        if names[index].is_none() {
+            names[index] = Some(manifests[index].server.address.clone());
+            spread(&mut names, &traces, vec![index]);
+        }
+    }
+    names.into_iter().map(|name| name.or_else(|| first.clone())).collect()
 }
 
 /// The newest snapshot among those that share the most traces.
@@ -104,6 +137,10 @@ fn expected(origin: &Provenance) -> Manifest {
 }
 
 impl Manifest {
+    fn has_new_origin(&self) -> bool {
+        self.origin.as_ref().is_some_and(|origin| origin.is_new)
+    }
+
     pub(super) fn is_of_target(&self) -> bool {
         self.taken_by.starts_with(RESTORE)
     }
@@ -123,8 +160,28 @@ impl Catalog {
             name,
             is_named: true,
             since: super::now(),
-            traces: BTreeSet::new(),
+            ..Provenance::default()
         });
+    }
+
+    /// Gives the origin of the next snapshot to one that records none, and to those that share its server.
+    pub fn claim_snapshot(&mut self, name: &str) -> Result<(), Error> {
+        let index = self.choose(Some(name))?;
+        let manifests = Vec::from_iter(self.snapshots.iter().map(|one| &one.manifest));
+        let mut names = proven(&manifests);
+        if let Some(origin) = &names[index] {
+            return Err(Error::Usage(format!(
+                "snapshot {name} in --claim already has the origin '{origin}'; if that is this group, give that name in --origin"
+            )));
+        }
+        let was_free = Vec::from_iter(names.iter().map(Option::is_none));
+        names[index] = Some(String::new());
+        spread(&mut names, &Vec::from_iter(manifests.iter().map(|one| old_traces(one))), vec![index]);
+        let claimed = (0..names.len()).rev().filter(|index| was_free[*index] && names[*index].is_some());
+        let parts = claimed.filter_map(|index| manifests[index].parts().into_iter().next());
+        self.claimed.extend(parts.map(|part| part.replication_id).filter(|id| !id.is_empty()));
+        self.claimed.truncate(MOST_CLAIMED);
+        Ok(())
     }
 
     /// Whether the store has snapshots with an origin, and none with one of these traces.
@@ -138,35 +195,48 @@ impl Catalog {
         let all = || self.snapshots.iter().chain(&self.foreign);
         let known = self.origin.as_ref().or_else(|| closest(all(), traces)?.manifest.origin.as_ref());
         let (name, is_named) = known.map_or((&traces.name, false), |known| (&known.name, known.is_named));
-        let origin =
-            Provenance { name: name.clone(), is_named, since: super::now(), traces: traces.all.clone() };
+        let traces = traces.all.iter().chain(&self.claimed).cloned().collect();
+        let origin = Provenance { name: name.clone(), is_named, since: super::now(), traces, is_new: true };
         let next = expected(&origin);
         let manifests: Vec<&Manifest> = all().map(|one| &one.manifest).chain([&next]).collect();
         let names = evident(&manifests);
         let own = manifests.iter().zip(&names).filter(|(_, name)| Some(*name) == names.last());
+        let is_new = own.clone().all(|(one, _)| one.has_new_origin());
         let since = own.map(|(one, _)| one.origin.as_ref().map_or(one.time, |origin| origin.since)).min();
-        Provenance { since: since.unwrap_or(origin.since), ..origin }
+        Provenance { since: since.unwrap_or(origin.since), is_new, ..origin }
     }
 
     /// Names the origin of each snapshot. Returns that of `next`.
     fn label(&mut self, next: Option<&Manifest>) -> Option<String> {
         let all = self.foreign.iter().chain(&self.snapshots).map(|one| &one.manifest);
-        let mut names = resolve(&Vec::from_iter(all.chain(next))).into_iter();
-        self.foreign
-            .iter_mut()
-            .chain(&mut self.snapshots)
-            .for_each(|one| one.origin = names.next().flatten());
+        let manifests = Vec::from_iter(all.chain(next));
+        let proven = proven(&manifests);
+        let recorded = BTreeSet::from_iter(proven.iter().flatten());
+        let mut names = resolve(&manifests).into_iter();
+        for (one, proof) in self.foreign.iter_mut().chain(&mut self.snapshots).zip(&proven) {
+            one.origin = names.next().flatten();
+            // One with an owner is pruned only by a command that names this owner.
+            one.is_unclaimed = proof.is_none()
+                && one.manifest.owner.is_none()
+                && one.origin.as_ref().is_some_and(|name| recorded.contains(name));
+        }
         names.next().flatten()
+    }
+
+    /// Sets aside the snapshots whose origin is only a guess, and with them their streams.
+    pub(super) fn narrow_to_proven(&mut self) {
+        self.foreign.extend(self.snapshots.extract_if(.., |one| one.is_unclaimed));
     }
 
     fn keep_only(&mut self, origin: Option<&str>) {
         self.foreign.extend(self.snapshots.extract_if(.., |one| one.origin.as_deref() != origin));
     }
 
-    /// Sets the snapshots of other origins aside.
+    /// Sets aside the snapshots that may be another group's.
     pub fn narrow_to(&mut self, origin: &Provenance) {
         let name = self.label(Some(&expected(origin)));
         self.keep_only(name.as_deref());
+        self.narrow_to_proven();
     }
 
     /// Names the origin of each snapshot. If one is given, sets the others aside.
@@ -184,6 +254,10 @@ impl Catalog {
             return Err(Error::Failed(format!(
                 "{place} has no snapshot of the origin '{given}', only of {known}{doubt}"
             )));
+        } else {
+            // Nothing shows that snapshots without an origin belong to that name.
+            let unknown = self.snapshots.iter_mut().filter(|one| one.origin.is_none());
+            unknown.for_each(|one| one.is_unclaimed = one.manifest.owner.is_none());
         }
         Ok(())
     }
@@ -248,14 +322,33 @@ impl Catalog {
 
     /// A warning about the snapshots that are set aside.
     pub fn about_foreign(&self) -> Option<String> {
-        self.foreign.iter().any(|one| !one.is_of_target()).then(|| {
+        let others = Vec::from_iter(self.foreign.iter().filter(|one| !one.is_unclaimed).cloned());
+        let warning = others.iter().any(|one| !one.is_of_target()).then(|| {
+            let old = others.iter().rfind(|one| one.manifest.origin.is_none());
+            let how = match old.filter(|_| others.iter().all(|one| one.manifest.origin.is_none())) {
+                Some(old) => format!("If they are this group's, run 'take' once with --claim {}", old.manifest.name),
+                None => "If this group was rebuilt from that one, give that name in --origin".to_owned(),
+            };
             format!(
-                "{} also has snapshots of another origin, which are not pruned: {}. If this group was rebuilt from that \
-                 one, give that name in --origin. Otherwise store it under its own name with --as.",
+                "{} also has snapshots of another origin, which are not pruned: {}. {how}. Otherwise store it under its \
+                 own name with --as.",
                 self.group.place(),
-                listed(&self.foreign)
+                listed(&others)
             )
-        })
+        });
+        warning.into_iter().chain(self.about_unclaimed()).reduce(|one, other| format!("{one} {other}"))
+    }
+
+    /// A warning about the snapshots that are set aside because their origin is only a guess.
+    pub fn about_unclaimed(&self) -> Option<String> {
+        let newest = &self.foreign.iter().rfind(|one| one.is_unclaimed)?.manifest;
+        Some(format!(
+            "Snapshots of an earlier release in {} may be another group's, and are not pruned. The newest is from {}. \
+             If it is this group's, run 'take' once with --claim {}.",
+            self.group.place(),
+            newest.server.address,
+            newest.name
+        ))
     }
 }
 

@@ -109,8 +109,13 @@ fn check_knowledge(catalog: &Catalog, history: &History) -> Result<(), Error> {
 }
 
 pub async fn prune(catalog: &mut Catalog, retention: Retention<'_>, dry_run: bool) -> Result<Pruned, Error> {
+    let unclaimed = catalog.snapshots.iter().filter(|one| one.is_unclaimed);
+    let unclaimed = Vec::from_iter(unclaimed.map(|one| one.manifest.name.clone()));
+    catalog.narrow_to_proven();
     let history = History::read(catalog).await?;
-    prune_with(catalog, history, retention, dry_run).await
+    let mut pruned = prune_with(catalog, history, retention, dry_run).await?;
+    pruned.kept.splice(..0, unclaimed);
+    Ok(pruned)
 }
 
 /// Deletes the oldest snapshots first, and then the oldest segments. After each deleted object, a snapshot is whole or

@@ -41,7 +41,7 @@ pub async fn take(
     labels: &Labels<'_>,
     screen: &Screen,
 ) -> Result<(), Error> {
-    // The first origin inherits such snapshots, and may prune them. A file shows nothing about whose data it has.
+    // A file shows nothing about whose data it has, and a restore must not take it for that group's newest snapshot.
     if source.file().is_some()
         && catalog.origin.is_none()
         && catalog.snapshots.iter().any(|one| one.manifest.origin.is_none())

@@ -38,9 +38,12 @@ fn address(host: &str, port: u16) -> String {
     }
 }
 
+pub(super) fn is_loopback(host: &str) -> bool {
+    address(host, 0).contains('@')
+}
+
 /// A host in the INFO of the node at `dialed`. A loopback address there means the node's machine.
 pub(super) fn seen_from_here<'a>(host: &'a str, dialed: &'a str) -> &'a str {
-    let is_loopback = |host| address(host, 0).contains('@');
     if is_loopback(host) && !is_loopback(dialed) { dialed } else { host }
 }
 

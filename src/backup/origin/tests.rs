@@ -3,18 +3,29 @@
 use super::*;
 use crate::store::faulty::Bucket;
 
-/// A word for each snapshot, with a letter for each trace. `N=` gives a name, and `-` marks an earlier release.
+const LOOPBACK: &str = "127.0.0.1:6379";
+
+/// A word for each snapshot, with a letter for each trace. `N=` gives a name, and `-` marks a snapshot of 9bb3922,
+/// `+` one of 8afec87, and `!` claims the first snapshot. The address `l` is a loopback address.
 async fn catalog(history: &str) -> Catalog {
     let mut catalog = Catalog::read(&Bucket::default().store(0)).await.unwrap();
     for (second, word) in (0..).zip(history.split(' ')) {
         let mut manifest =
             Manifest { time: jiff::Timestamp::from_second(second).unwrap(), ..Manifest::default() };
+        manifest.name = second.to_string();
         if let Some(old) = word.strip_prefix('-') {
-            (manifest.server.address, manifest.replication_id) = (old[..1].to_owned(), old[1..].to_owned());
+            manifest.server.address = old[..1].replace('l', LOOPBACK);
+            manifest.replication_id = old[1..].to_owned();
         } else {
+            catalog.claimed.clear();
+            if word.starts_with('!') {
+                catalog.claim_snapshot("0").unwrap();
+            }
+            let (is_released, word) = (word.starts_with('+'), word.trim_start_matches(['+', '!']));
             catalog.claim(word.split_once('=').map(|(name, _)| name.to_owned()));
             let origin = catalog.identify(&traces(word.rsplit('=').next().unwrap()));
-            manifest.origin = Some(Provenance { since: origin.since.min(manifest.time), ..origin });
+            let (since, is_new) = (origin.since.min(manifest.time), origin.is_new && !is_released);
+            manifest.origin = Some(Provenance { since, is_new, ..origin });
         }
         catalog.snapshots.push(manifest.into());
     }
@@ -25,7 +36,7 @@ async fn catalog(history: &str) -> Catalog {
 fn traces(letters: &str) -> Traces {
     Traces {
         name: letters[..1].to_owned(),
-        all: letters.chars().map(String::from).collect(),
+        all: letters.chars().map(|letter| letter.to_string().replace('l', LOOPBACK)).collect(),
         is_complete: true,
     }
 }
@@ -44,7 +55,11 @@ async fn an_origin_follows_its_group_and_no_other() {
         ("a later name", "a1 x2 P=a3", "PxP"),
         ("two names at one address", "P=a1 T=a2", "PT"),
         ("only an earlier release", "-a1 -x2", "??"),
-        ("an upgrade after moves", "-a1 -b2 c3 x4", "cccx"),
+        ("an upgrade after moves", "-a1 -b2 -c3 c4 x5", "ccccx"),
+        ("an upgrade to 8afec87 after moves", "-a1 -b2 +c3 c4 x5", "ccccx"),
+        ("another group is upgraded first", "-a1 -b1 -b2 x3 x4", "bbbxx"),
+        ("and then the first", "-a1 x2 a3", "axa"),
+        ("a claim", "-a1 -a2 -b3 !x4", "xxbx"),
         ("an upgrade, and back", "-b1 ab1 -c1 -c2", "aaaa"),
         ("one of two groups is upgraded", "-x1 -a2 -x3 a4", "xaxa"),
     ] {
@@ -53,8 +68,30 @@ async fn an_origin_follows_its_group_and_no_other() {
 }
 
 #[tokio::test]
+async fn only_a_proof_or_a_claim_lets_an_old_snapshot_be_pruned() {
+    for (history, expected) in [
+        ("-a1 -a2 x3", "2"),
+        ("-a1 -a2 P=x3", "2"),
+        ("-a1 -a2 +x3 x4", "23"),
+        ("-a1 -x2 x3", "12"),
+        ("-a1 -a2 a3", "012"),
+        ("-a1 -a2 -b3 !x4 x5", "0134"),
+        ("-l1 -l2 al2", "12"),
+        ("-l1 -l2 !al3 al4", "0123"),
+    ] {
+        let mut catalog = catalog(history).await;
+        let own = catalog.snapshots.last().unwrap().manifest.origin.clone().unwrap();
+        catalog.narrow_to(&own);
+        let names: String = catalog.snapshots.iter().map(|one| &*one.manifest.name).collect();
+        assert_eq!(names, expected, "{history}");
+        let warning = catalog.about_foreign();
+        assert_eq!(warning.is_some_and(|text| text.contains("--claim")), !catalog.foreign.is_empty());
+    }
+}
+
+#[tokio::test]
 async fn the_target_of_a_restore_is_no_second_group() {
-    let mut catalog = catalog("-b1 x2 a3").await;
+    let mut catalog = catalog("-b1 x2 +a3").await;
     RESTORE.clone_into(&mut catalog.snapshots[1].manifest.taken_by);
     catalog.narrow(None).unwrap();
     assert!(!catalog.narrow_to_group(&traces("x2")) && catalog.need_one_origin().is_ok());

@@ -28,8 +28,8 @@ fn a_store_of_format_1_is_listed_verified_and_restored() {
     }
     site.run("backup verify mymaster --all --load --identity test-key.txt").ok();
 
-    // A new snapshot joins the old ones.
-    site.take(&server(REDIS, &[]), "--keep 2");
+    // A new snapshot joins the old ones that it claims.
+    site.take(&server(REDIS, &[]), &format!("--keep 2 --claim {}", names[1]));
     assert_eq!(site.names()[0], names[1]);
 }
 

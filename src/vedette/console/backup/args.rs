@@ -96,6 +96,10 @@ pub(super) struct TakeArgs {
     /// After the verification, delete all but this many snapshots.
     #[arg(long, value_name = "COUNT", value_parser = count)]
     pub(super) keep: Option<usize>,
+    /// Declare that this snapshot of an earlier release, and the others from its server, are this group's. They can
+    /// then be pruned. May be given several times.
+    #[arg(long, value_name = "SNAPSHOT")]
+    pub(super) claim: Vec<String>,
     /// Store this text with the snapshot, such as before-upgrade.
     #[arg(long, value_name = "TEXT", value_parser = owner)]
     pub(super) label: Option<String>,

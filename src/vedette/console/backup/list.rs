@@ -246,6 +246,7 @@ pub(super) async fn prune(args: &PruneArgs, terminal: &mut Terminal) -> Result<E
     if others > 0 {
         terminal.paragraph("", &format!("Of these, another --owner has {}.", grouped(others)))?;
     }
+    catalog.about_unclaimed().iter().try_for_each(|warning| terminal.paragraph("", warning))?;
     for (name, why) in &catalog.unreadable {
         let advice = if catalog.unknown.contains_key(name) {
             "that snapshot stays"

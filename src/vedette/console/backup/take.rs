@@ -47,6 +47,7 @@ async fn take_and_prune(args: &TakeArgs, session: &mut Session<'_>) -> Result<()
     if reuse(args, &mut catalog, session).await? {
         return Ok(());
     }
+    args.claim.iter().try_for_each(|name| catalog.claim_snapshot(name))?;
     let labels = Labels {
         group: &args.group,
         owner: args.owner.as_deref(),
