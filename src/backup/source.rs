@@ -100,13 +100,7 @@ impl Source {
                         .iter()
                         .for_each(|miss| progress.note(&format!("Using the primary: {}", miss.error())));
                 }
-                if let Some(seconds) = node.parsed().silent_seconds.filter(|seconds| *seconds > PING_SECONDS)
-                {
-                    progress.note(&format!(
-                        "{} has received nothing from its primary for {seconds} s, so it may be behind.",
-                        node.address
-                    ));
-                }
+                warn_if_silent(&node, progress);
                 let miss = match transfer(client, &node, progress, consume).await {
                     Ok(result) => return Ok(result),
                     Err(Miss::Fatal(error)) => return Err(error),
@@ -168,6 +162,20 @@ impl Source {
         }
         fit.sort_by_cached_key(|(_, node)| Reverse(node.details().offset));
         Ok((fit, misses))
+    }
+
+    /// Why a node that is read key by key may not have the data of its group. A replica gets time to catch up.
+    pub(super) async fn lacks_data(
+        &self,
+        node: &mut (Client, Node),
+        progress: &dyn Progress,
+    ) -> Option<Unfit> {
+        let least = self.primary_of(Some(&node.1)).await.and_then(|primary| primary.details().offset);
+        let judge =
+            |node: &Node| node.lacks_data().or_else(|| (node.details().offset < least).then_some(BEHIND));
+        let _ = timeout(CATCH_UP, catch_up(std::iter::once(&mut *node), judge)).await;
+        warn_if_silent(&node.1, progress);
+        judge(&node.1)
     }
 
     /// The INFO of the server that a replica in `--node` follows, if this login reaches it.
@@ -238,6 +246,15 @@ impl Miss {
     const fn error(&self) -> &Error {
         let (Self::ForNow(error) | Self::ForGood(error) | Self::Fatal(error)) = self;
         error
+    }
+}
+
+fn warn_if_silent(node: &Node, progress: &dyn Progress) {
+    if let Some(seconds) = node.parsed().silent_seconds.filter(|seconds| *seconds > PING_SECONDS) {
+        progress.note(&format!(
+            "{} has received nothing from its primary for {seconds} s, so it may be behind.",
+            node.address
+        ));
     }
 }
 

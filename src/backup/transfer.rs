@@ -104,7 +104,7 @@ struct Transfer<'a> {
 impl Transfer<'_> {
     async fn attempt(&mut self) -> Result<(), Error> {
         let names = mem::take(&mut self.again);
-        let (present, keys) = tokio::try_join!(self.to.present(&names), self.from.describe(&names))?;
+        let (present, keys) = tokio::try_join!(self.to.present(&names), self.from.describe_for_copy(&names))?;
         let (mut batch, mut bytes) = (Vec::new(), 0);
         for (key, old) in keys.into_iter().zip(present) {
             let Some(key) = key else {
@@ -122,7 +122,7 @@ impl Transfer<'_> {
             }
             bytes += job.key.weight + old.bytes();
             batch.push(job);
-            if bytes >= BATCH_BYTES.min(self.to.window()) {
+            if bytes >= BATCH_BYTES.min(self.to.window()).min(self.from.room.request_bytes()) {
                 bytes = 0;
                 self.copy_small(mem::take(&mut batch)).await?;
             }
@@ -186,6 +186,7 @@ impl Transfer<'_> {
 
     /// One pipeline.
     async fn copy_small(&mut self, mut jobs: Vec<Job>) -> Result<(), Error> {
+        self.from.watch().await?;
         let has_ttls = match jobs.iter().find(|job| job.by_commands && job.key.kind == Kind::Hash) {
             Some(hash) => self.from.may_have_field_ttls(&hash.key.name).await?,
             None => false,
@@ -254,13 +255,14 @@ impl Transfer<'_> {
         let expiry = job.key.expiry.filter(|_| job.temporary.is_none());
         let time = expiry.unwrap_or(0).to_string();
         let options = [b"NX", &b"PXAT"[..], time.as_bytes()];
+        let usage = job.key.usage.map(|(usage, value)| (usage.word(), value.to_string()));
+        let mut after =
+            Vec::from_iter([&b"ABSTTL"[..]].into_iter().chain(self.to.replace.then_some(&b"REPLACE"[..])));
+        after.extend(usage.iter().flat_map(|(word, value)| [*word, value.as_bytes()]));
         let words: [&[&[u8]]; 2] = if job.by_commands {
             [&[b"SET", name], &options[usize::from(self.to.replace)..if expiry.is_some() { 3 } else { 1 }]]
         } else {
-            [
-                &[b"RESTORE", name, time.as_bytes()],
-                if self.to.replace { &[b"ABSTTL", b"REPLACE"] } else { &[b"ABSTTL"] },
-            ]
+            [&[b"RESTORE", name, time.as_bytes()], &after]
         };
         self.to.relay(words, &mut self.from.peer, length).await
     }

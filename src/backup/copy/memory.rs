@@ -6,7 +6,9 @@ use crate::transfer::reader::{Key, LARGE};
 use crate::types::explanation::size;
 
 /// The directives that decide how much memory a value needs. All versions know the older names.
-pub(super) const ENCODINGS: [&str; 11] = [
+/// The policy decides whether a server loads the idle times of the keys, or their access counters.
+pub(super) const ENCODINGS: [&str; 12] = [
+    "maxmemory-policy",
     "hash-max-ziplist-entries",
     "hash-max-ziplist-value",
     "zset-max-ziplist-entries",

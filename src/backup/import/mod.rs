@@ -45,7 +45,7 @@ pub enum Input {
     /// An absolute path.
     File(PathBuf),
     /// The primary of the source, or its one node.
-    Scan,
+    Scan { allows_evictions: bool },
 }
 
 impl Source {
@@ -53,7 +53,7 @@ impl Source {
     pub(super) fn file(&self) -> Option<&Path> {
         match &self.import.as_ref()?.from {
             Input::File(path) => Some(path),
-            Input::Scan => None,
+            Input::Scan { .. } => None,
         }
     }
 }
@@ -73,9 +73,9 @@ impl Import {
                     load::load(path, &self.program, screen).await.map_err(|error| error.map(unusable))?;
                 (scratch, time, FILE, path.display().to_string())
             }
-            Input::Scan => {
+            Input::Scan { allows_evictions } => {
                 let start = super::now();
-                let (scratch, address) = scan::scan(source, &self.program, screen).await?;
+                let (scratch, address) = scan::scan(source, &self.program, *allows_evictions, screen).await?;
                 (scratch, start, SCAN, address)
             }
         };

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::io::Write as _;
 
+use bytes::Bytes;
+
 use super::{DATABASES, DIRECTIVES};
 use crate::copy::functions;
 use crate::fleet::examine;
@@ -13,22 +15,40 @@ use crate::restore::nameless_file;
 use crate::scratch::{Program, Scratch, check_memory};
 use crate::source::{ATTEMPTS, Source};
 use crate::transfer::reader::Reader;
+use crate::transfer::reader::usage::Usage;
 use crate::transfer::writer::Writer;
 use crate::transfer::{Copied, copy_keys};
+use crate::types::explanation::grouped;
 use crate::{Error, Screen, Work, rdb};
+
+/// Gives keys of the scratch server their usage, which only RESTORE can set. `ARGV` has its option, and a value for each key.
+/// A very large key keeps its usage, because this needs its memory twice more.
+const SET_USAGE: &[u8] = b"for i, key in ipairs(KEYS) do
+    local bytes = ARGV[i + 1] ~= '' and redis.call('MEMORY', 'USAGE', key)
+    local payload = bytes and bytes < 128e6 and redis.call('DUMP', key)
+    if payload then
+        local expiry = string.format('%d', math.max(redis.call('PEXPIRETIME', key), 0))
+        redis.pcall('RESTORE', key, expiry, payload, 'REPLACE', 'ABSTTL', ARGV[1], ARGV[i + 1])
+    end
+end";
 
 /// The server with the data, and the address of their source.
 pub(super) async fn scan(
     source: &Source,
     program: &Program,
+    allows_evictions: bool,
     screen: &Screen,
 ) -> Result<(Scratch, String), Error> {
-    let mut result = attempt(source, program, screen).await?;
+    let mut result = attempt(source, program, allows_evictions, screen).await?;
     for pause in &ATTEMPTS[1..] {
         let Err(error) = &result else { break };
         screen.note(&format!("Trying again: {error}"));
         tokio::time::sleep(*pause).await;
-        result = attempt(source, program, screen).await.flatten();
+        result = match attempt(source, program, allows_evictions, screen).await {
+            // A server that restarts may not answer yet.
+            Err(error @ Error::NoAnswer(_)) => Err(error),
+            other => other?,
+        };
     }
     result
 }
@@ -37,10 +57,13 @@ pub(super) async fn scan(
 async fn attempt(
     source: &Source,
     program: &Program,
+    allows_evictions: bool,
     screen: &Screen,
 ) -> Result<Result<(Scratch, String), Error>, Error> {
-    let (client, node) = examine(&source.login, &source.nodes.primary().await?).await?;
-    match node.lacks_data() {
+    let mut examined = examine(&source.login, &source.nodes.primary().await?).await?;
+    let unfit = source.lacks_data(&mut examined, &**screen).await;
+    let (client, node) = examined;
+    match unfit {
         Some(Unfit::ForGood(why)) => return Err(Error::Failed(format!("{} {why}", node.address))),
         Some(Unfit::ForNow(why)) => return Ok(Err(Error::Failed(format!("{} {why}", node.address)))),
         None => check_memory(&node.server())?,
@@ -53,6 +76,14 @@ async fn attempt(
         Ok(from) => from,
         Err(error) => return Ok(Err(error)),
     };
+    from.room.allows_evictions = allows_evictions;
+    if from.touches_keys && Usage::of_policy(&node.info).is_some() {
+        screen.note(&format!(
+            "{} counts the scan as an access to each key, which changes what it evicts next. Redis 7.2 and Valkey \
+             don't, if the user has +client|no-touch.",
+            node.address
+        ));
+    }
     screen.begin(&format!("Scanning {}", node.address), Work::Keys(node.server().keys()));
     match copy(&mut from, &mut to, &node, screen).await {
         Ok(after) if is_same(&node, &after) => Ok(Ok((scratch, node.address))),
@@ -60,7 +91,15 @@ async fn attempt(
             Ok(Err(Error::Failed(format!("{} has restarted or failed over during the scan", node.address))))
         }
         Err(error) if from.peer.is_broken() => Ok(Err(error)),
+        Err(error) if from.room.has_stopped => Err(error),
         Err(error) => Err(error.map(|text| {
+            if let Some(key) = from.too_large.as_ref().filter(|key| text.contains(*key)) {
+                return format!(
+                    "the key {key} keeps changing, and {} has too little memory below maxmemory to send it at once. \
+                     Name a replica in --node, or raise maxmemory",
+                    node.address
+                );
+            }
             let (own, other) = (scratch.node.server().program(), node.server().program());
             format!("{text} (the source is {other}, and the scratch server {own}; --server names another)")
         })),
@@ -82,18 +121,30 @@ async fn start(program: &Program, source: &Node) -> Result<Scratch, Error> {
     empty.write_all(&rdb::empty("REDIS0009")).map_err(|error| Error::Failed(error.to_string()))?;
     let (candidates, databases) =
         (program.candidates(&server.product)?, DATABASES.max(server.databases_needed()));
-    program.start(&candidates[0], empty.file, databases, DIRECTIVES).await
+    let policy = Usage::of_policy(&source.info).map_or("noeviction", Usage::policy);
+    program
+        .start(&candidates[0], empty.file, databases, &[DIRECTIVES, &["--maxmemory-policy", policy]].concat())
+        .await
 }
 
 /// Returns the source's INFO at the end.
 async fn copy(from: &mut Reader, to: &mut Writer, node: &Node, screen: &Screen) -> Result<Node, Error> {
+    from.look().await?;
+    let usage = Usage::of_policy(&node.info);
     // A provider may hide the list of databases.
     for database in BTreeSet::from_iter(node.server().databases.into_keys().chain([0])) {
         tokio::try_join!(from.peer.select(database), to.peer.select(database))?;
         let mut cursor = START;
         while cursor.is_some() {
             let keys = from.peer.scan(&mut cursor, None).await?;
+            let values = match usage {
+                Some(usage) => usage.read(&mut from.peer, &keys).await?,
+                None => Vec::new(),
+            };
             copy_keys(from, to, &keys, &mut Copied::default()).await?;
+            if let Some(usage) = usage {
+                set_usage(&mut to.peer, usage, &keys, &values).await?;
+            }
             screen.advance(keys.len() as u64);
         }
     }
@@ -109,5 +160,29 @@ async fn copy(from: &mut Reader, to: &mut Writer, node: &Node, screen: &Screen) 
     for index in items(&from.peer.try_ask(&[b"FT._LIST"]).await?).iter().filter_map(Reply::text) {
         screen.note(&format!("The search index '{index}' is left out: create it with FT.CREATE."));
     }
-    Ok(Node::new(&node.address, &from.peer.ask(&[b"INFO"]).await?))
+    let after = from.look().await?;
+    if from.room.evicted > 0 {
+        let count = grouped(from.room.evicted);
+        screen.note(&format!(
+            "Keys that {} has evicted during the scan, and that may be missing: {count}.",
+            node.address
+        ));
+    }
+    Ok(after)
+}
+
+async fn set_usage(
+    scratch: &mut Peer,
+    usage: Usage,
+    keys: &[Bytes],
+    values: &[Option<u64>],
+) -> Result<(), Error> {
+    let count = keys.len().to_string();
+    let values =
+        Vec::from_iter(values.iter().map(|value| value.map(|value| value.to_string()).unwrap_or_default()));
+    let mut words = vec![b"EVAL", SET_USAGE, count.as_bytes()];
+    words.extend(
+        keys.iter().map(|key| &key[..]).chain([usage.word()]).chain(values.iter().map(String::as_bytes)),
+    );
+    scratch.ask(&words).await.map(drop)
 }

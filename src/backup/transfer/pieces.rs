@@ -1,5 +1,7 @@
 //! Builds values by ordinary commands: a small one at once, and a large one in pieces.
 
+mod sequence;
+
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
@@ -112,12 +114,11 @@ impl Pieces<'_> {
         let length = number(&length);
         let page = (length.saturating_mul(PIECE_BYTES as u64) / weight.max(&1)).clamp(1, PIECE_ELEMENTS);
         let least = match kind {
+            Kind::String | Kind::List if self.from.is_live => self.copy_sequence(length).await?,
             Kind::String => self.copy_string(length).await?,
             Kind::Stream => {
-                streams::copy((self.from, self.to), (self.key, self.name), page as usize, abilities).await?
+                streams::copy((self.from, self.to), (self.key, self.name), (length, page), abilities).await?
             }
-            // Each LPOP between two pages would hide an element.
-            Kind::List if self.from.is_live => self.copy_collection(length, u32::MAX.into()).await?,
             Kind::List | Kind::Set | Kind::SortedSet | Kind::Hash => {
                 self.copy_collection(length, page).await?
             }
@@ -162,7 +163,11 @@ impl Pieces<'_> {
         };
         let (mut cursor, mut start, mut added, mut expiring) =
             (Bytes::from_static(b"0"), 0, 0, Expiring::default());
+        let is_paged = self.from.is_live && scan.is_some();
+        let mut pager = is_paged.then(|| self.from.pager(self.key, length)).transpose()?;
         loop {
+            self.from.watch().await?;
+            let page = pager.map_or(page, |pager| pager.count(&self.from.room, PIECE_BYTES as u64));
             let [first, last, count] = [start, start + page - 1, page].map(|at| at.to_string().into_bytes());
             let at = cursor.clone();
             let request: &[&[u8]] = match scan {
@@ -174,7 +179,10 @@ impl Pieces<'_> {
                 return Ok(None);
             };
             let mut fields = Vec::new();
-            let replied = self.copy_page(words, has_ttls.then_some(&mut fields)).await?;
+            let (replied, size) = self.copy_page(words, has_ttls.then_some(&mut fields)).await?;
+            if let Some(pager) = &mut pager {
+                pager.note(words as u64 / if *kind == Kind::Set { 1 } else { 2 }, size);
+            }
             // A scan may repeat an element, so the replies count. RPUSH replies with the whole length.
             added += if *kind == Kind::List { words as u64 } else { replied };
             if !fields.is_empty() {
@@ -198,11 +206,15 @@ impl Pieces<'_> {
         }
     }
 
-    /// Passes on the words of one reply, which can have any size. Returns the sum of the target's replies.
-    async fn copy_page(&mut self, words: usize, mut fields: Option<&mut Vec<Bytes>>) -> Result<u64, Error> {
+    /// Passes on the words of one reply, which can have any size. Returns the sum of the target's replies, and the bytes.
+    async fn copy_page(
+        &mut self,
+        words: usize,
+        mut fields: Option<&mut Vec<Bytes>>,
+    ) -> Result<(u64, u64), Error> {
         let Key { name: key, kind, .. } = self.key;
         let (from, has_pairs) = (&mut self.from.peer, matches!(kind, Kind::Hash | Kind::SortedSet));
-        let (mut piece, mut held, mut sum) = (Vec::new(), 0, 0);
+        let (mut piece, mut held, mut sum, mut size) = (Vec::new(), 0, 0, 0);
         for left in (0..if has_pairs { words / 2 } else { words }).rev() {
             let first = if has_pairs { Some(from.word().await?) } else { None };
             if let Some(fields) = &mut fields {
@@ -224,11 +236,11 @@ impl Pieces<'_> {
             if held >= PIECE_BYTES || left == 0 {
                 write_elements(self.to, self.name, kind, &mut piece);
                 piece.clear();
-                held = 0;
+                size += std::mem::take(&mut held) as u64;
                 sum += self.to.settle(key).await?;
             }
         }
-        Ok(sum)
+        Ok((sum, size))
     }
 }
 

@@ -1,8 +1,17 @@
 //! The server that keys are copied from. It gets no write, and may refuse DUMP, MEMORY, CONFIG and INFO.
 
-use bytes::Bytes;
+pub(crate) mod room;
+pub(crate) mod usage;
 
-use crate::peer::{Peer, is_denied, number};
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::time::Instant;
+
+use self::room::{Pager, Room};
+use self::usage::Usage;
+use crate::node::Node;
+use crate::peer::{Peer, is_denied, number, quoted};
 use crate::protocol::resp::Reply;
 use crate::{Error, millis, now};
 
@@ -14,6 +23,12 @@ const LARGE_STRING: u64 = 8 << 20;
 const ELEMENT_BYTES: u64 = 512;
 /// How much larger the elements of a compressed list can be than its memory.
 const LIST_COMPRESSION: u64 = 64;
+/// The bytes of an element that are feared instead, if the server has clients and a memory limit.
+const FEARED_ELEMENT_BYTES: u64 = 32 << 10;
+/// The elements that one pipeline makes a live server measure. A key with more is large in any case.
+const MOST_SAMPLES: u64 = 32768;
+/// How old the INFO of a live server may be before a request for values.
+const WATCH_PERIOD: Duration = Duration::from_millis(10);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
@@ -69,12 +84,16 @@ pub(crate) struct Key {
     pub(super) weight: u64,
     /// Milliseconds since 1970.
     pub(crate) expiry: Option<u64>,
+    pub(super) usage: Option<(Usage, u64)>,
+    /// The greatest weight that its server should send at once.
+    most_at_once: u64,
 }
 
 impl Key {
     /// `longest_word` is the limit of the target.
     pub(crate) fn is_large(&self, longest_word: u64) -> bool {
-        self.weight > if self.kind == Kind::String { LARGE_STRING.min(longest_word / 2) } else { LARGE }
+        let most = if self.kind == Kind::String { LARGE_STRING.min(longest_word / 2) } else { LARGE };
+        self.weight > most.min(self.most_at_once)
     }
 }
 
@@ -86,11 +105,33 @@ pub(crate) struct Reader {
     refuses_memory: bool,
     refuses_expiry_time: bool,
     compresses_lists: bool,
+    /// The server counts a read of this connection as an access to the key.
+    pub(crate) touches_keys: bool,
+    /// What the copies of a scratch server's keys get.
+    usage: Option<Usage>,
+    /// The server's start in seconds since 1970, while it is unknown whether its keys have idle times.
+    idle_since: Option<u64>,
+    pub(crate) room: Room,
+    looked_at: Instant,
+    /// The last key that changed while it was read in pieces, and has no room for one reply.
+    pub(crate) too_large: Option<String>,
 }
 
 impl Reader {
     pub(crate) async fn open(mut peer: Peer, is_live: bool) -> Result<Self, Error> {
         let compresses_lists = peer.setting("list-compress-depth").await?.is_some_and(|depth| depth != "0");
+        let touches_keys = peer.try_ask(&[b"CLIENT", b"NO-TOUCH", b"ON"]).await? != Reply::OK;
+        let (mut room, mut usage, mut idle_since) = (Room::default(), None, None);
+        if is_live {
+            let ignores = peer.setting("replica-ignore-maxmemory").await?;
+            room.ignores_limit_as_replica = ignores.is_none_or(|ignores| ignores == "yes");
+        } else {
+            // A scratch server has the policy of the target.
+            let node = Node::new(&peer.name.clone(), &peer.try_ask(&[b"INFO"]).await?);
+            let (needed, uptime) = (Usage::of_policy(&node.info), node.details().uptime_seconds.unwrap_or(0));
+            idle_since = needed.is_none().then(|| (millis(now()) / 1000).saturating_sub(uptime));
+            usage = needed.or(Some(Usage::Idle));
+        }
         Ok(Self {
             peer,
             is_live,
@@ -98,7 +139,50 @@ impl Reader {
             refuses_memory: false,
             refuses_expiry_time: false,
             compresses_lists,
+            touches_keys,
+            usage,
+            idle_since,
+            room,
+            looked_at: Instant::now(),
+            too_large: None,
         })
+    }
+
+    /// Reads the INFO of a live server. Fails if it evicts keys, or has no room for a request.
+    pub(crate) async fn look(&mut self) -> Result<Node, Error> {
+        let reply = self.peer.ask(&[b"INFO"]).await?;
+        let node = Node::new(&self.peer.name, &reply);
+        self.room.note(&node).map_err(|why| self.stopped(&why))?;
+        self.looked_at = Instant::now();
+        Ok(node)
+    }
+
+    /// Comes before each request for values. No reply may be pending.
+    pub(crate) async fn watch(&mut self) -> Result<(), Error> {
+        if self.is_live && self.looked_at.elapsed() >= WATCH_PERIOD {
+            self.look().await?;
+        }
+        Ok(())
+    }
+
+    fn stopped(&self, why: &str) -> Error {
+        Error::Failed(format!(
+            "the scan has stopped, because {} {why}. Name a replica in --node, raise maxmemory, or add --allow-evictions",
+            self.peer.name
+        ))
+    }
+
+    /// The pages of a large value with `length` elements. Fails if its average element has no room.
+    pub(super) fn pager(&mut self, key: &Key, length: u64) -> Result<Pager, Error> {
+        let memory = if self.refuses_memory { 0 } else { key.memory };
+        let what = format!("one element of the key {}", quoted(&key.name));
+        self.room.check(memory / length.max(1), &what).map_err(|why| self.stopped(&why))?;
+        let overhead = match key.kind {
+            Kind::List | Kind::String => 4,
+            Kind::Stream => 16,
+            Kind::Set | Kind::SortedSet | Kind::Hash | Kind::Other(_) => 96,
+        };
+        Ok(Pager::new(memory, length, overhead))
     }
 
     /// `None` for each key that doesn't exist. The keys of a live server get no expiry yet.
@@ -108,43 +192,59 @@ impl Reader {
         let sizes = self.sizes(names, &kinds).await?;
         let (times, since) =
             if self.is_live { (vec![Reply::Int(-1); names.len()], 0) } else { self.expiries(names).await? };
+        let most_at_once = if self.is_live { self.room.request_bytes() } else { u64::MAX };
+        let fears_elements = self.refuses_memory && self.room.has_limit();
         let keys = names.iter().zip(kinds).zip(sizes).zip(times).map(|(((name, kind), memory), time)| {
             let (Some(kind), Reply::Int(time @ -1..)) = (kind, time) else { return None };
             let factor = if self.compresses_lists && kind == Kind::List { LIST_COMPRESSION } else { 1 };
+            let is_feared = fears_elements && kind != Kind::String;
+            let weight =
+                memory.saturating_mul(if is_feared { FEARED_ELEMENT_BYTES / ELEMENT_BYTES } else { factor });
             let expiry = u64::try_from(time).ok().map(|time| since + time);
-            // Pieces of a string that changes would give a value that it never had.
-            let most = if self.is_live && kind == Kind::String { LARGE_STRING } else { u64::MAX };
-            Some(Key {
-                name: name.clone(),
-                kind,
-                memory,
-                weight: memory.saturating_mul(factor).min(most),
-                expiry,
-            })
+            Some(Key { name: name.clone(), kind, memory, weight, expiry, usage: None, most_at_once })
         });
-        Ok(keys.collect())
+        let keys: Vec<_> = keys.collect();
+        for key in keys.iter().flatten().filter(|key| self.is_live && !key.kind.has_commands()) {
+            // The server holds the payload of DUMP, and its copy in the reply.
+            let what = format!("the key {}, which can't be read in pieces,", quoted(&key.name));
+            self.room.check(key.memory.saturating_mul(2), &what).map_err(|why| self.stopped(&why))?;
+        }
+        Ok(keys)
     }
 
     async fn sizes(&mut self, names: &[Bytes], kinds: &[Option<Kind>]) -> Result<Vec<u64>, Error> {
-        if !self.refuses_memory {
-            // A key with more elements than these samples is large in any case.
-            let samples: &[u8] = if self.is_live { b"32768" } else { b"0" };
-            let sizes = self.peer.try_each([&[b"MEMORY", b"USAGE"], &[b"SAMPLES", samples]], names).await?;
-            self.refuses_memory = sizes.iter().any(|size| matches!(size, Reply::Error(_)));
-            if !self.refuses_memory {
-                return Ok(sizes.iter().map(number).collect());
-            }
+        let mut sizes = Vec::new();
+        let has_collections = kinds.iter().flatten().any(|kind| *kind != Kind::String);
+        let lengths =
+            if self.is_live && has_collections { self.lengths(names, kinds).await? } else { Vec::new() };
+        let samples = if self.is_live { MOST_SAMPLES } else { 0 }.to_string();
+        while !self.refuses_memory && sizes.len() < names.len() {
+            // Other clients wait for a whole pipeline.
+            let (start, mut work) = (sizes.len(), 0);
+            let has_time = |index: &usize| {
+                let is_string = kinds[*index] == Some(Kind::String);
+                work += lengths.get(*index).filter(|_| !is_string).map_or(0, |length| *length);
+                *index == start || work <= MOST_SAMPLES
+            };
+            let part = &names[start..start + (start..names.len()).take_while(has_time).count()];
+            let replies =
+                self.peer.try_each([&[b"MEMORY", b"USAGE"], &[b"SAMPLES", samples.as_bytes()]], part).await?;
+            self.refuses_memory = replies.iter().any(|size| matches!(size, Reply::Error(_)));
+            sizes.extend(replies.iter().map(number));
         }
+        if !self.refuses_memory {
+            return Ok(sizes);
+        }
+        let lengths = if lengths.is_empty() { self.lengths(names, kinds).await? } else { lengths };
+        let unit = |kind: &Option<Kind>| if *kind == Some(Kind::String) { 1 } else { ELEMENT_BYTES };
+        Ok(lengths.iter().zip(kinds).map(|(length, kind)| length.saturating_mul(unit(kind))).collect())
+    }
+
+    async fn lengths(&mut self, names: &[Bytes], kinds: &[Option<Kind>]) -> Result<Vec<u64>, Error> {
         for (name, kind) in names.iter().zip(kinds) {
             self.peer.wire.queue(&[kind.as_ref().map_or(b"EXISTS", Kind::length_command), name]);
         }
-        let lengths = self.peer.replies(names.len()).await?;
-        let unit = |kind: &Option<Kind>| if *kind == Some(Kind::String) { 1 } else { ELEMENT_BYTES };
-        Ok(lengths
-            .iter()
-            .zip(kinds)
-            .map(|(length, kind)| number(length).saturating_mul(unit(kind)))
-            .collect())
+        Ok(self.peer.replies(names.len()).await?.iter().map(number).collect())
     }
 
     /// The replies, and the time that they count from.

@@ -13,6 +13,8 @@ use crate::{Error, millis, now};
 
 /// The most pending entries of all groups in one page.
 const MOST_PENDING: usize = 4000;
+/// About the size of one in a reply.
+const PENDING_BYTES: u64 = 100;
 
 /// The time is in the upper half, and the sequence number in the lower.
 type Id = u128;
@@ -159,9 +161,11 @@ pub(super) fn write_whole(to: &mut Writer, name: &[u8], info: &Reply, abilities:
 pub(super) async fn copy(
     (from, to): (&mut Reader, &mut Writer),
     (key, name): (&Key, &[u8]),
-    page: usize,
+    (length, page): (u64, u64),
     abilities: &Abilities,
 ) -> Result<Option<u64>, Error> {
+    let mut pager = from.is_live.then(|| from.pager(key, length)).transpose()?;
+    let page = page as usize;
     let (mut builder, key) = (Builder { to, name, abilities, length: 0 }, &key.name[..]);
     let Some(groups) = from.ask(&[b"XINFO", b"GROUPS", key]).await? else { return Ok(None) };
     let Some(info) = from.ask(&[b"XINFO", b"STREAM", key]).await? else { return Ok(None) };
@@ -175,8 +179,11 @@ pub(super) async fn copy(
     }
     let last = parse_id(field(&info, "last-generated-id")).ok_or_else(|| from.peer.unreadable())?;
     let busy: Vec<_> = groups.iter().filter(|group| number(field(group, "pending")) > 0).collect();
-    let (most_pending, mut start, mut count) = (MOST_PENDING.div_ceil(busy.len().max(1)), 0, page);
+    let all_pending = MOST_PENDING.min((from.room.request_bytes() / PENDING_BYTES) as usize);
+    let (most_pending, mut start, mut count) = (all_pending.div_ceil(busy.len().max(1)), 0, page);
     loop {
+        from.watch().await?;
+        count = pager.map_or(count, |pager| pager.count(&from.room, LARGE / 2) as usize);
         // The range ends where the first of the lists is incomplete.
         let (mut end, mut entries, mut pending, mut held) = (last, BTreeMap::new(), Vec::new(), 0);
         let (first, limit) = (id_word(start), count.to_string());
@@ -207,6 +214,9 @@ pub(super) async fn copy(
         }
         entries.retain(|id, _| *id <= end);
         pending.retain(|one| one.id <= end);
+        if let Some(pager) = &mut pager {
+            pager.note(entries.len() as u64, entries.values().flatten().map(|word| word.len() as u64).sum());
+        }
         count = (entries.len() * 2).clamp(1, page);
         builder.add_range(entries, &pending);
         if end >= last {

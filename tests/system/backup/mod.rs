@@ -10,6 +10,7 @@ mod damage;
 mod data;
 mod faults;
 mod format_1;
+mod harmless;
 mod imports;
 mod kills;
 mod live;

@@ -238,12 +238,17 @@ pub(super) struct ImportArgs {
     /// Read key by key into a scratch server, if the server refuses PSYNC. The result shows no single moment.
     #[arg(long, conflicts_with = "only_replicas")]
     pub(super) scan: bool,
+    /// Go on with the scan if the server evicts keys, as a full cache does. Evicted keys may be missing.
+    #[arg(long, requires = "scan")]
+    allow_evictions: bool,
 }
 
 impl ImportArgs {
     pub(super) fn import(&self, common: &Common) -> Result<Option<Import>, Failure> {
         let file = self.file.as_ref().map(std::path::absolute).transpose()?.map(Input::File);
-        Ok(file.or(self.scan.then_some(Input::Scan)).map(|from| Import { from, program: common.program() }))
+        Ok(file
+            .or(self.scan.then_some(Input::Scan { allows_evictions: self.allow_evictions }))
+            .map(|from| Import { from, program: common.program() }))
     }
 }
 
