@@ -76,7 +76,8 @@ enum AnyTool {
 #[must_use]
 pub fn run_newer_tool(args: &[OsString]) -> Option<(console::Exit, Option<String>)> {
     let word = args.get(1)?.to_str().filter(|_| has_tools(&program_name(args)))?;
-    match console::NodeCommand::has_subcommand(word).then(|| Cli::try_parse_from(args))?.ok()?.tool? {
+    let matches = console::NodeCommand::has_subcommand(word).then(|| checked_matches(args))?.ok()?;
+    match Cli::from_arg_matches(&matches).ok()?.tool? {
         AnyTool::Node(command) => Some(console::run_on_node(&command)),
         AnyTool::Released(_) => None,
     }
@@ -176,8 +177,13 @@ fn cluster_flag(help: &'static str) -> Arg {
     Arg::new(CLUSTER).long(CLUSTER).action(ArgAction::SetTrue).help(help)
 }
 
-fn parse_tool(args: &[OsString]) -> Result<Option<Tool>, clap::Error> {
+fn checked_matches(args: &[OsString]) -> Result<clap::ArgMatches, clap::Error> {
     let matches = Cli::command().try_get_matches_from(args)?;
+    console::refuse_logins(&matches).map(|()| matches)
+}
+
+fn parse_tool(args: &[OsString]) -> Result<Option<Tool>, clap::Error> {
+    let matches = checked_matches(args)?;
     let in_cluster = || matches.subcommand().is_some_and(|(_, options)| options.get_flag(CLUSTER));
     let cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut Cli::command()))?;
     let tool = if let Some(AnyTool::Released(tool)) = cli.tool { Some(*tool) } else { None };
@@ -261,7 +267,8 @@ pub fn parse(args: &[OsString], identity: Option<&OsStr>) -> Invocation {
                 Ok(Some(tool)) => Invocation::Tool(tool),
                 Ok(None) => refuse("no command is given"),
                 Err(error) => {
-                    Invocation::Print { text: error.render().to_string(), error: error.use_stderr() }
+                    let text = console::hide_logins(error.render().to_string(), args);
+                    Invocation::Print { text, error: error.use_stderr() }
                 }
             };
         }

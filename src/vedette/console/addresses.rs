@@ -1,14 +1,18 @@
 //! Reads the options that name a server, by host and port or by a URL.
 
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 
 use clap::builder::TypedValueParser;
 use clap::error::ErrorKind;
-use clap::{Arg, Command};
+use clap::{Arg, ArgMatches, Command};
 
 use crate::agent::options::address;
 use crate::backup::endpoint::Endpoint;
 use crate::link::login::Address;
+
+/// The arguments that take a name, a path or an address. Messages and reports repeat them.
+const REPEATED: [&str; 10] =
+    ["group", "name", "into_group", "node", "to", "primary", "file", "identity", "server", "report_file"];
 
 /// A parser whose error doesn't repeat the password of a URL, as clap's would.
 #[derive(Clone)]
@@ -35,6 +39,38 @@ pub(super) fn without_login(text: &str) -> String {
         Some((_, rest)) => format!("***@{rest}"),
         None => before_query.to_owned(),
     }
+}
+
+/// Whether it is a URL that can have a password, or `USER:PASSWORD@HOST:PORT`.
+fn has_login(text: &str) -> bool {
+    let has_port = |host: &str| host.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
+    text.split_once("://").is_some_and(|(_, rest)| rest.contains(['@', '?']))
+        || text.rsplit_once('@').is_some_and(|(login, host)| login.contains(':') && has_port(host))
+}
+
+/// Fails if an argument that takes no URL has one with a login.
+pub(crate) fn refuse_logins(matches: &ArgMatches) -> Result<(), clap::Error> {
+    let plain = REPEATED.iter().filter(|id| matches.try_get_one::<Endpoint>(id).is_err());
+    let values = plain.filter_map(|id| matches.try_get_raw(id).ok()?).flatten();
+    if let Some(value) = values.map(OsStr::to_string_lossy).find(|value| has_login(value)) {
+        let message = format!(
+            "'{}' has a login, but a name, a path or HOST:PORT belongs there; --help shows the options that take a URL\n",
+            without_login(&value)
+        );
+        return Err(clap::Error::raw(ErrorKind::ValueValidation, message));
+    }
+    matches.subcommand().map_or(Ok(()), |(_, inner)| refuse_logins(inner))
+}
+
+/// Removes the logins in `args` from an error of clap, which repeats a wrong argument.
+pub(crate) fn hide_logins(mut message: String, args: &[OsString]) -> String {
+    for arg in args.iter().map(|arg| arg.to_string_lossy()) {
+        let value = arg.split_once('=').filter(|_| arg.starts_with("--")).map_or(&*arg, |(_, value)| value);
+        if has_login(value) || value.rsplit_once('@').is_some_and(|(login, _)| login.contains(':')) {
+            message = message.replace(value, &without_login(value));
+        }
+    }
+    message
 }
 
 pub(super) fn data_node(text: &str) -> Result<Endpoint, String> {

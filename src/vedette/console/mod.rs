@@ -33,6 +33,7 @@ mod watch;
 
 use std::future::Future;
 
+pub(crate) use self::addresses::{hide_logins, refuse_logins};
 pub use self::args::{
     ConnectArgs, DoctorArgs, ExplainArgs, HistoryArgs, Output, ResetArgs, StatusArgs, SwitchoverArgs,
     WatchArgs,
