@@ -112,6 +112,8 @@ pub trait Progress: Send + Sync {
     fn advance(&self, count: u64);
     /// Something that doesn't end the command.
     fn note(&self, text: &str);
+    /// Files are loaded.
+    fn imported(&self, _: &import::Account) {}
 }
 
 /// Shows nothing.

@@ -1,13 +1,20 @@
 //! Snapshots of data that no server sends by replication. A scratch server gets the data, and sends the snapshot.
 
+mod account;
+mod commands;
 mod files;
 mod load;
+mod merge;
 mod scan;
+mod slots;
+mod split;
+mod unpack;
 
 use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 
+pub use self::account::{Account, Dropped};
 use super::format::{FILE, SCAN, Server};
 use super::peer::{Peer, START};
 use super::pipe::Reader;
@@ -42,17 +49,34 @@ pub struct Import {
 
 #[derive(Clone)]
 pub enum Input {
-    /// An absolute path.
-    File(PathBuf),
+    Files(Files),
     /// The primary of the source, or its one node.
-    Scan { allows_evictions: bool },
+    Scan {
+        allows_evictions: bool,
+    },
+}
+
+/// The data of one or more servers. No key may be in two of them.
+#[derive(Clone)]
+pub struct Files {
+    /// Absolute paths.
+    pub paths: Vec<PathBuf>,
+    /// The data before a damaged place are taken.
+    pub drops_damaged: bool,
+}
+
+impl Files {
+    fn name(&self) -> String {
+        let first = self.paths.first().map(|path| path.display().to_string()).unwrap_or_default();
+        if self.paths.len() > 1 { format!("{first} and {} more", self.paths.len() - 1) } else { first }
+    }
 }
 
 impl Source {
-    /// The file that takes the place of the nodes.
+    /// The first of the files that take the place of the nodes.
     pub(super) fn file(&self) -> Option<&Path> {
         match &self.import.as_ref()?.from {
-            Input::File(path) => Some(path),
+            Input::Files(files) => files.paths.first().map(PathBuf::as_path),
             Input::Scan { .. } => None,
         }
     }
@@ -67,11 +91,9 @@ impl Import {
         consume: impl AsyncFn(Origin, Reader) -> Result<T, Error>,
     ) -> Result<T, Error> {
         let (mut scratch, time, role, address): (Scratch, Timestamp, &str, String) = match &self.from {
-            Input::File(path) => {
-                let unusable = |why| format!("failed to read '{}': {why}", path.display());
-                let (scratch, time) =
-                    load::load(path, &self.program, screen).await.map_err(|error| error.map(unusable))?;
-                (scratch, time, FILE, path.display().to_string())
+            Input::Files(files) => {
+                let (scratch, time) = load::load(files, &self.program, screen).await?;
+                (scratch, time, FILE, files.name())
             }
             Input::Scan { allows_evictions } => {
                 let start = super::now();
@@ -79,7 +101,8 @@ impl Import {
                 (scratch, start, SCAN, address)
             }
         };
-        let expired = drop_expired(&mut scratch).await?;
+        // Files have an account of their own.
+        let expired = if role == FILE { 0 } else { drop_expired(&mut scratch).await? };
         if expired > 0 {
             screen.note(&format!("Keys that have expired, and are left out: {}.", grouped(expired)));
         }
@@ -102,6 +125,11 @@ async fn drop_expired(scratch: &mut Scratch) -> Result<u64, Error> {
         }
     }
     scratch.refresh().await?;
+    Ok(expired(scratch))
+}
+
+/// The keys that have expired while the server loaded them, and until its last INFO.
+fn expired(scratch: &Scratch) -> u64 {
     let later = fields(scratch.node.info.as_bytes()).find(|(name, _)| *name == "expired_keys");
-    Ok(scratch.expired() + later.and_then(|(_, count)| count.parse().ok()).unwrap_or(0))
+    scratch.expired() + later.and_then(|(_, count)| count.parse().ok()).unwrap_or(0)
 }

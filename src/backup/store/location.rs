@@ -6,6 +6,8 @@ use object_store::path::Path;
 
 use crate::Error;
 
+const REMOTE: &str = "looks like the address of another machine";
+
 /// Where a store is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Location {
@@ -52,6 +54,22 @@ impl Location {
             ))),
         }
     }
+
+    /// Why a path that can only be a folder was probably meant as another place.
+    pub fn doubt_about_folder(text: &str) -> Option<&'static str> {
+        let first = text.split('/').next().unwrap_or_default();
+        let is_minute = |rest: &str| rest.bytes().take_while(u8::is_ascii_digit).count() == 2;
+        let is_time = first.split_once(':').is_some_and(|(hour, rest)| {
+            hour.ends_with(|last: char| last.is_ascii_digit()) && rest.split(':').all(is_minute)
+        });
+        // Such as restored-14:30 and redis@6379.
+        let is_name = if first.contains('@') { !first.contains([':', '.']) } else { is_time };
+        if text.contains("://") || first == "localhost" {
+            Some(REMOTE)
+        } else {
+            doubt(text).filter(|why| *why != REMOTE || !(is_name || first.is_empty()))
+        }
+    }
 }
 
 impl std::fmt::Display for Location {
@@ -68,13 +86,21 @@ impl std::fmt::Display for Location {
 
 /// Refuses a relative path that was probably meant as another place. The text may have a password, and isn't repeated.
 fn check_folder(text: &str) -> Result<(), Error> {
+    let Some(why) = doubt(text) else { return Ok(()) };
+    Err(Error::Usage(format!(
+        "the store {why}: it must be s3://BUCKET, gs://BUCKET, az://CONTAINER or a folder, such as that of a mounted \
+         share; if you mean a folder of this name, give its whole path"
+    )))
+}
+
+fn doubt(text: &str) -> Option<&'static str> {
     let (first, rest) = text.split_once('/').unwrap_or((text, ""));
     let first = first.to_ascii_lowercase();
     let is_scheme = ["s3", "s3a", "gs", "gcs", "az", "azure", "file", "http", "https"]
         .contains(&first.trim_end_matches(';'));
     let is_host = [".com", ".net", ".org", ".io"].iter().any(|end| first.ends_with(end))
         || first.parse::<std::net::IpAddr>().is_ok();
-    let why = if first.starts_with(['~', '$', '%']) {
+    Some(if first.starts_with(['~', '$', '%']) {
         "begins with '~' or a variable that no shell has replaced"
     } else if first.starts_with(['"', '\''])
         || first.starts_with(char::is_whitespace)
@@ -86,14 +112,10 @@ fn check_folder(text: &str) -> Result<(), Error> {
         || (is_scheme && !rest.is_empty())
         || text.starts_with("//")
     {
-        "looks like the address of another machine"
+        REMOTE
     } else {
-        return Ok(());
-    };
-    Err(Error::Usage(format!(
-        "the store {why}: it must be s3://BUCKET, gs://BUCKET, az://CONTAINER or a folder, such as that of a mounted \
-         share; if you mean a folder of this name, give its whole path"
-    )))
+        return None;
+    })
 }
 
 #[cfg(test)]
@@ -115,6 +137,18 @@ mod tests {
             ["", "s3:/b", "s3://", "s3://host:9000/b", "s3://b/../c", "s3://id:hid/den@b", "az://b?sig=hid"]
         {
             assert!(!shown(text).unwrap_err().to_string().contains("hid"), "{text}");
+        }
+    }
+
+    #[test]
+    fn an_address_is_no_folder_for_a_restore() {
+        for text in
+            ["10.0.0.3:6379", "10.0.0.3", "[::1]:6379", "db:6379", "redis://db", "me@db:/srv", "~/new"]
+        {
+            assert!(Location::doubt_about_folder(text).is_some(), "{text}");
+        }
+        for text in ["new", "./db:6379", "//data", "redis@6379/data", "at-2027-01-04T14:30:00+01:00"] {
+            assert_eq!(Location::doubt_about_folder(text), None, "{text}");
         }
     }
 

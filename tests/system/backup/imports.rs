@@ -39,7 +39,7 @@ fn the_files_of_a_server_are_restored_and_stay_unchanged() {
     site.run(&format!("restore {NAME} --snapshot latest --into new")).ok();
     assert_equal(&site.serve("new", program, &[]), &old);
 
-    site.shell("head -c -9 old/dump.rdb >cut.rdb; gzip <cut.rdb >packed; : >empty").ok();
+    site.shell("head -c -9 old/dump.rdb >cut.rdb; tar -czf packed cut.rdb; : >empty").ok();
     import("old").exits(2).says("name either");
     import("old/appendonlydir/appendonly.aof.2.base.rdb").exits(2).says("only a part");
     import("missing").exits(2).says("missing");

@@ -11,6 +11,7 @@ mod data;
 mod faults;
 mod format_1;
 mod harmless;
+mod import_files;
 mod imports;
 mod kills;
 mod live;

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use clap::builder::{PathBufValueParser, TypedValueParser as _};
 use clap::{ArgGroup, Args, Subcommand, ValueEnum};
 
 use super::copy_args::CopyArgs;
@@ -12,7 +13,7 @@ use super::stream_args::{FindArgs, FollowArgs, PointArgs, positive};
 use crate::agent::options::{duration, seconds};
 use crate::backup::endpoint::Endpoint;
 use crate::backup::fleet::{Fleet, Login, Nodes};
-use crate::backup::import::{Import, Input};
+use crate::backup::import::{Files, Import, Input};
 use crate::backup::keys::Identities;
 use crate::backup::restore::Loader;
 use crate::backup::scratch::Program;
@@ -193,7 +194,7 @@ pub struct RestoreArgs {
     #[command(flatten)]
     pub(super) point: PointArgs,
     /// Write the files for a new server into this folder. With --server, first check that this program can load them.
-    #[arg(long, value_name = "FOLDER")]
+    #[arg(long, value_name = "FOLDER", value_parser = PathBufValueParser::new().try_map(folder))]
     pub(super) into: Option<PathBuf>,
     /// If the folder has data, change nothing and exit with 0.
     #[arg(long, conflicts_with_all = ["into_group", "into_node"])]
@@ -232,9 +233,13 @@ pub struct RestoreArgs {
 /// The ways to a snapshot besides replication.
 #[derive(Args, Clone, Debug)]
 pub(super) struct ImportArgs {
-    /// Take the data from an RDB file, an append-only file, or its folder. A scratch server loads a copy.
+    /// Take the data from an RDB file, an append-only file, or its folder, also compressed by gzip or zstd. A scratch server
+    /// loads a copy. May be given several times, such as for the shards of a cluster.
     #[arg(long, value_name = "PATH", conflicts_with_all = ["node", "scan", "only_replicas"])]
-    pub(super) file: Option<PathBuf>,
+    pub(super) file: Option<Vec<PathBuf>>,
+    /// If a file is damaged, take the data before that place, and drop all after it.
+    #[arg(long, requires = "file")]
+    drop_damaged: bool,
     /// Read key by key into a scratch server, if the server refuses PSYNC. The result shows no single moment.
     #[arg(long, conflicts_with = "only_replicas")]
     pub(super) scan: bool,
@@ -245,7 +250,9 @@ pub(super) struct ImportArgs {
 
 impl ImportArgs {
     pub(super) fn import(&self, common: &Common) -> Result<Option<Import>, Failure> {
-        let file = self.file.as_ref().map(std::path::absolute).transpose()?.map(Input::File);
+        let paths = self.file.iter().flatten().map(std::path::absolute).collect::<Result<_, _>>()?;
+        let file =
+            self.file.is_some().then_some(Input::Files(Files { paths, drops_damaged: self.drop_damaged }));
         Ok(file
             .or(self.scan.then_some(Input::Scan { allows_evictions: self.allow_evictions }))
             .map(|from| Import { from, program: common.program() }))
@@ -359,6 +366,13 @@ impl SourceArgs {
             .map_or_else(|| Nodes::OfGroup(fleet, group.to_owned()), |node| Nodes::One(node.address));
         Source { nodes, login, only_replicas: self.only_replicas, timeout: self.timeout, import: None }
     }
+}
+
+fn folder(path: PathBuf) -> Result<PathBuf, String> {
+    let Some(why) = Location::doubt_about_folder(&path.to_string_lossy()) else { return Ok(path) };
+    Err(format!(
+        "it {why}. A running server belongs in --into-node; if you mean a folder of this name, give its whole path"
+    ))
 }
 
 fn count(text: &str) -> Result<usize, &'static str> {

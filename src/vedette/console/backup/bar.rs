@@ -1,18 +1,25 @@
 //! The progress bar. It is shown on standard error, and only on a terminal.
 
 use std::io::Write as _;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
 
+use crate::backup::import::Account;
 use crate::backup::{Progress, Work};
 use crate::console::table::printable;
 
-pub(super) struct Bar(ProgressBar);
+pub(super) struct Bar(ProgressBar, OnceLock<Account>);
 
 impl Bar {
     pub(super) fn new() -> Self {
-        Self(ProgressBar::no_length())
+        Self(ProgressBar::no_length(), OnceLock::new())
+    }
+
+    /// What was read from the files in `--file`.
+    pub(super) fn account(&self) -> Option<&Account> {
+        self.1.get()
     }
 
     /// Removes the bar until the next step begins.
@@ -42,6 +49,10 @@ impl Progress for Bar {
 
     fn advance(&self, count: u64) {
         self.0.inc(count);
+    }
+
+    fn imported(&self, account: &Account) {
+        self.1.get_or_init(|| account.clone());
     }
 
     fn note(&self, text: &str) {

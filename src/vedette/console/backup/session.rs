@@ -53,11 +53,13 @@ struct Printed<'a> {
     point: Option<&'a Reached>,
 }
 
-/// What `--output json` says about the store.
+/// What `--output json` says about the source.
 #[derive(Default, Serialize)]
 struct Remarks {
     #[serde(skip_serializing_if = "Option::is_none")]
     origin: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    imported: Option<backup::import::Account>,
 }
 
 /// The point of a continuous backup that is restored.
@@ -133,6 +135,7 @@ impl<'a> Session<'a> {
         }
         self.bar.clear();
         self.report.error = outcome.as_ref().err().map(ToString::to_string);
+        self.remarks.imported = self.bar.account().cloned();
         self.report.ended_ms = backup::millis(backup::now());
         let short = shortened(self.report.clone(), self.point.as_ref(), self.undo.as_deref());
         let saved = self.common.report_file.as_ref().map_or(Ok(()), |path| {
