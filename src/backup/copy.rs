@@ -7,37 +7,44 @@ mod confirm;
 mod exact;
 pub(crate) mod functions;
 mod memory;
+mod pages;
+mod plan;
 mod request;
 mod selection;
+mod summary;
 mod survey;
+mod unmatched;
 
-use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::time::sleep;
 
-use self::functions::Libraries;
+use self::pages::Pages;
+use self::plan::Goal;
+pub use self::plan::{Counts, Plan};
 use self::request::Links;
 pub use self::request::Request;
 pub use self::selection::Selection;
+pub use self::summary::Summary;
 use self::survey::Survey;
-pub use self::survey::{Counts, Plan};
+use self::unmatched::Unmatched;
 use super::catalog::{Catalog, Snapshot};
-use super::format::{FILE, Manifest};
+use super::format::FILE;
 pub use super::peer::Breaks;
-use super::peer::{START, items};
+use super::peer::{Peer, items};
 use super::restore::Loader;
 use super::scratch::{Program, Scratch};
 use super::store::Store;
 use super::targets::Targets;
 pub use super::transfer::Copied;
 use super::transfer::copy_keys;
+pub use super::transfer::trace::{State, Trace};
 use super::{Error, Screen, Work};
 use crate::protocol::cluster::Slots;
+use crate::protocol::info::fields;
 use crate::protocol::resp::Reply;
-use crate::types::explanation::grouped;
 
 /// The failovers and broken connections after which a comparison or a copy begins again.
 const MOST_FAULTS: usize = 3;
@@ -57,9 +64,8 @@ pub struct Copier<'a> {
     parts: Vec<Part>,
     /// The scratch server, and the number of its part.
     loaded: Option<(usize, Scratch)>,
-    libraries: Libraries,
-    deletes_libraries: bool,
     survey: Survey,
+    plan: Plan,
 }
 
 /// An RDB file that the copy needs.
@@ -110,10 +116,10 @@ impl<'a> Copier<'a> {
             encodings: Vec::new(),
             parts: Vec::new(),
             loaded: None,
-            libraries: Libraries::new(),
-            deletes_libraries: false,
             survey: Survey::default(),
+            plan: Plan::default(),
         };
+        copy.survey.facts.unmatched = Unmatched::new(&request.selection);
         if let Some(first) = copy.targets.connect().await?.first_mut() {
             for name in memory::ENCODINGS {
                 copy.encodings.extend(first.setting(name).await?.map(|value| (name, value)));
@@ -128,16 +134,15 @@ impl<'a> Copier<'a> {
                 copy.targets = request.targets(screen).await?;
             }
             let mut links = request.links(&scratch, &copy.targets, screen).await?;
-            let (own, earlier) = (scratch.node.server(), copy.plan().total.selected);
-            let alive = copy.survey.add((request, &copy.targets), (&own, &slots), &mut links, screen).await?;
+            let (own, earlier) = (scratch.node.server(), copy.survey.facts.total.selected);
             // During a replay no key expires.
             let loaded = scratch.node.parsed().files.loaded_keys.filter(|_| snapshot.replays.is_empty());
             let stored = loaded.map_or_else(|| own.keys(), |loaded| loaded + scratch.expired());
-            copy.survey.plan.expired += stored.saturating_sub(alive);
+            copy.survey.add((request, &copy.targets), (&own, &slots, stored), &mut links, screen).await?;
             if request.selection.has_functions() {
                 copy.read_the_rest(&mut links, screen).await?;
             }
-            let selected = copy.plan().total.selected - earlier;
+            let selected = copy.survey.facts.total.selected - earlier;
             if selected > 0 || request.is_exact {
                 copy.loaded = Some((copy.parts.len(), scratch));
                 copy.parts.push(Part { snapshot, slots, selected });
@@ -146,45 +151,33 @@ impl<'a> Copier<'a> {
         // Without the primary's encodings, the scratch server may need much more than the original server did.
         let original: u64 = whole.parts().iter().map(|part| part.manifest.server.memory).sum();
         let is_bound = copy.encodings.is_empty() && whole.replays.is_empty() && original > 0;
-        if copy.survey.needs_temporary_keys {
+        if copy.survey.facts.needs_temporary_keys {
             copy.survey.discount_temporary_keys(&copy.targets).await?;
         }
-        copy.survey.conclude(&copy.targets, if is_bound { original } else { u64::MAX })?;
-        copy.survey.plan.libraries = copy.libraries.len();
-        if request.is_exact {
-            copy.plan_exact(&whole.manifest).await?;
+        if request.selection.has_functions() {
+            copy.survey.add_libraries(&copy.targets, request.is_exact).await?;
         }
+        if request.needs_snapshot {
+            copy.survey.check_snapshot(request, &copy.targets).await?;
+        }
+        let goal = Goal {
+            address: &copy.targets.address,
+            is_cluster: copy.targets.is_cluster,
+            primaries: &Vec::from_iter(copy.targets.primaries.iter().map(|one| &one.before)),
+            replace: request.replace,
+            is_exact: request.is_exact,
+            is_all: request.selection.is_all(),
+            has_functions: request.selection.has_functions(),
+            is_from_file: whole.manifest.server.role == FILE,
+            is_scanned: whole.manifest.is_scanned(),
+            most_bytes: is_bound.then_some(original),
+        };
+        copy.plan = plan::decide(&copy.survey.facts, &goal)?;
         Ok(copy)
     }
 
-    /// Finds what an exact restore deletes that the user may not expect.
-    async fn plan_exact(&mut self, manifest: &Manifest) -> Result<(), Error> {
-        let warnings = &mut self.survey.plan.warnings;
-        if manifest.server.role == FILE && self.targets.is_cluster {
-            let text = "If this file has only one shard, the keys of the others are DELETED. Add their files with --replace.";
-            warnings.push(text.to_owned());
-        }
-        if !self.request.selection.has_functions() {
-            return Ok(());
-        }
-        // A scan may have lacked the right to read them.
-        self.deletes_libraries = !self.libraries.is_empty() || !manifest.is_scanned();
-        let old = functions::outdated(&self.libraries, &mut self.targets.connect().await?).await?;
-        let names = BTreeSet::from_iter(old.into_iter().map(|(_, name, _)| name));
-        if !names.is_empty() {
-            let fate = if self.deletes_libraries {
-                "will be DELETED or replaced"
-            } else {
-                "stay, because a scan may have missed them"
-            };
-            warnings
-                .push(format!("These libraries of functions {fate}: {}.", Vec::from_iter(names).join(", ")));
-        }
-        Ok(())
-    }
-
     pub const fn plan(&self) -> &Plan {
-        &self.survey.plan
+        &self.plan
     }
 
     /// Starts a scratch server that stores values as the primaries do.
@@ -210,7 +203,7 @@ impl<'a> Copier<'a> {
 
     /// Reads what a snapshot has besides keys.
     async fn read_the_rest(&mut self, links: &mut Links, screen: &Screen) -> Result<(), Error> {
-        for (name, code) in functions::list(&mut links.from.peer).await? {
+        for (name, library) in functions::describe(&mut links.from.peer).await?? {
             if self.targets.primaries.iter().any(|one| one.before.server().is_before_7()) {
                 return Err(Error::Failed(format!(
                     "nothing was copied, because {} is older than Redis 7.0, and can't take the library '{name}'; \
@@ -218,7 +211,8 @@ impl<'a> Copier<'a> {
                     self.targets.address
                 )));
             }
-            if *self.libraries.entry(name.clone()).or_insert_with(|| code.clone()) != code {
+            let code = library.code.clone();
+            if self.survey.facts.libraries.entry(name.clone()).or_insert(library).code != code {
                 screen
                     .note(&format!("The shards have different libraries '{name}': the first one is copied."));
             }
@@ -236,7 +230,7 @@ impl<'a> Copier<'a> {
         let present = self.request.targets_again(self.targets.is_cluster, screen).await?;
         self.targets.check_unchanged(&present)?;
         self.targets = present;
-        self.request.has_temporary_keys.store(self.survey.needs_temporary_keys, Ordering::Relaxed);
+        self.request.has_temporary_keys.store(self.plan.steps.needs_temporary_keys, Ordering::Relaxed);
         let mut result = self.attempt(false, copied, screen).await;
         let is_clean = result.is_ok();
         for _ in 0..MOST_FAULTS {
@@ -264,10 +258,10 @@ impl<'a> Copier<'a> {
             (copied.keys, copied.existed) = (copied.keys + earlier, copied.existed - earlier);
         }
         self.request.has_temporary_keys.fetch_and(!is_clean, Ordering::Relaxed);
-        // A later snapshot may be one of the half restored group.
-        let (keys, options) = (grouped(copied.keys), &self.options);
-        let advice = format!("at least {keys} keys were copied; repeat the command with {options}");
-        result.map_err(|error| error.map(|text| format!("{text}; {advice}")))
+        result?;
+        let checked = self.plan.account(copied).check();
+        self.request.trace.set(if checked.is_ok() { State::Restored } else { State::Partial });
+        checked
     }
 
     async fn attempt(
@@ -277,10 +271,11 @@ impl<'a> Copier<'a> {
         screen: &Screen,
     ) -> Result<(), Error> {
         let request = self.request;
-        let expired = if request.selection.is_all() { self.plan().expired } else { 0 };
+        let expired = self.plan.steps.expired_at_start;
+        request.trace.set(State::Partial);
         *copied =
             Copied { expired, deleted: copied.deleted, functions: copied.functions, ..Copied::default() };
-        if (self.survey.needs_temporary_keys || request.is_exact || is_repeated)
+        if (self.plan.steps.needs_temporary_keys || request.is_exact || is_repeated)
             && let Err(error) = request::sweep_all(&self.targets, is_repeated).await
         {
             screen.note(&format!("Temporary keys of an earlier restore may be left: {error}"));
@@ -306,12 +301,13 @@ impl<'a> Copier<'a> {
         if is_full {
             self.copy_functions(copied).await?;
         }
+        request.trace.set(State::Unconfirmed);
         confirm::confirm(request, &self.targets, copied, screen).await
     }
 
     async fn copy_functions(&self, copied: &mut Copied) -> Result<(), Error> {
-        let loaded =
-            functions::copy(&self.libraries, &self.targets, self.request, self.deletes_libraries).await?;
+        let (libraries, deletes) = (&self.survey.facts.libraries, self.plan.steps.deletes_libraries);
+        let loaded = functions::copy(libraries, &self.targets, self.request, deletes).await?;
         copied.functions = copied.functions.max(loaded);
         Ok(())
     }
@@ -326,7 +322,8 @@ impl<'a> Copier<'a> {
         let (Request { selection, is_exact, .. }, targets) = (self.request, &self.targets);
         let mut links = self.request.links(scratch, targets, screen).await?;
         for to in &mut links.to {
-            (to.frees_first, to.refuses_payloads) = (self.survey.frees_first, self.plan().by_commands);
+            (to.frees_first, to.refuses_payloads) = (self.plan.steps.frees_first, self.plan.by_commands);
+            to.trace = self.request.trace.clone();
         }
         // This comes first, because it makes room.
         if *is_exact {
@@ -336,10 +333,8 @@ impl<'a> Copier<'a> {
         let (expired, mut seen) = (copied.expired, 0);
         for database in scratch.node.server().databases.into_keys().filter(|one| selection.has_database(*one))
         {
-            links.from.peer.select(database).await?;
-            let mut cursor = START;
-            while cursor.is_some() {
-                let mut keys = links.from.peer.scan(&mut cursor, None).await?;
+            let mut pages = Pages::of(&mut links.from.peer, database).await?;
+            while let Some(mut keys) = pages.next(&mut links.from.peer).await? {
                 keys.retain(|key| selection.has_key(key));
                 for (to, keys) in links
                     .to
@@ -348,13 +343,19 @@ impl<'a> Copier<'a> {
                     .filter(|(_, keys)| !keys.is_empty())
                 {
                     to.peer.select(database).await?;
+                    to.database = database;
                     copy_keys(&mut links.from, to, &keys, copied).await?;
                     seen += keys.len() as u64;
                     screen.advance(keys.len() as u64);
                 }
             }
         }
-        copied.expired += part.selected.saturating_sub(seen);
+        let mut gone = part.selected.saturating_sub(seen);
+        // What the server's counters don't explain is missing in the summary. They are incomplete in the other cases.
+        if gone > 0 && part.snapshot.replays.is_empty() && !scratch.node.server().is_before_7() {
+            gone = gone.min(scratch.expired() + expiries(&mut links.from.peer).await?);
+        }
+        copied.expired += gone;
         // A key that has expired in the scratch server meanwhile was neither deleted nor overwritten.
         if *is_exact && copied.expired > expired {
             exact::delete_extra_keys(&mut links, targets, (selection, &part.slots), &mut copied.deleted)
@@ -365,4 +366,11 @@ impl<'a> Copier<'a> {
         }
         Ok(())
     }
+}
+
+/// The keys and the fields that have expired since the server has loaded its file.
+async fn expiries(peer: &mut Peer) -> Result<u64, Error> {
+    let (node, names) = (peer.info("stats").await?, ["expired_keys", "expired_subkeys", "expired_fields"]);
+    let counts = fields(node.info.as_bytes()).filter(|(name, _)| names.contains(name));
+    Ok(counts.filter_map(|(_, count)| count.parse::<u64>().ok()).sum())
 }

@@ -3,11 +3,14 @@
 //! A small value goes by DUMP and RESTORE. A large one, and one whose payload is refused, is built by ordinary commands
 //! under a temporary name, and then renamed. So no client sees a part of a value.
 
+pub(crate) mod measure;
 mod pieces;
 pub(crate) mod reader;
 pub(crate) mod replicas;
+pub(crate) mod route;
 mod streams;
 pub(crate) mod temporary;
+pub(crate) mod trace;
 pub(crate) mod writer;
 
 use std::mem;
@@ -18,6 +21,7 @@ use serde::Serialize;
 
 use self::pieces::Pieces;
 use self::reader::{Key, Kind, Reader};
+use self::route::{Case, Route};
 use self::writer::{Abilities, Present, Writer, refusal};
 use super::Error;
 use super::peer::{is_denied, number, quoted, words};
@@ -117,7 +121,11 @@ impl Transfer<'_> {
             }
             let job = self.plan(key, old).await?;
             if job.by_commands && job.key.is_large(self.to.longest_word) {
-                self.copy_large(job).await?;
+                let key = quoted(&job.key.name);
+                let named = |text: String| {
+                    if text.contains(&key) { text } else { format!("the key {key} wasn't copied: {text}") }
+                };
+                self.copy_large(job).await.map_err(|error| error.map(named))?;
                 continue;
             }
             bytes += job.key.weight + old.bytes();
@@ -144,37 +152,23 @@ impl Transfer<'_> {
     }
 
     async fn plan(&mut self, key: Key, old: Present) -> Result<Job, Error> {
-        let is_large = key.is_large(self.to.longest_word);
-        let needs_commands = key.kind.has_commands() && (self.from.refuses_dump || self.to.refuses_payloads);
-        let (mut by_commands, mut unlinks_old, mut temporary) = (false, false, None);
-        if needs_commands || is_large || old.may_be_large() {
-            let slot = slot_of(&key.name);
-            self.abilities = self.to.abilities(slot).await?;
-            match &self.abilities.refusal {
-                Some(text) if needs_commands => {
-                    let what = b"the payload of RESTORE, and also a copy by commands through the keys 'vedette-restore:*'";
-                    return Err(self.to.peer.refused(what, text));
-                }
-                // A user with only the right to RESTORE gets whole keys.
-                Some(_) => {}
-                None => {
-                    by_commands = needs_commands || (is_large && key.kind.has_commands());
-                    unlinks_old = old.may_be_large();
-                    // SET has no PXAT before Redis 6.2.
-                    let is_one_set = key.kind == Kind::String && !is_large && !self.abilities.is_before_7;
-                    temporary =
-                        (unlinks_old || (by_commands && !is_one_set)).then(|| self.to.names.next(slot));
-                }
-            }
+        let (case, mut route) = (Case::new(&key, old, self.from, self.to), Route::default());
+        if !case.is_plain() {
+            self.abilities = self.to.abilities(slot_of(&key.name)).await?;
+            route = case.route(&self.abilities).map_err(|text| {
+                let ways = "by RESTORE, and also by commands through the keys 'vedette-restore:*'";
+                self.to.peer.refused(format!("a copy of {} {ways}", quoted(&key.name)).as_bytes(), text)
+            })?;
         }
+        let Route { by_commands, unlinks_old, needs_temporary_key } = route;
+        let temporary = needs_temporary_key.then(|| self.to.names.next(slot_of(&key.name)));
         Ok(Job { key, by_commands, temporary, unlinks_old, has_expiring_fields: false, requests: 0..0 })
     }
 
     async fn copy_large(&mut self, job: Job) -> Result<(), Error> {
         let (key, name) = (&job.key, job.temporary.as_deref().unwrap_or_default());
         if self.to.frees_first && job.unlinks_old {
-            self.to.peer.ask(&[b"UNLINK", &key.name]).await?;
-            self.to.peer.wait_until_freed().await?;
+            self.to.make_room(&key.name).await?;
         }
         if (Pieces { from: self.from, to: self.to, key, name }).copy(&self.abilities).await? {
             self.to.peer.ask(&[b"PERSIST", name]).await?;
@@ -315,7 +309,10 @@ impl Transfer<'_> {
                     self.copied.existed += 1;
                     unused.extend(job.temporary);
                 }
-                None => self.copied.keys += 1,
+                None => {
+                    self.copied.keys += 1;
+                    self.to.trace.note_written(self.to.database, &job.key.name);
+                }
                 Some("ERR no such key") if own[0] == Reply::Int(1) || job.has_expiring_fields => {
                     self.copied.expired += 1;
                 }

@@ -11,11 +11,12 @@ use crate::targets::Targets;
 use crate::transfer::writer::Writer;
 
 /// Calls `visit` with the number of a primary, its connection, a database, and some of the selected keys there that the
-/// scratch server lacks. The scratch server decides only about its own `slots`.
+/// scratch server lacks. The scratch server decides only about its own `slots`. `see` gets all keys, selected or not.
 pub(super) async fn for_extra_keys(
     Links { from, to }: &mut Links,
     targets: &Targets,
     (selection, slots): (&Selection, &Slots),
+    mut see: impl FnMut(&[u8]),
     mut visit: impl AsyncFnMut(usize, &mut Writer, u32, &[Bytes]) -> Result<(), Error>,
 ) -> Result<(), Error> {
     let own = from.peer.databases().await?;
@@ -29,6 +30,7 @@ pub(super) async fn for_extra_keys(
             let mut cursor = START;
             while cursor.is_some() {
                 let mut keys = to.peer.scan(&mut cursor, None).await?;
+                keys.iter().for_each(|key| see(key));
                 keys.retain(|key| selection.has_key(key) && slots.contains(slot_of(key)));
                 if own.contains(&database) {
                     from.peer.select(database).await?;
@@ -51,11 +53,17 @@ pub(super) async fn delete_extra_keys(
     scope: (&Selection, &Slots),
     deleted: &mut u64,
 ) -> Result<(), Error> {
-    for_extra_keys(links, targets, scope, async |_, to, _, keys| {
-        keys.iter().for_each(|key| to.write(&[b"UNLINK", key]));
-        *deleted += to.settle(&keys[0]).await?;
-        Ok(())
-    })
+    for_extra_keys(
+        links,
+        targets,
+        scope,
+        |_| (),
+        async |_, to, _, keys| {
+            keys.iter().for_each(|key| to.write(&[b"UNLINK", key]));
+            *deleted += to.settle(&keys[0]).await?;
+            Ok(())
+        },
+    )
     .await?;
     for to in &mut links.to {
         to.peer.wait_until_freed().await?;

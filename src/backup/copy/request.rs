@@ -13,6 +13,7 @@ use crate::scratch::Scratch;
 use crate::targets::Targets;
 use crate::transfer::reader::Reader;
 use crate::transfer::temporary::sweep;
+use crate::transfer::trace::Trace;
 use crate::transfer::writer::Writer;
 use crate::{Error, Screen, Work};
 
@@ -28,10 +29,13 @@ pub struct Request {
     pub replace: bool,
     /// The selected keys that the snapshot lacks are deleted. Needs `replace`.
     pub is_exact: bool,
+    /// The target must send a snapshot before the copy.
+    pub needs_snapshot: bool,
     /// Set while the primaries may have temporary keys of this copy.
     pub has_temporary_keys: AtomicBool,
     /// Of the connections to the primaries and the daemon.
     pub breaks: Breaks,
+    pub trace: Trace,
 }
 
 /// The connections to a scratch server and to each primary.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::summary::Reason;
 use crate::protocol::glob;
 use crate::transfer::temporary::is_temporary;
 
@@ -29,14 +30,27 @@ impl Selection {
         self.databases.is_empty() || self.databases.contains(&database)
     }
 
-    /// A backup from the time of a restore has temporary keys, which are no data.
     pub(super) fn has_key(&self, key: &[u8]) -> bool {
+        self.omits_name(key).is_none()
+    }
+
+    /// Why a key isn't selected.
+    pub(super) fn omits(&self, database: u32, key: &[u8]) -> Option<Reason> {
+        if self.has_database(database) { self.omits_name(key) } else { Some(Reason::OtherDatabase) }
+    }
+
+    /// A backup from the time of a restore has temporary keys, which are no data.
+    fn omits_name(&self, key: &[u8]) -> Option<Reason> {
         let matches =
             |patterns: &[Vec<u8>]| patterns.iter().any(|pattern| glob::matches(pattern, key, false));
         let is_unlimited = self.patterns.is_empty() && self.names.is_empty();
-        (is_unlimited || self.names.contains(key) || matches(&self.patterns))
-            && !matches(&self.excluded)
-            && !is_temporary(key)
+        if is_temporary(key) {
+            Some(Reason::Temporary)
+        } else if is_unlimited || self.names.contains(key) || matches(&self.patterns) {
+            matches(&self.excluded).then_some(Reason::Excluded)
+        } else {
+            Some(Reason::NotSelected)
+        }
     }
 }
 

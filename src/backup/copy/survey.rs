@@ -1,146 +1,154 @@
-//! Compares a snapshot with the primaries before anything is written.
+//! Compares a snapshot with the primaries, and collects the facts for a plan. Its trials change nothing there.
 
 use std::collections::BTreeMap;
+use std::mem;
 
 use bytes::Bytes;
-use serde::Serialize;
 
 use super::exact::for_extra_keys;
-use super::memory::{Demand, Fit};
+use super::functions;
+use super::memory::Fit;
+use super::pages::Pages;
+use super::plan::Facts;
 use super::request::{Links, Request};
+use super::summary::Reason;
+use crate::fleet::Nodes;
 use crate::format::Server;
-use crate::peer::{START, is_denied, items, number, quoted, words};
+use crate::peer::{Peer, bytes, is_denied, number};
 use crate::protocol::cluster::{Slots, slot_of};
 use crate::protocol::resp::Reply;
 use crate::targets::{Target, Targets};
 use crate::transfer::reader::{Key, Kind, Reader};
+use crate::transfer::route::Case;
 use crate::transfer::writer::{Present, Writer};
-use crate::transfer::{refuses_payload, temporary};
-use crate::types::explanation::{grouped, size};
+use crate::transfer::{measure, refuses_payload, temporary};
+use crate::types::explanation::size;
 use crate::{Error, Screen, Work};
 
-/// The keys that are named for each finding.
-const EXAMPLES: usize = 5;
 /// A server fills a new string of this size with zeros in up to 100 ms.
 const SLOW_STRING: u64 = 100_000_000;
 
-/// What the user is asked about.
-#[derive(Clone, Debug, Default, Serialize)]
-pub struct Plan {
-    /// Or a node of the cluster.
-    pub primary: String,
-    pub is_cluster: bool,
-    /// Keys in the primary, or in the cluster.
-    pub present: u64,
-    #[serde(flatten)]
-    pub total: Counts,
-    pub databases: BTreeMap<u32, Counts>,
-    /// Keys of the whole snapshot that have expired. Their names are unknown.
-    pub expired: u64,
-    pub libraries: usize,
-    /// A primary refuses the payloads of the scratch server.
-    pub by_commands: bool,
-    pub warnings: Vec<String>,
-}
-
-#[derive(Clone, Copy, Debug, Default, Serialize)]
-pub struct Counts {
-    /// Keys of the snapshot that match, and how many of those exist in the primary.
-    pub selected: u64,
-    pub existing: u64,
-    /// Keys that an exact restore deletes.
-    pub extra: u64,
-}
-
-/// For each cause, the number of keys and the first names.
-#[derive(Default)]
-struct Findings(BTreeMap<String, (u64, Vec<String>)>);
-
-impl Findings {
-    fn add(&mut self, cause: String, key: &[u8]) {
-        let (count, names) = self.0.entry(cause).or_default();
-        *count += 1;
-        names.extend((names.len() < EXAMPLES).then(|| quoted(key)));
-    }
-
-    fn lines(&self) -> impl Iterator<Item = String> {
-        self.0.iter().map(|(cause, (count, names))| match count - names.len() as u64 {
-            0 => format!("{cause}: {}", names.join(", ")),
-            more => format!("{cause}: {} and {} more", names.join(", "), grouped(more)),
-        })
-    }
-}
-
 #[derive(Default)]
 pub(super) struct Survey {
-    pub(super) plan: Plan,
-    pub(super) needs_temporary_keys: bool,
-    pub(super) frees_first: bool,
-    /// By the number of the primary.
-    demands: BTreeMap<usize, Demand>,
+    pub(super) facts: Facts,
     /// Whether a primary takes a type that only RESTORE can write.
     types: BTreeMap<(usize, String), bool>,
-    unsupported: Findings,
-    blocking: Findings,
+    /// The last time that each primary has accepted for the expiry of a field.
+    field_expiries: BTreeMap<usize, u64>,
+    /// The user may write only some keys.
+    has_key_rules: bool,
 }
 
 impl Survey {
-    /// Adds the keys of one scratch server. Returns the number of all its keys, selected or not.
+    /// Adds the keys of one scratch server. Its file had `stored` keys.
     pub(super) async fn add(
         &mut self,
         (request, targets): (&Request, &Targets),
-        (own, slots): (&Server, &Slots),
+        (own, slots, stored): (&Server, &Slots, u64),
         links: &mut Links,
         screen: &Screen,
-    ) -> Result<u64, Error> {
+    ) -> Result<(), Error> {
         for (to, target) in links.to.iter_mut().zip(&targets.primaries) {
-            check_format(&mut links.from, to, own, target).await?;
-            self.plan.by_commands |= to.refuses_payloads;
+            self.has_key_rules |= check_format(&mut links.from, to, own, target).await?;
+            self.facts.by_commands |= to.refuses_payloads;
         }
         screen.begin("Comparing", Work::Keys(own.keys()));
-        let (selection, mut seen) = (&request.selection, 0);
+        let (selection, mut alive) = (&request.selection, 0);
         for &database in own.databases.keys() {
-            links.from.peer.select(database).await?;
-            let mut cursor = START;
-            while cursor.is_some() {
-                let mut names = links.from.peer.scan(&mut cursor, None).await?;
-                seen += names.len() as u64;
+            let mut pages = Pages::of(&mut links.from.peer, database).await?;
+            while let Some(mut names) = pages.next(&mut links.from.peer).await? {
+                alive += names.len() as u64;
                 screen.advance(names.len() as u64);
-                names.retain(|name| selection.has_database(database) && selection.has_key(name));
-                for (index, names) in
-                    targets.route(names, slots).iter().enumerate().filter(|(_, names)| !names.is_empty())
-                {
-                    let (from, to) = (&mut links.from, &mut links.to[index]);
-                    let hint = |text| text + "; --db selects other databases";
-                    to.peer.select(database).await.map_err(|error| error.map(hint))?;
-                    let (present, keys) = tokio::try_join!(to.present(names), from.describe(names))?;
-                    for counts in [&mut self.plan.total, self.plan.databases.entry(database).or_default()] {
-                        counts.selected += names.len() as u64;
-                        counts.existing += present.iter().filter(|old| **old != Present::No).count() as u64;
+                names.retain(|name| {
+                    if selection.has_database(database) {
+                        self.facts.unmatched.note_in_backup(selection, database, name);
                     }
-                    let keys = keys.into_iter().zip(present).filter_map(|(key, old)| Some((key?, old)));
-                    let written: Vec<_> =
-                        keys.filter(|(_, old)| request.replace || *old == Present::No).collect();
-                    for (key, old) in &written {
-                        self.demands.entry(index).or_default().add(key, old.bytes());
-                        self.check_type((from, to), (index, &targets.primaries[index]), own, key).await?;
-                        self.check_size(from, to, key, *old).await?;
-                    }
-                    self.check_field_ttls(from, to, &written).await?;
+                    selection.omits(database, name).inspect(|reason| self.omit(*reason, 1)).is_none()
+                });
+                let (count, routed) = (names.len(), targets.route(names, slots));
+                self.omit(Reason::OtherShard, (count - routed.iter().map(Vec::len).sum::<usize>()) as u64);
+                for (index, names) in routed.iter().enumerate().filter(|(_, names)| !names.is_empty()) {
+                    let peers = (&mut links.from, &mut links.to[index]);
+                    self.add_page(peers, (index, &targets.primaries[index]), own, (database, names)).await?;
                 }
             }
         }
+        self.facts.read += stored.max(alive);
+        self.omit(Reason::ExpiredBefore, stored.saturating_sub(alive));
         if request.is_exact {
-            for_extra_keys(links, targets, (selection, slots), async |index, to, database, names| {
-                self.plan.total.extra += names.len() as u64;
-                self.plan.databases.entry(database).or_default().extra += names.len() as u64;
-                let sizes = to.present(names).await?.into_iter().map(Present::bytes);
-                self.demands.entry(index).or_default().freed += sizes.sum::<u64>();
-                Ok(())
+            let mut unmatched = mem::take(&mut self.facts.unmatched);
+            let see = |key: &[u8]| unmatched.note_for_exclusions(selection, key);
+            for_extra_keys(links, targets, (selection, slots), see, async |index, to, database, names| {
+                self.add_extra(to, index, (database, names)).await
             })
             .await?;
+            self.facts.unmatched = unmatched;
         }
-        Ok(seen)
+        Ok(())
+    }
+
+    fn omit(&mut self, reason: Reason, count: u64) {
+        *self.facts.omitted.entry(reason).or_default() += count;
+    }
+
+    async fn add_page(
+        &mut self,
+        (from, to): (&mut Reader, &mut Writer),
+        (index, target): (usize, &Target),
+        own: &Server,
+        (database, names): (u32, &[Bytes]),
+    ) -> Result<(), Error> {
+        let hint = |text| text + "; --db selects other databases";
+        to.peer.select(database).await.map_err(|error| error.map(hint))?;
+        let (present, keys) = tokio::try_join!(to.present(names), from.describe(names))?;
+        for counts in [&mut self.facts.total, self.facts.databases.entry(database).or_default()] {
+            counts.selected += names.len() as u64;
+            counts.existing += present.iter().filter(|old| **old != Present::No).count() as u64;
+        }
+        let keys = keys.into_iter().zip(present).filter_map(|(key, old)| Some((key?, old)));
+        let written: Vec<_> = keys.filter(|(_, old)| to.replace || *old == Present::No).collect();
+        for (key, old) in &written {
+            let share = self.facts.shares.entry(index).or_default();
+            share.demand.add(key, old.bytes());
+            if key.memory > share.largest.0 {
+                share.largest = (key.memory, Bytes::copy_from_slice(&key.name));
+            }
+            self.check_type((from, to), (index, target), own, key).await?;
+            self.check_route((from, to), index, key, *old).await?;
+        }
+        if self.has_key_rules {
+            self.check_rights(to, &Vec::from_iter(written.iter().map(|(key, _)| key.name.clone()))).await?;
+        }
+        self.check_field_ttls((from, to), index, &written).await
+    }
+
+    /// Adds keys that an exact restore deletes.
+    async fn add_extra(
+        &mut self,
+        to: &mut Writer,
+        index: usize,
+        (database, names): (u32, &[Bytes]),
+    ) -> Result<(), Error> {
+        self.facts.total.extra += names.len() as u64;
+        self.facts.databases.entry(database).or_default().extra += names.len() as u64;
+        let sizes = to.present(names).await?.into_iter().map(Present::bytes);
+        self.facts.shares.entry(index).or_default().demand.freed += sizes.sum::<u64>();
+        let unused = to.names.next(slot_of(&names[0]));
+        let reply = to.peer.try_ask(&[b"UNLINK", &unused]).await?;
+        if is_denied(&reply) && !is_about_key(&reply) {
+            let cause = "it refuses UNLINK, which deletes the keys that the backup lacks";
+            names.iter().for_each(|name| self.facts.unsupported.add(cause.to_owned(), name));
+        }
+        if self.has_key_rules { self.check_rights(to, names).await } else { Ok(()) }
+    }
+
+    /// A server checks the rights before it finds that the payload is empty.
+    async fn check_rights(&mut self, to: &mut Writer, names: &[Bytes]) -> Result<(), Error> {
+        let replies = to.peer.try_each([&[b"RESTORE"], &[b"0", b""]], names).await?;
+        for (name, _) in names.iter().zip(replies).filter(|(_, reply)| is_about_key(reply)) {
+            self.facts.unsupported.add("the user has no right to write them".to_owned(), name);
+        }
+        Ok(())
     }
 
     async fn check_type(
@@ -164,46 +172,67 @@ impl Survey {
         };
         self.types.insert(id, is_taken);
         if !is_taken {
-            self.unsupported.add(format!("it lacks the module or the format for the type {kind}"), &key.name);
+            let cause = format!("it lacks the module or the format for the type {kind}");
+            self.facts.unsupported.add(cause, &key.name);
         }
         Ok(())
     }
 
-    async fn check_size(
+    async fn check_route(
         &mut self,
-        from: &mut Reader,
-        to: &mut Writer,
+        (from, to): (&mut Reader, &mut Writer),
+        index: usize,
         key: &Key,
         old: Present,
     ) -> Result<(), Error> {
-        let is_large = key.is_large(to.longest_word);
-        if !is_large && !old.may_be_large() && !to.refuses_payloads {
+        let (case, facts) = (Case::new(key, old, from, to), &mut self.facts);
+        if case.is_plain() {
             return Ok(());
+        }
+        let abilities = to.abilities(slot_of(&key.name)).await?;
+        let route = match case.route(&abilities) {
+            Ok(route) => route,
+            Err(text) => {
+                let cause =
+                    format!("it refuses the payloads of RESTORE, and also a copy by commands ({text})");
+                facts.unsupported.add(cause, &key.name);
+                return Ok(());
+            }
+        };
+        facts.needs_temporary_keys |= route.needs_temporary_key;
+        if measure::word_above(from, key, route.by_commands, to.longest_word).await?.is_some() {
+            let what = if route.by_commands { "element" } else { "value" };
+            let limits = "its proto-max-bulk-len or client-query-buffer-limit";
+            facts
+                .unsupported
+                .add(format!("{limits} allows no {what} above {}", size(to.longest_word)), &key.name);
         }
         let start = "These large keys are written at once, which can block the primary and cause a failover";
-        if let Some(text) = to.abilities(slot_of(&key.name)).await?.refusal {
-            if to.refuses_payloads {
-                return Err(to.peer.refused(b"the payloads of RESTORE, and also a copy by commands", &text));
-            }
-            if is_large || old != Present::Unmeasured {
-                self.blocking.add(format!("{start}. It refuses a command for pieces ({text})"), &key.name);
+        if let Some(text) = &abilities.refusal {
+            if case.is_large || old != Present::Unmeasured {
+                facts.blocking.add(format!("{start}. It refuses a command for pieces ({text})"), &key.name);
             }
             return Ok(());
         }
-        self.needs_temporary_keys = true;
+        if case.is_large && route.by_commands && route.unlinks_old {
+            let cause = "Each of these keys is DELETED first, and is missing while it is copied";
+            facts.shares.entry(index).or_default().doubled.add(cause.to_owned(), &key.name);
+        }
         if key.kind == Kind::String && key.memory > SLOW_STRING {
             let cause =
                 "The primary pauses once to allocate each of these strings, for about 0.1 s per 100 MB";
-            self.blocking.add(cause.to_owned(), &key.name);
+            facts.blocking.add(cause.to_owned(), &key.name);
         }
-        if is_large && let Kind::Other(kind) = &key.kind {
-            self.blocking.add(format!("{start}. The type {kind} can't be sent in pieces"), &key.name);
+        if case.is_large
+            && let Kind::Other(kind) = &key.kind
+        {
+            facts.blocking.add(format!("{start}. The type {kind} can't be sent in pieces"), &key.name);
         } else if key.kind == Kind::String && key.memory > to.longest_word {
             let length = number(&from.peer.ask(&[b"STRLEN", &key.name]).await?);
             let limit = to.peer.setting("proto-max-bulk-len").await?.and_then(|limit| limit.parse().ok());
             if let Some(limit) = limit.filter(|limit| length > *limit) {
-                self.unsupported
-                    .add(format!("its proto-max-bulk-len allows no string above {}", size(limit)), &key.name);
+                let cause = format!("its proto-max-bulk-len allows no string above {}", size(limit));
+                facts.unsupported.add(cause, &key.name);
             }
         }
         Ok(())
@@ -211,21 +240,72 @@ impl Survey {
 
     async fn check_field_ttls(
         &mut self,
-        from: &mut Reader,
-        to: &mut Writer,
+        (from, to): (&mut Reader, &mut Writer),
+        index: usize,
         keys: &[(Key, Present)],
     ) -> Result<(), Error> {
         let hashes =
             keys.iter().map(|(key, _)| key).filter(|key| to.refuses_payloads && key.kind == Kind::Hash);
         let hashes: Vec<_> = hashes.collect();
         let Some(Key { name: first, .. }) = hashes.first() else { return Ok(()) };
-        if to.abilities(slot_of(first)).await?.has_field_ttls || !from.may_have_field_ttls(first).await? {
+        if !from.may_have_field_ttls(first).await? {
             return Ok(());
         }
-        for Key { name, .. } in hashes {
-            if has_field_ttl(from, name).await? {
-                self.unsupported.add("it has no TTLs for the fields of a hash".to_owned(), name);
+        let has_field_ttls = to.abilities(slot_of(first)).await?.has_field_ttls;
+        let accepted = self.field_expiries.entry(index).or_default();
+        for (Key { name, .. }, time) in hashes.iter().zip(measure::last_field_expiries(from, &hashes).await?)
+        {
+            if time <= *accepted {
+                continue;
             }
+            if !has_field_ttls {
+                self.facts.unsupported.add("it has no TTLs for the fields of a hash".to_owned(), name);
+                continue;
+            }
+            // A server checks the time also if the key doesn't exist.
+            let (unused, word) = (to.names.next(slot_of(name)), time.to_string());
+            let trial: [&[u8]; 6] = [b"HPEXPIREAT", &unused, word.as_bytes(), b"FIELDS", b"1", b""];
+            if let Reply::Error(text) = to.peer.try_ask(&trial).await?
+                && text.starts_with("ERR")
+            {
+                self.facts.unsupported.add(format!("it refuses the TTL of a field ({text})"), name);
+            } else {
+                *accepted = time;
+            }
+        }
+        Ok(())
+    }
+
+    /// Finds the libraries of each primary, and which of the backup's it refuses.
+    pub(super) async fn add_libraries(&mut self, targets: &Targets, is_exact: bool) -> Result<(), Error> {
+        let facts = &mut self.facts;
+        if facts.libraries.is_empty() && !is_exact {
+            return Ok(());
+        }
+        for mut peer in targets.connect().await? {
+            let listed = functions::describe(&mut peer).await?;
+            let old = if is_exact { Some(listed?) } else { listed.ok() };
+            let is_outdated = |(name, library)| facts.libraries.get(name) != Some(library);
+            if is_exact && old.iter().flatten().any(is_outdated) && facts.keeps_libraries.is_none() {
+                facts.keeps_libraries = functions::try_deleting(&mut peer).await?;
+            }
+            facts.old_libraries.push(old);
+            for (name, library) in &facts.libraries {
+                let refusal = functions::try_loading(&mut peer, &library.code).await?;
+                facts.refused_libraries.extend(refusal.map(|text| (name.clone(), text)));
+            }
+        }
+        Ok(())
+    }
+
+    /// Finds out whether the primaries refuse the snapshot that undoes the restore.
+    pub(super) async fn check_snapshot(&mut self, request: &Request, targets: &Targets) -> Result<(), Error> {
+        let is_single = matches!(request.nodes, Nodes::One(_)) && !targets.is_cluster;
+        for (mut peer, target) in targets.connect().await?.into_iter().zip(&targets.primaries) {
+            let Some(text) = refusal_of_snapshot(&mut peer).await? else { continue };
+            let is_only_source = is_single || target.before.parsed().replicas.is_empty();
+            let refusal = (is_only_source, format!("{} refuses to send a snapshot ({text})", peer.name));
+            self.facts.refused_snapshot = self.facts.refused_snapshot.take().max(Some(refusal));
         }
         Ok(())
     }
@@ -233,62 +313,47 @@ impl Survey {
     /// What a killed restore has left is deleted before the copy, so it must not make the primary look full.
     pub(super) async fn discount_temporary_keys(&mut self, targets: &Targets) -> Result<(), Error> {
         let mut peers = targets.connect().await?;
-        for (index, demand) in &mut self.demands {
-            if demand.check(&targets.primaries[*index].before) != Ok(Fit::Fits) {
+        for (index, share) in &mut self.facts.shares {
+            if share.demand.check(&targets.primaries[*index].before) != Ok(Fit::Fits) {
                 // Without the right to find them, they can't be deleted either.
-                demand.freed += temporary::memory(&mut peers[*index]).await.unwrap_or(0);
+                share.demand.freed += temporary::memory(&mut peers[*index]).await.unwrap_or(0);
             }
         }
         Ok(())
     }
-
-    /// Fails unless the primaries can take all keys. They need at most `most_bytes`.
-    pub(super) fn conclude(&mut self, targets: &Targets, most_bytes: u64) -> Result<(), Error> {
-        if !self.unsupported.0.is_empty() {
-            return Err(Error::Failed(format!(
-                "nothing was copied, because {} ({}) can't take some keys; {}; --exclude PATTERN leaves keys out",
-                targets.address,
-                targets.primaries[0].before.server().program(),
-                Vec::from_iter(self.unsupported.lines()).join("; ")
-            )));
-        }
-        let plan = &mut self.plan;
-        plan.warnings.extend(self.blocking.lines().map(|line| line + "."));
-        for (index, demand) in &mut self.demands {
-            let node = &targets.primaries[*index].before;
-            demand.added = demand.added.min(most_bytes);
-            let warning = match demand.check(node)? {
-                Fit::Fits => continue,
-                Fit::Barely => {
-                    self.frees_first = true;
-                    "has no room for two values of a large key, so such a key is missing while it is copied"
-                        .to_owned()
-                }
-                Fit::Evicts(bytes) => {
-                    format!("will reach its maxmemory, and EVICT about {} of keys", size(bytes))
-                }
-            };
-            plan.warnings.push(format!("{} {warning}.", node.address));
-        }
-        plan.primary.clone_from(&targets.address);
-        plan.is_cluster = targets.is_cluster;
-        plan.present = targets.primaries.iter().map(|one| one.before.server().keys()).sum();
-        Ok(())
-    }
 }
 
-/// Finds out whether the primary takes the payloads of the scratch server.
+/// Without arguments, neither command starts a replication. Only ACL DRYRUN shows the right to PSYNC.
+async fn refusal_of_snapshot(peer: &mut Peer) -> Result<Option<String>, Error> {
+    for command in [&b"replconf"[..], b"psync"] {
+        let reply = peer.try_ask(&[command]).await?;
+        if is_denied(&reply) {
+            return Ok(reply.text().map(|text| text.trim().to_owned()));
+        }
+    }
+    let Some(user) = bytes(&peer.try_ask(&[b"ACL", b"WHOAMI"]).await?) else { return Ok(None) };
+    let reply = peer.try_ask(&[b"ACL", b"DRYRUN", &user, b"psync", b"?", b"-1"]).await?;
+    Ok(reply.text().filter(|text| text.contains("'psync'") && bytes(&reply).is_some()).map(str::to_owned))
+}
+
+/// Whether the user may send the command, but not for this key.
+fn is_about_key(reply: &Reply) -> bool {
+    is_denied(reply) && !refuses_payload(reply)
+}
+
+/// Finds out whether the primary takes the payloads of the scratch server. Returns whether the user may write only
+/// some keys.
 async fn check_format(
     from: &mut Reader,
     to: &mut Writer,
     own: &Server,
     target: &Target,
-) -> Result<(), Error> {
+) -> Result<bool, Error> {
     let key = to.names.next(target.slots.iter().next().unwrap_or(0));
     from.peer.ask(&[b"SET", &key, b""]).await?;
     let reply = offer(from, to, &key).await?;
     from.peer.ask(&[b"DEL", &key]).await?;
-    let Reply::Error(text) = &reply else { return Ok(()) };
+    let Reply::Error(text) = &reply else { return Ok(false) };
     if refuses_payload(&reply) {
         to.refuses_payloads = true;
     } else if text.starts_with("OOM") {
@@ -298,7 +363,7 @@ async fn check_format(
         // A user may have rights only for the keys that are to be copied.
         return Err(to.peer.refused(b"RESTORE", text));
     }
-    Ok(())
+    Ok(is_about_key(&reply))
 }
 
 /// Sends the value of a key under another name, and as one that has expired. The primary reads it and stores nothing.
@@ -310,22 +375,4 @@ async fn offer(from: &mut Reader, to: &mut Writer, key: &[u8]) -> Result<Reply, 
     let name = to.names.next(slot_of(key));
     to.relay([&[b"RESTORE", &name, b"1"], &[b"ABSTTL"]], &mut from.peer, length).await?;
     to.replies().await?.pop().ok_or_else(|| to.peer.unreadable())
-}
-
-async fn has_field_ttl(from: &mut Reader, hash: &[u8]) -> Result<bool, Error> {
-    let mut cursor = Bytes::from_static(b"0");
-    loop {
-        let page = from.peer.ask(&[b"HSCAN", hash, &cursor, b"COUNT", b"1000", b"NOVALUES"]).await?;
-        let [Reply::Bulk(next), fields] = items(&page) else { return Err(from.peer.unreadable()) };
-        if !items(fields).is_empty() {
-            from.queue_field_ttls(hash, &words(fields));
-            if from.peer.replies(1).await?.iter().flat_map(items).any(|time| number(time) > 0) {
-                return Ok(true);
-            }
-        }
-        if next == "0" {
-            return Ok(false);
-        }
-        cursor = next.clone();
-    }
 }

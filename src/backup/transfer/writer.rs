@@ -6,6 +6,7 @@ use bytes::Bytes;
 
 use super::replicas::Replicas;
 use super::temporary::Names;
+use super::trace::{Trace, named};
 use crate::link::wire::Side;
 use crate::peer::{Peer, is_denied, number, quoted};
 use crate::protocol::resp::Reply;
@@ -58,9 +59,12 @@ pub(crate) struct Abilities {
 pub(crate) struct Writer {
     pub(crate) peer: Peer,
     pub(crate) names: Names,
-    pub(super) replace: bool,
+    pub(crate) replace: bool,
     /// A large key is deleted before its new value is built, because the server has no room for both.
     pub(crate) frees_first: bool,
+    /// Gets the names of such keys, with this number of their database.
+    pub(crate) trace: Trace,
+    pub(crate) database: u32,
     pub(crate) refuses_payloads: bool,
     /// The longest word of a request, in bytes. `u64::MAX` if it is unknown.
     pub(crate) longest_word: u64,
@@ -93,6 +97,8 @@ impl Writer {
             names: Names::new(),
             replace,
             frees_first: false,
+            trace: Trace::default(),
+            database: 0,
             refuses_payloads: false,
             longest_word,
             screen: screen.clone(),
@@ -156,6 +162,18 @@ impl Writer {
             .iter()
             .map(|count| if number(count) == 0 { Present::No } else { Present::Unmeasured })
             .collect())
+    }
+
+    /// Deletes the old value of a key. It is named first, because the command may be killed.
+    pub(super) async fn make_room(&mut self, key: &[u8]) -> Result<(), Error> {
+        if !self.trace.may_delete(self.database, key) {
+            // The handler of the signal drops this copy within seconds.
+            return std::future::pending().await;
+        }
+        let name = named(self.database, key);
+        self.screen.note(&format!("Deleting {name} to make room. It is missing until it is copied."));
+        self.peer.ask(&[b"UNLINK", key]).await?;
+        self.peer.wait_until_freed().await
     }
 
     /// Queues a request.

@@ -138,7 +138,7 @@ fn a_library_that_the_target_refuses_changes_nothing() {
     let servers =
         format!("--node {} --into-node {} --server {}", address(&old), address(&new), newest_valkey());
     let ended = Site::new().run(&format!("restore old --live {servers} --exact --no-undo --yes"));
-    ended.exits(1).says("DELETED or replaced: shop").says("FUNCTION LOAD");
+    ended.exits(1).says("FUNCTION LOAD of 'shop'");
     assert_eq!(content(&new), before);
 }
 

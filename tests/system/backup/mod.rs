@@ -1,5 +1,6 @@
 //! `vedette backup` and `vedette restore`, with real servers and stores.
 
+mod accounts;
 mod bad_input;
 mod breaks;
 mod cluster;

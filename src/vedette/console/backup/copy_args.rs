@@ -30,12 +30,20 @@ pub(super) struct CopyArgs {
     /// With --exact, store no snapshot of the target first.
     #[arg(long, requires = "exact", conflicts_with = "into")]
     pub(super) no_undo: bool,
+    /// Also without --exact, store a snapshot of the target first, and print the command that undoes the restore.
+    #[arg(long, conflicts_with_all = ["into", "no_undo"])]
+    undo: bool,
     /// Check the target and say what would change, but change nothing.
     #[arg(long, conflicts_with = "into")]
     pub(super) dry_run: bool,
 }
 
 impl CopyArgs {
+    /// Whether a snapshot of the target is stored first.
+    pub(super) const fn has_undo(&self) -> bool {
+        self.undo || (self.exact && !self.no_undo)
+    }
+
     pub(super) fn selection(&self) -> Selection {
         let bytes = |word: &OsString| word.as_encoded_bytes().to_vec();
         Selection {

@@ -54,9 +54,12 @@ pub(super) fn details(plan: &Plan, args: &RestoreArgs) -> Vec<String> {
                 .to_owned(),
         );
     }
-    if args.copy.exact {
-        let undo = if args.copy.no_undo { "No snapshot" } else { "A snapshot" };
-        lines.push(format!("{undo} of the present data is stored first."));
+    if args.copy.has_undo() {
+        lines.push("A snapshot of the present data is stored first.".to_owned());
+    } else if args.copy.exact {
+        lines.push("No snapshot of the present data is stored first.".to_owned());
+    } else if args.copy.replace && plan.total.existing > 0 {
+        lines.push("The overwritten values are lost, unless you add --undo.".to_owned());
     }
     lines.extend_from_slice(&plan.warnings);
     lines

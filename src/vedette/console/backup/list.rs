@@ -32,7 +32,8 @@ struct Row {
     #[serde(flatten)]
     summary: Summary,
     origin: Option<String>,
-    #[serde(skip)]
+    /// A restore has taken it of its target.
+    #[serde(rename = "is_undo")]
     is_of_target: bool,
 }
 
@@ -157,7 +158,7 @@ fn too_old(name: &str, snapshots: &[Snapshot], limit: Duration, now: u64) -> Opt
 }
 
 fn table(group: &Listed, now: u64, terminal: &mut Terminal) -> std::io::Result<()> {
-    let row = |one: &Summary| {
+    let row = |Row { summary: one, is_of_target, .. }: &Row| {
         let verified = one.verified.map_or_else(
             || "no".to_owned(),
             |last| match (last.result, short_span(now.saturating_sub(last.at_ms))) {
@@ -166,6 +167,7 @@ fn table(group: &Listed, now: u64, terminal: &mut Terminal) -> std::io::Result<(
                 (Verdict::Damaged, _) => "DAMAGED".to_owned(),
             },
         );
+        let verified = if *is_of_target { format!("{verified}; UNDO") } else { verified };
         vec![one.name.clone(), grouped(one.keys), size(one.stored_bytes), one.server.clone(), verified]
     };
     if group.snapshots.is_empty() {
@@ -174,10 +176,14 @@ fn table(group: &Listed, now: u64, terminal: &mut Terminal) -> std::io::Result<(
     let origins = BTreeSet::from_iter(group.snapshots.iter().map(|one| &one.origin));
     for origin in &origins {
         origin.iter().try_for_each(|origin| terminal.line(&format!("Origin: {origin}")))?;
-        let own = group.snapshots.iter().filter(|one| one.origin == **origin).map(|one| row(&one.summary));
+        let own = group.snapshots.iter().filter(|one| one.origin == **origin).map(row);
         let head = ["SNAPSHOT", "KEYS", "STORED", "SERVER", "VERIFIED"].map(str::to_owned).to_vec();
         let rows: Vec<_> = [head].into_iter().chain(own).collect();
         terminal.columns(&rows, &[1, 2])?;
+    }
+    if group.snapshots.iter().any(|one| one.is_of_target) {
+        let text = "UNDO marks the data that a restore has replaced. Only --snapshot restores them.";
+        terminal.paragraph("", text)?;
     }
     let backups = group.snapshots.iter().filter(|one| !one.is_of_target);
     if BTreeSet::from_iter(backups.map(|one| &one.origin)).len() > 1 {

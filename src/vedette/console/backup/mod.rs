@@ -3,9 +3,11 @@
 mod admin;
 mod args;
 mod bar;
+mod commands;
 mod copy_args;
 mod copy_text;
 mod direct;
+mod ending;
 mod find;
 mod follow;
 mod list;

@@ -5,7 +5,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::args::RestoreArgs;
+use super::commands::Line;
 use super::copy_text::{consequences, details, summary};
+use super::ending::Ending;
 use super::session::{Reached, Session};
 use super::times::is_latest;
 use super::{counted, direct, undo};
@@ -28,14 +30,15 @@ pub(in crate::console) async fn restore(
     args: &RestoreArgs,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
-    let session = Session::new(Operation::Restore, &args.name, &args.name, &args.common);
+    let mut session = Session::new(Operation::Restore, &args.name, &args.name, &args.common);
+    session.ending = args.into.is_none().then(Ending::default);
     let work = async |session: &mut Session<'_>, terminal: &mut Terminal| {
         if args.source.node.is_some() && !args.live {
             return Err(Failure::Usage(
                 "--node is the source for --live; the target belongs in --into-node".to_owned(),
             ));
         }
-        if args.import.scan && !args.live && !args.copy.exact {
+        if args.import.scan && !args.live && !args.copy.exact && !args.copy.has_undo() {
             let text = "--scan is for the source of --live, or for the snapshot that undoes --exact";
             return Err(Failure::Usage(text.to_owned()));
         }
@@ -234,8 +237,10 @@ async fn into_server(
         selection: args.copy.selection(),
         replace: args.copy.replace || args.copy.exact,
         is_exact: args.copy.exact,
+        needs_snapshot: args.copy.has_undo() && !args.import.scan,
         has_temporary_keys: false.into(),
         breaks: Breaks::default(),
+        trace: session.trace.clone(),
     });
     session.request = Some(request.clone());
     let mut loader = args.common.loader()?;
@@ -263,13 +268,12 @@ async fn into_server(
         }
     }
     let copier = Copier::prepare(&request, &selected.catalog, selected.index, &loader, &session.screen).await;
-    let mut copier = copier.map_err(|error| selected.explain(error))?;
-    if selected.staged.is_some() {
-        "the same options".clone_into(&mut copier.options);
-    }
+    let copier = copier.map_err(|error| selected.explain(error))?;
     let plan = session.plan.insert(copier.plan().clone()).clone();
     note_keys(args, (plan.total.selected, manifest.server.keys()), session);
-    if !request.selection.is_all() && plan.total.selected + plan.total.extra == 0 {
+    // A restore that has ended before its first key leaves nothing to undo, which is no mistake.
+    let is_undo = selected.catalog.snapshots[selected.index].is_of_target();
+    if !request.selection.is_all() && plan.total.selected + plan.total.extra == 0 && !is_undo {
         let what = if selected.point.is_some() {
             "that state".to_owned()
         } else if selected.staged.is_some() {
@@ -286,6 +290,7 @@ async fn into_server(
         details(&plan, args).iter().try_for_each(|line| terminal.paragraph("", line))?;
     }
     if args.copy.dry_run {
+        session.sentences.push(format!("A run would give this. {}", plan.summary.text()));
         session.sentences.push("Nothing was changed, because of --dry-run.".to_owned());
         return Ok(());
     }
@@ -298,11 +303,18 @@ async fn into_server(
             return Err(Failure::Refused("nothing was copied".to_owned()));
         }
     }
-    if args.copy.exact && !args.copy.no_undo {
+    let (line, mut ending) = (Line::parse(&Vec::from_iter(std::env::args_os())), Ending::default());
+    if args.copy.has_undo() {
         let stored = selected.staged.is_none().then(|| &selected.catalog.snapshots[selected.index]);
-        undo::take(args, &request, stored, session).await?;
+        let taken = undo::take(args, &request, stored, session).await?;
+        let keeps_server = undo::reads_format(&manifest.rdb_magic, &taken.rdb_magic);
+        ending.undo_command =
+            line.as_ref().map(|line| line.undoing(&taken.name, !taken.recipients.is_empty(), keeps_server));
     }
+    let pinned = selected.staged.is_none().then_some(copier.options.as_str());
+    ending.finish_command = line.map(|line| line.finishing(pinned, args.copy.has_undo()));
     let screen = session.screen.clone();
+    session.ending.insert(ending).announce(&screen);
     let copied = session.copied.insert(Copied::default());
     copier.run(copied, &screen).await?;
     session.sentences.push(summary(copied, &plan, args));

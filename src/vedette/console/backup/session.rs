@@ -2,14 +2,17 @@
 
 use std::sync::Arc;
 
+use futures_util::future::Either;
 use rustix::fs::Mode;
 use serde::Serialize;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::args::{Common, StoreArgs};
 use super::bar::Bar;
+use super::counted;
+use super::ending::{Ending, interrupted};
 use crate::backup::catalog::Catalog;
-use crate::backup::copy::{Copied, Plan, Request};
+use crate::backup::copy::{Copied, Plan, Request, Summary, Trace};
 use crate::backup::fleet::Fleet;
 use crate::backup::store::Store;
 use crate::backup::{self, Screen};
@@ -28,6 +31,9 @@ pub(super) struct Session<'a> {
     pub(super) undo: Option<String>,
     /// The copy that is cleaned up at the end, also after a signal.
     pub(super) request: Option<Arc<Request>>,
+    pub(super) trace: Trace,
+    /// Only for a restore into running servers.
+    pub(super) ending: Option<Ending>,
     pub(super) point: Option<Reached>,
     remarks: Remarks,
     /// The daemons that get the report.
@@ -47,6 +53,10 @@ struct Printed<'a> {
     copied: Option<Copied>,
     #[serde(skip_serializing_if = "Option::is_none")]
     plan: Option<&'a Plan>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    summary: Option<&'a Summary>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    target: Option<&'a Ending>,
     #[serde(skip_serializing_if = "Option::is_none")]
     undo: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -84,6 +94,8 @@ impl<'a> Session<'a> {
             plan: None,
             undo: None,
             request: None,
+            trace: Trace::default(),
+            ending: None,
             point: None,
             remarks: Remarks::default(),
             fleet: None,
@@ -125,8 +137,11 @@ impl<'a> Session<'a> {
         terminal: &mut Terminal,
         work: impl AsyncFnOnce(&mut Self, &mut Terminal) -> Result<(), Failure>,
     ) -> Result<Exit, Failure> {
-        let signalled = signalled()?;
-        let outcome = tokio::select! {
+        let signalled = match self.ending {
+            Some(_) => Either::Left(interrupted(self.trace.clone(), self.screen.clone())?),
+            None => Either::Right(signalled()?),
+        };
+        let mut outcome = tokio::select! {
             outcome = work(&mut self, terminal) => outcome,
             name = signalled => Err(Failure::Refused(format!("interrupted by {name}"))),
         };
@@ -134,6 +149,14 @@ impl<'a> Session<'a> {
             request.clean_up(&self.screen).await;
         }
         self.bar.clear();
+        if let Some(ending) = &mut self.ending {
+            ending.conclude(&self.trace);
+            outcome = outcome.map_err(|failure| ending.explain(failure));
+            let deleted =
+                self.copied.map(|copied| copied.deleted).filter(|keys| *keys > 0 && outcome.is_err());
+            self.sentences.extend(deleted.map(|keys| format!("Deleted at least {}.", counted(keys, "key"))));
+        }
+        let summary = self.plan.as_ref().zip(self.copied).map(|(plan, copied)| plan.account(&copied));
         self.report.error = outcome.as_ref().err().map(ToString::to_string);
         self.remarks.imported = self.bar.account().cloned();
         self.report.ended_ms = backup::millis(backup::now());
@@ -156,10 +179,16 @@ impl<'a> Session<'a> {
                 remarks: Some(&self.remarks),
                 copied: self.copied,
                 plan: self.plan.as_ref(),
+                summary: summary.as_ref(),
+                target: self.ending.as_ref(),
                 undo: self.undo.as_deref(),
                 point: self.point.as_ref(),
             }),
-            Output::Text => self.sentences.iter().try_for_each(|sentence| terminal.paragraph("", sentence)),
+            Output::Text => {
+                self.sentences.iter().try_for_each(|sentence| terminal.paragraph("", sentence)).and_then(
+                    |()| self.ending.iter().try_for_each(|end| end.print(summary.as_ref(), terminal)),
+                )
+            }
         };
         outcome.and(saved).and(printed.map_err(Failure::from)).map(|()| Exit::Done)
     }
@@ -230,6 +259,8 @@ pub(super) fn shortened(mut report: Report, point: Option<&Reached>, undo: Optio
             remarks: None,
             copied: None,
             plan: None,
+            summary: None,
+            target: None,
             undo,
             point,
         })

@@ -1,10 +1,11 @@
-//! The snapshot that undoes an exact restore.
+//! The snapshot that undoes a restore into running servers.
 
 use super::args::RestoreArgs;
 use super::session::Session;
 use crate::backup::catalog::{Catalog, Snapshot};
 use crate::backup::copy::Request;
 use crate::backup::fleet::Nodes;
+use crate::backup::format::Manifest;
 use crate::backup::keys::Recipients;
 use crate::backup::source::Source;
 use crate::backup::take::Labels;
@@ -24,7 +25,7 @@ pub(super) async fn take(
     request: &Request,
     restored: Option<&Snapshot>,
     session: &mut Session<'_>,
-) -> Result<(), Failure> {
+) -> Result<Manifest, Failure> {
     // The store may not exist yet.
     args.common.store.open(true)?;
     let mut catalog = session.catalog().await?;
@@ -66,19 +67,27 @@ pub(super) async fn take(
         if verification.result == Verdict::Damaged {
             return Err(backup::Error::Damaged(verification.detail));
         }
-        Ok(verification.snapshot)
+        Ok(catalog.snapshots[index].manifest.clone())
     };
-    let name = stored.await.map_err(|error| {
+    let without =
+        if args.copy.exact { "--no-undo restores without it" } else { "remove --undo to restore without it" };
+    let manifest = stored.await.map_err(|error| {
         Failure::Refused(format!(
-            "nothing was changed, because the snapshot of the present data has failed: {error}; --no-undo restores without it"
+            "nothing was changed, because the snapshot of the present data has failed: {error}; {without}"
         ))
     })?;
+    let name = manifest.name.clone();
     // Without the selection, undoing would discard the newer writes to all other keys.
     let options = [vec![format!("--exact --snapshot {name}")], args.copy.selecting()].concat().join(" ");
     // It is said at once, because the command may be killed.
     session.screen.note(&format!("The present data are stored. To undo this restore, use {options}"));
     session.undo = Some(name);
-    Ok(())
+    Ok(manifest)
+}
+
+/// Whether a server that loads the RDB format `known` also loads `other`. Redis and Valkey share the formats up to 11.
+pub(super) fn reads_format(known: &str, other: &str) -> bool {
+    other <= known && (other <= "REDIS0011" || other.get(..5) == known.get(..5))
 }
 
 /// Sets aside the snapshots that undo a restore, because they have the data that were rejected.

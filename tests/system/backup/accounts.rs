@@ -1,0 +1,366 @@
+//! A restore into a running server foresees its refusals, accounts for each key, and says at each end what is left.
+
+use std::collections::BTreeMap;
+use std::io::{self, Read as _, Write as _};
+use std::net::{Shutdown, TcpListener, TcpStream};
+use std::sync::{Arc, Mutex};
+use std::thread;
+use std::time::Duration;
+
+use proptest::prelude::*;
+use proptest::sample::select;
+use proptest::test_runner::Config;
+use rustix::process::Signal;
+use serde_json::{Value, json};
+
+use super::site::{Ended, NAME, Site, address, server};
+use crate::support::Node;
+use crate::support::node::{REDIS, newest_valkey, redis_8_8};
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Fault {
+    Signal(Signal),
+    BrokenConnection,
+    RefusedWrites,
+}
+
+#[derive(Default)]
+struct Trigger {
+    /// The requests so far that have `word` in their start.
+    seen: usize,
+    word: &'static str,
+    /// After so many of them.
+    fault: Option<(usize, Fault)>,
+    pid: u32,
+}
+
+/// A port that leads to a server, and causes one fault.
+struct Proxy(u16, Arc<Mutex<Trigger>>);
+
+impl Proxy {
+    fn to(target: &Node) -> Self {
+        let (listener, target) = (TcpListener::bind("127.0.0.1:0").unwrap(), target.port());
+        let proxy = Self(listener.local_addr().unwrap().port(), Arc::default());
+        let trigger = proxy.1.clone();
+        thread::spawn(move || {
+            for client in listener.incoming().flatten() {
+                let trigger = trigger.clone();
+                thread::spawn(move || Self::serve(client, target, &trigger));
+            }
+        });
+        proxy
+    }
+
+    fn serve(mut client: TcpStream, target: u16, trigger: &Mutex<Trigger>) -> io::Result<()> {
+        let mut server = TcpStream::connect(("127.0.0.1", target))?;
+        let (mut from, mut to, mut chunk) = (server.try_clone()?, client.try_clone()?, vec![0; 1 << 20]);
+        from.set_nodelay(true).and_then(|()| to.set_nodelay(true))?;
+        thread::spawn(move || io::copy(&mut from, &mut to).and_then(|_| to.shutdown(Shutdown::Both)));
+        while let Ok(length @ 1..) = client.read(&mut chunk) {
+            let mut trigger = trigger.lock().unwrap();
+            trigger.seen +=
+                usize::from(String::from_utf8_lossy(&chunk[..length.min(100)]).contains(trigger.word));
+            let seen = trigger.seen;
+            match trigger.fault.take_if(|(after, _)| seen > *after).map(|(_, fault)| fault) {
+                Some(Fault::Signal(signal)) => {
+                    let pid = rustix::process::Pid::from_raw(trigger.pid as i32).unwrap();
+                    rustix::process::kill_process(pid, signal)?;
+                    thread::sleep(Duration::from_millis(50));
+                }
+                Some(Fault::BrokenConnection) => client.shutdown(Shutdown::Both)?,
+                Some(Fault::RefusedWrites) => {
+                    let mut own = crate::support::Client::connect("127.0.0.1", target)?;
+                    own.call(&["CONFIG", "SET", "min-replicas-to-write", "1"]);
+                }
+                None => {}
+            }
+            drop(trigger);
+            server.write_all(&chunk[..length])?;
+        }
+        server.shutdown(Shutdown::Both)
+    }
+
+    /// Runs a command with a fault, and ends that fault.
+    fn run(
+        &self,
+        (site, target): (&Site, &Node),
+        line: &str,
+        word: &'static str,
+        fault: (usize, Fault),
+    ) -> Ended {
+        let mut trigger = self.1.lock().unwrap();
+        let running = site.start(line);
+        *trigger = Trigger { seen: 0, word, fault: Some(fault), pid: running.process.pid() };
+        drop(trigger);
+        let ended = running.wait();
+        self.1.lock().unwrap().fault = None;
+        target.set("min-replicas-to-write", "0");
+        ended
+    }
+}
+
+/// The digest of each key, by its database and name.
+type Content = BTreeMap<(u8, String), String>;
+
+fn content(node: &Node) -> Content {
+    let (mut client, mut found) = (node.connect().unwrap(), Content::new());
+    for database in [0, 3] {
+        client.call(&["SELECT", &database.to_string()]);
+        for key in client.call(&["KEYS", "*"]).texts() {
+            let digest = client.call(&["DEBUG", "DIGEST-VALUE", &key]).texts().concat();
+            found.insert((database, key), digest);
+        }
+    }
+    found
+}
+
+/// A database, the start of a name, a command that writes a value, and whether backup and target have the key.
+type Key = (u8, &'static str, &'static str, (bool, bool));
+
+fn write(node: &Node, keys: impl Iterator<Item = (usize, Key)>, text: &str) {
+    let mut client = node.connect().unwrap();
+    for (number, (database, start, command, _)) in keys {
+        let (name, long) = (format!("{start}{number}"), text.repeat(400_000));
+        let words = command.split(' ').map(|word| match word {
+            "KEY" => &name,
+            "TEXT" => text,
+            "LONG" => &long,
+            other => other,
+        });
+        client.call(&["SELECT", &database.to_string()]);
+        assert!(!client.call(&Vec::from_iter(words)).is_error());
+    }
+}
+
+const EXPIRED: &str = "SET KEY TEXT PX 1";
+const WRITES: [&str; 7] = [
+    "SET KEY TEXT",
+    EXPIRED,
+    "SET KEY TEXT PXAT 7258118400000",
+    "HSET KEY f TEXT",
+    "ZADD KEY 1 TEXT",
+    "XADD KEY 1-1 f TEXT",
+    "RPUSH KEY LONG TEXT",
+];
+const SELECTIONS: [&str; 4] = ["", "--db 3", "--keys 'a*'", "--exclude 'lock *'"];
+
+/// The reason for which a selection leaves a key out.
+fn omission(selection: &str, (database, name): &(u8, String)) -> Option<&'static str> {
+    match selection.split(' ').next() {
+        Some("--db") if *database != 3 => Some("other_database"),
+        Some("--keys") if !name.starts_with('a') => Some("not_selected"),
+        Some("--exclude") if name.starts_with("lock ") => Some("excluded"),
+        _ => None,
+    }
+}
+
+/// The content after a restore, and the numbers of its summary.
+fn model([backup, before]: [&Content; 2], expired: usize, mode: &str, selection: &str) -> (Content, Value) {
+    let (mut after, mut reasons, mut written) = (before.clone(), BTreeMap::new(), 0);
+    after.retain(|key, _| mode != "--exact" || omission(selection, key).is_some());
+    for (key, digest) in backup {
+        let exists = (mode == "--undo" && before.contains_key(key)).then_some("exists");
+        if let Some(reason) = omission(selection, key).or(exists) {
+            *reasons.entry(reason).or_insert(0) += 1;
+        } else {
+            written += 1;
+            after.insert(key.clone(), digest.clone());
+        }
+    }
+    reasons.extend((expired > 0).then_some(("expired_before", expired)));
+    let (read, skipped) = (backup.len() + expired, backup.len() - written);
+    let summary = json!({"read": read, "written": written, "expired": expired, "skipped": skipped, "dropped": 0, "unknown": 0, "reasons": reasons});
+    (after, summary)
+}
+
+/// The line after `title`.
+fn printed<'a>(text: &'a str, title: &str) -> Option<&'a str> {
+    text.lines().skip_while(|line| !line.contains(title)).nth(1).map(str::trim)
+}
+
+fn check(
+    keys: &[Key],
+    (mode, selection): (&str, &str),
+    is_limited: bool,
+    fault: (usize, Fault),
+    finishes: bool,
+) {
+    let (site, source, target) = (Site::new(), server(REDIS, &[]), server(REDIS, &[]));
+    // Each selection needs a key.
+    let keys = [keys, &[(3, "a", WRITES[0], (true, false))]].concat();
+    let keys = || keys.iter().copied().enumerate();
+    source.call(&["DEBUG", "SET-ACTIVE-EXPIRE", "0"]);
+    write(&source, keys().filter(|(_, key)| key.3.0), "old");
+    write(&target, keys().filter(|(_, key)| key.3.1 && key.2 != EXPIRED), "new");
+    target.set("client-query-buffer-limit", if is_limited { "1mb" } else { "1gb" });
+    site.take(&source, "");
+    let expired = keys().filter(|(_, key)| key.3.0 && key.2 == EXPIRED).count();
+    let (before, proxy) = (content(&target), Proxy::to(&target));
+    let (after, summary) = model([&content(&source), &before], expired, mode, selection);
+    let line =
+        format!("restore {NAME} --into-node 127.0.0.1:{} --server {REDIS} {mode} {selection}", proxy.0);
+
+    let trial = site.run(&format!("{line} --dry-run --output json"));
+    assert_eq!(content(&target), before);
+    let is_written = |key: &(u8, String)| after.contains_key(key) && after.get(key) != before.get(key);
+    let long = keys().filter(|(_, key)| is_limited && key.2.contains("LONG"));
+    let long = long.map(|(number, key)| (key.0, format!("{}{number}", key.1))).filter(is_written);
+    if let long @ [_, ..] = &Vec::from_iter(long)[..] {
+        let error = trial.exits(1).json()["error"].to_string();
+        assert!(long.iter().any(|(_, name)| error.contains(&format!("'{name}'"))), "{error}");
+        return;
+    }
+    assert_eq!(trial.ok().json()["plan"]["summary"], summary);
+
+    let compared = proxy.1.lock().unwrap().seen;
+    let line = format!("{line} --yes --output json");
+    let ended = proxy.run((&site, &target), &line, "", (compared + fault.0, fault.1));
+    println!("{ended:#?}");
+    let (mut finish, mut undo) = (printed(&ended.err, "finish it with"), printed(&ended.err, "To undo it"));
+    let report = ended.status.map(|_| ended.json());
+    if let Some(report) = &report {
+        let (end, numbers) = (&report["target"], &report["summary"]);
+        (finish, undo) = (end["finish_command"].as_str(), end["undo_command"].as_str());
+        match end["state"].as_str().unwrap() {
+            "restored" => assert_eq!((numbers, &content(&target)), (&summary, &after)),
+            "unconfirmed" => assert_eq!(content(&target), after),
+            "unchanged" => assert_eq!(content(&target), before),
+            _ => assert!(numbers["written"].as_u64() <= summary["written"].as_u64()),
+        }
+        assert_eq!(ended.status == Some(0), end["state"] == "restored");
+        assert!(ended.status == Some(0) || fault.1 != Fault::BrokenConnection);
+        assert!(finish.is_some() || end["state"] == "restored" || end["state"] == "unchanged");
+    }
+    // A newer backup must not change what the commands restore.
+    site.take(&target, "");
+    if let Some(command) = finish.filter(|_| finishes) {
+        site.shell(command).ok();
+        assert_eq!(content(&target), after);
+    }
+    if let Some(command) = undo {
+        // The earlier data may not pass the limit either.
+        target.set("client-query-buffer-limit", "1gb");
+        site.shell(command).ok();
+    }
+    assert_eq!(content(&target), before);
+}
+
+fn cases() -> Config {
+    let cases = std::env::var("VEDETTE_RESTORE_CASES").map_or(5, |cases| cases.parse().unwrap());
+    Config { cases, max_shrink_iters: 0, failure_persistence: None, ..Config::default() }
+}
+
+proptest! {
+    #![proptest_config(cases())]
+
+    #[test]
+    fn the_summary_is_true_and_the_printed_commands_finish_and_undo(
+        keys in prop::collection::vec(
+            (select(&[0, 3][..]), select(&["a", "b'", "lock "][..]), select(&WRITES[..]), any::<(bool, bool)>()),
+            0..24,
+        ),
+        options in (select(&["--undo", "--replace --undo", "--exact"][..]), select(&SELECTIONS[..])),
+        is_limited in prop::bool::weighted(0.25),
+        after in 0..70_usize,
+        fault in select(vec![
+            Fault::Signal(Signal::INT),
+            Fault::Signal(Signal::TERM),
+            Fault::Signal(Signal::KILL),
+            Fault::BrokenConnection,
+            Fault::RefusedWrites,
+        ]),
+        finishes: bool,
+    ) {
+        check(&keys, options, is_limited, (after, fault), finishes);
+    }
+}
+
+#[test]
+fn a_key_that_is_deleted_to_make_room_is_completed_or_named() {
+    let (site, node) = (Site::new(), server(REDIS, &["maxmemory 12mb", "repl-backlog-size 16kb"]));
+    node.call(&[
+        "EVAL",
+        "for i = 1, 600 do redis.call('RPUSH', 'large', i .. string.rep('x', 1e4)) end",
+        "0",
+    ]);
+    node.call(&["ACL", "SETUSER", "ada", "on", ">hidden", "~*", "+@all"]);
+    site.take(&node, "");
+    let (whole, proxy) = (content(&node), Proxy::to(&node));
+    let line = format!(
+        "restore {NAME} --into-node redis://ada:hidden@127.0.0.1:{} --server {REDIS} --replace -y",
+        proxy.0
+    );
+    let run = |fault| proxy.run((&site, &node), &line, "RPUSH", (2, fault)).hides("hidden");
+    run(Fault::Signal(Signal::HUP)).says("Completing the key 'large'");
+    assert_eq!(content(&node), whole);
+    for (fault, words) in [
+        (Fault::Signal(Signal::KILL), "Deleting 'large' in database 0"),
+        (Fault::RefusedWrites, "not confirmed: 'large' in database 0"),
+    ] {
+        let ended = run(fault).says(words);
+        assert_eq!(node.call(&["EXISTS", "large"]).text(), "0");
+        let finish = printed(&ended.err, "finish it with").unwrap();
+        site.shell(&format!("INTO_NODE_PASSWORD=hidden; {finish}")).ok();
+        assert_eq!(content(&node), whole);
+    }
+}
+
+#[test]
+fn a_dry_run_names_all_that_the_target_would_refuse() {
+    let (site, source) = (Site::new(), server(newest_valkey(), &[]));
+    let target = server(redis_8_8(), &["client-query-buffer-limit 1mb"]);
+    let library = |name: &str, api: &str| {
+        format!("#!lua name={name}\n{api}.register_function('{name}_f', function() end) return")
+    };
+    let long = "x".repeat(1_200_000);
+    for words in [
+        &["FUNCTION", "LOAD", &library("billing", "server")][..],
+        &["FUNCTION", "LOAD", &library("portable", "redis")],
+        &["HSETEX", "licence", "EXAT", "253402300799", "FIELDS", "1", "a", "1"],
+        &["HSETEX", "fine", "EX", "9000", "FIELDS", "1", "a", "1"],
+        &["HSET", "long:hash", "a", &long],
+        &["SADD", "long:set", &long],
+        &["ZADD", "long:sorted", "1", &long],
+        &["XADD", "long:stream", "*", "a", &long],
+    ] {
+        assert!(!source.call(words).is_error());
+    }
+    site.take(&source, "");
+    let line = format!("restore {NAME} --into-node {} --server {}", address(&target), newest_valkey());
+    let refused = site.run(&format!("{line} --dry-run")).exits(1).hides("'fine'").hides("portable");
+    let names = ["billing", "licence", "long:hash", "long:set", "long:sorted", "long:stream"];
+    names.iter().fold(refused, |refused, name| refused.says(&format!("'{name}'")));
+    assert!(target.call(&["FUNCTION", "LIST"]).items().is_empty() && content(&target).is_empty());
+    site.run(&format!("{line} --yes --keys '*' --exclude 'l*'")).ok().says("Skipped: 5 (5 in --exclude)");
+}
+
+#[test]
+fn what_a_restore_passes_over_is_named() {
+    let (site, node) = (Site::new(), server(REDIS, &[]));
+    let library =
+        |rate| format!("#!lua name=billing\nredis.register_function('rate', function() return {rate} end)");
+    node.call(&["FUNCTION", "LOAD", &library(19)]);
+    node.call(&["MSET", "key:1", "1", "other", "1"]);
+    site.take(&node, "");
+    node.call(&["FUNCTION", "LOAD", "REPLACE", &library(7)]);
+    node.call(&["SET", "lock:1", "1"]);
+    let run = |options| {
+        site.run(&format!("restore {NAME} --into-node {} --server {REDIS} -y {options}", address(&node)))
+    };
+    run("").ok().says("keep it unless you add --replace: billing");
+    run("--literal-key key:1 --literal-key order:77").ok().says("options: --literal-key 'order:77'.");
+    run("--exact --exclude 'lock:*,job:*'").exits(1).says("doesn't protect 'lock:1'");
+    node.call(&["ACL", "SETUSER", "few", "on", "nopass", "+@all", "%R~*", "~key:*"]);
+    run("--replace --node-user few --dry-run").exits(1).says("no right to write them: 'other';");
+    for right in ["-psync", "-replconf"] {
+        node.call(&["ACL", "SETUSER", "few", "resetkeys", "~*", "+@all", right]);
+        run("--exact --node-user few --dry-run")
+            .exits(1)
+            .says(&format!("'{}'", &right[1..]))
+            .says("--no-undo");
+    }
+    run("--exact --exclude 'lock:*' --exclude 'job:*'").ok().says("rollback: --exclude 'job:*'.");
+    assert_eq!(node.call(&["EXISTS", "lock:1"]).text(), "1");
+    assert_eq!(Vec::from_iter(site.listed().iter().map(|one| one["is_undo"] == true)), [false, true]);
+    site.run("backup list").ok().says("; UNDO");
+}
