@@ -297,7 +297,8 @@ impl Relay {
             Err(Broken::Refused(code)) => {
                 self.shared.warn(&format!(
                     "Closed a client's connection after a switchover: '{}' has replied {code} to its repeated setup, to \
-                     the SPUBLISH before its WAIT, or to the DISCARD for its EXEC. Give all data nodes the same users, and see ACL LOG there",
+                     the SPUBLISH before its WAIT, or to the DISCARD for its EXEC. Give all data nodes the same users, and \
+                     see ACL LOG there",
                     primary.addr
                 ));
                 return Err(Some(Closed::SetupRefused));
@@ -312,6 +313,10 @@ impl Relay {
         Ok(true)
     }
 
+    fn has_room(waiting: usize, is_starved: bool) -> bool {
+        waiting < if is_starved { MOST_WAITING } else { CHUNK }
+    }
+
     fn pass_commands(
         &mut self,
         route: &Route,
@@ -319,8 +324,9 @@ impl Relay {
         cx: &mut Context<'_>,
     ) -> Result<bool, End> {
         let mut is_busy = false;
+        let had_room = Self::has_room(self.input.len(), self.session.is_starved());
         if !self.has_client_ended
-            && (self.input.len() < CHUNK || self.session.is_starved() && self.input.len() < MOST_WAITING)
+            && had_room
             && let Poll::Ready(bytes) = self.client.poll_read(cx, scratch)
         {
             self.input.extend_from_slice(bytes);
@@ -355,6 +361,8 @@ impl Relay {
             let passed =
                 self.session.send(&self.input, turn, &self.shared.common.borrow(), &mut server.output);
             consume(&mut self.input, passed);
+            // Nothing would wake this task for the rest of a large command.
+            is_busy |= !had_room && Self::has_room(self.input.len(), self.session.is_starved());
         }
         if self.session.is_unconfirmable() && self.confirmation.is_none() {
             self.shared.warn(

@@ -117,14 +117,17 @@ fn connections_that_the_next_server_cannot_continue_are_closed() {
 fn a_hold_ends_without_the_forwarder_and_without_the_daemon() {
     let mut group = patient().start();
     let (frozen, forwarder) = (holding(&group, &[]), holding(&group, &[]));
-    let [mut client, mut gone] = [(); 2].map(|()| after(forwarder.connect(), "SET a 1"));
+    let [mut client, mut gone, mut large] = [(); 3].map(|()| after(forwarder.connect(), "SET a 1"));
     frozen.process.pause();
     let old = begin_switchover(&group);
     forwarder.wait_for("holds_total", 1);
     gone.send(&["INCR", "a"]).unwrap();
     drop(gone);
-    forwarder.wait_for("clients", 1);
+    forwarder.wait_for("clients", 2);
+    // It fills the forwarder's buffer during the hold, and passes only as a whole.
+    large.send(&["EVAL", &format!("return 7{}", " ".repeat(150_000)), "0"]).unwrap();
     group.sentinels[2].kill();
+    assert_eq!(large.read().unwrap(), Value::Int(7));
     assert_eq!(client.call(&["INCR", "a"]), Value::Int(2));
     assert_eq!(group.primary_port(), old);
 
