@@ -256,8 +256,9 @@ fn the_readme_has_the_figures_of_the_benchmarks() {
             .contains(&format!("| {sentinel} (version 8.8) | not run | {default}; strict mode {strict} of"))
     );
     let (forwarder, rows) = rows.split_last().unwrap();
-    let (_, measured) = benchmarks.split_once("commands executed twice; longest reply |").unwrap();
-    assert_eq!(forwarder.rsplit('|').nth(1), measured.split('|').nth(1));
+    let (_, measured) = benchmarks.split_once("errors and warnings; items lost; done twice |").unwrap();
+    let (shown, mut measured) = (figures(forwarder), measured.split('|').map(str::trim));
+    assert_eq!([Some(shown[0]), Some(shown[2])], [measured.next(), measured.next()]);
     assert_eq!(rows.len(), 5);
     for row in rows {
         let shown = figures(row);
