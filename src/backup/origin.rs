@@ -26,7 +26,7 @@ fn old_traces(manifest: &Manifest) -> BTreeSet<String> {
     let sources = manifest.parts().into_iter().flat_map(|part| [part.replication_id, part.server.address]);
     let traces = manifest.origin.iter().flat_map(|origin| &origin.traces);
     let traces = traces.filter_map(|trace| trace.split('@').next()).map(str::to_owned);
-    let owner = manifest.owner.as_ref().map(|owner| format!("owner {owner}"));
+    let owner = manifest.unique_owner().map(|owner| format!("owner {owner}"));
     let all = sources.chain(traces).chain(owner).filter(|trace| !trace.is_empty());
     all.map(|trace| trace.replace("localhost:", "127.0.0.1:")).collect()
 }
@@ -99,17 +99,18 @@ fn evident(manifests: &[&Manifest]) -> Vec<Option<String>> {
 /// The origin under which each snapshot is read. One that shares no trace with any origin is named after its server.
 ///
 /// If an earlier release has already stored the first origin, the older snapshots are still read as part of it, so that
-/// a restore gives what it gave before. The same holds if both have owners, as a RedisGroup that was created again has.
+/// a restore gives what it gave before. The same holds if both have a UUID as owner, as a RedisGroup that was created again has.
 fn resolve(manifests: &[&Manifest]) -> Vec<Option<String>> {
     let mut names = evident(manifests);
     let backups = || manifests.iter().zip(&names).filter(|(one, _)| !one.is_of_target());
     let known = backups().filter_map(|(one, name)| Some((one.origin.as_ref()?.since, name.clone())));
     let Some((since, first)) = known.min() else { return vec![None; names.len()] };
     let own = || backups().filter(|(_, name)| **name == first).map(|(one, _)| one);
-    let (is_new, has_owner) = (own().all(|one| one.has_new_origin()), own().any(|one| one.owner.is_some()));
+    let (is_new, has_owner) =
+        (own().all(|one| one.has_new_origin()), own().any(|one| one.unique_owner().is_some()));
     let mut apart = Vec::from_iter((0..names.len()).filter(|index| {
         let one = manifests[*index];
-        one.time > since || (is_new && !(has_owner && one.owner.is_some()))
+        one.time > since || (is_new && !(has_owner && one.unique_owner().is_some()))
     }));
     // The newest gives the name, because it is pruned last.
     apart.sort_by_key(|index| Reverse(manifests[*index].time));
@@ -137,6 +138,14 @@ fn expected(origin: &Provenance) -> Manifest {
 }
 
 impl Manifest {
+    /// The owner if it is a UUID, as the operator gives. Any other text may be in a command line that another group has copied.
+    fn unique_owner(&self) -> Option<&str> {
+        self.owner.as_deref().filter(|owner| {
+            owner.split('-').map(str::len).eq([8, 4, 4, 4, 12])
+                && owner.bytes().all(|byte| byte == b'-' || byte.is_ascii_hexdigit())
+        })
+    }
+
     fn has_new_origin(&self) -> bool {
         self.origin.as_ref().is_some_and(|origin| origin.is_new)
     }
@@ -215,9 +224,9 @@ impl Catalog {
         let mut names = resolve(&manifests).into_iter();
         for (one, proof) in self.foreign.iter_mut().chain(&mut self.snapshots).zip(&proven) {
             one.origin = names.next().flatten();
-            // One with an owner is pruned only by a command that names this owner.
+            // One with a UUID as owner is pruned only by a command that names this UUID.
             one.is_unclaimed = proof.is_none()
-                && one.manifest.owner.is_none()
+                && one.manifest.unique_owner().is_none()
                 && one.origin.as_ref().is_some_and(|name| recorded.contains(name));
         }
         names.next().flatten()
@@ -257,7 +266,7 @@ impl Catalog {
         } else {
             // Nothing shows that snapshots without an origin belong to that name.
             let unknown = self.snapshots.iter_mut().filter(|one| one.origin.is_none());
-            unknown.for_each(|one| one.is_unclaimed = one.manifest.owner.is_none());
+            unknown.for_each(|one| one.is_unclaimed = one.manifest.unique_owner().is_none());
         }
         Ok(())
     }

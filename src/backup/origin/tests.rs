@@ -90,6 +90,23 @@ async fn only_a_proof_or_a_claim_lets_an_old_snapshot_be_pruned() {
 }
 
 #[tokio::test]
+async fn an_equal_owner_is_a_proof_only_if_it_is_a_uuid() {
+    for (owner, is_proof) in [("nightly", false), ("0b9f6c1e-52d7-4a38-9c41-7e2d5f8a6b03", true)] {
+        for history in ["-a1 -a2 T=x3", "-a1 -a2 +x3", "-l1 -l2 l3", "-a1 -a2"] {
+            let mut catalog = catalog(history).await;
+            catalog.snapshots.iter_mut().for_each(|one| one.manifest.owner = Some(owner.to_owned()));
+            if let Some(own) = catalog.snapshots.last().unwrap().manifest.origin.clone() {
+                catalog.narrow_to(&own);
+            } else {
+                catalog.narrow(Some("T")).unwrap();
+                catalog.narrow_to_proven();
+            }
+            assert_eq!(catalog.foreign.len(), if is_proof { 0 } else { 2 }, "{owner}: {history}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn the_target_of_a_restore_is_no_second_group() {
     let mut catalog = catalog("-b1 x2 +a3").await;
     RESTORE.clone_into(&mut catalog.snapshots[1].manifest.taken_by);
