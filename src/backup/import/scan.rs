@@ -22,13 +22,14 @@ use crate::types::explanation::grouped;
 use crate::{Error, Screen, Work, rdb};
 
 /// Gives keys of the scratch server their usage, which only RESTORE can set. `ARGV` has its option, and a value for each key.
-/// A very large key keeps its usage, because this needs its memory twice more.
+/// A very large key is skipped, because this needs its memory twice more. So is a key whose exact expiry is unknown: Redis 6.2
+/// lacks PEXPIRETIME, and Lua rounds numbers from 2^53 on.
 const SET_USAGE: &[u8] = b"for i, key in ipairs(KEYS) do
     local bytes = ARGV[i + 1] ~= '' and redis.call('MEMORY', 'USAGE', key)
     local payload = bytes and bytes < 128e6 and redis.call('DUMP', key)
-    if payload then
-        local expiry = string.format('%d', math.max(redis.call('PEXPIRETIME', key), 0))
-        redis.pcall('RESTORE', key, expiry, payload, 'REPLACE', 'ABSTTL', ARGV[1], ARGV[i + 1])
+    local expiry = payload and (redis.call('PTTL', key) == -1 and 0 or redis.pcall('PEXPIRETIME', key))
+    if type(expiry) == 'number' and expiry >= 0 and expiry < 2^53 then
+        redis.pcall('RESTORE', key, string.format('%d', expiry), payload, 'REPLACE', 'ABSTTL', ARGV[1], ARGV[i + 1])
     end
 end";
 
@@ -96,7 +97,7 @@ async fn attempt(
             if let Some(key) = from.too_large.as_ref().filter(|key| text.contains(*key)) {
                 return format!(
                     "the key {key} keeps changing, and {} has too little memory below maxmemory to send it at once. \
-                     Name a replica in --node, or raise maxmemory",
+                     Name a replica in --node, raise maxmemory, or add --allow-evictions",
                     node.address
                 );
             }

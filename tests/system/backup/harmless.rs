@@ -90,6 +90,27 @@ fn a_queue_in_use_is_scanned_without_a_hole_or_not_at_all() {
     // On a busy machine the client may pause for a whole reading.
     assert!(ended.status == Some(0) || ended.err.contains("keeps changing"), "{ended:?}");
     assert_eq!(cache.info("evicted_keys"), "0");
+
+    cache.set("maxmemory-policy", "noeviction");
+    scan_during(&site, &cache, turn, "").ok();
+}
+
+#[test]
+fn a_scan_of_a_cache_keeps_each_expiry() {
+    let (site, cache) = (Site::new(), cache(REDIS));
+    let expiries = [("1", "9007199254740993"), ("2", "9000000000001")];
+    for (key, expiry) in expiries {
+        cache.call(&["PEXPIREAT", key, expiry]);
+    }
+    // Redis 6.2 lacks this command.
+    for (folder, directives) in [("new", ""), ("old", "-- --rename-command PEXPIRETIME other")] {
+        site.run(&format!("{} --scan --server {REDIS} {directives}", take(&cache))).ok();
+        site.run(&format!("restore {NAME} --into {folder}")).ok();
+        let restored = site.serve(folder, REDIS, &[]);
+        for (key, expiry) in expiries {
+            assert_eq!(restored.call(&["PEXPIRETIME", key]).text(), expiry, "{folder}");
+        }
+    }
 }
 
 #[test]

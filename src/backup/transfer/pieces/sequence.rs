@@ -67,7 +67,7 @@ impl Pieces<'_> {
     async fn copy_at_once(&mut self, size: u64) -> Result<Option<u64>, Error> {
         let key = self.key;
         self.from.look().await?;
-        if !self.from.room.fits(size) {
+        if !self.from.room.allows(size) {
             self.from.too_large = Some(quoted(&key.name));
             return Ok(None);
         }

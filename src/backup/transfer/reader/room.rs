@@ -71,8 +71,13 @@ impl Room {
     }
 
     /// Whether a reply of this size leaves the clients enough memory.
-    pub(crate) fn fits(&self, bytes: u64) -> bool {
+    fn fits(&self, bytes: u64) -> bool {
         self.free.is_none_or(|free| bytes <= free / 2)
+    }
+
+    /// Whether a reply of this size may be requested if no smaller one gives the value.
+    pub(crate) fn allows(&self, bytes: u64) -> bool {
+        !self.is_at_risk || self.fits(bytes)
     }
 
     pub(super) const fn has_limit(&self) -> bool {
@@ -150,6 +155,17 @@ mod tests {
                 room.note(&info("")).unwrap();
                 assert_eq!(room.note(&info(more)).is_err(), stops && !allows_evictions, "{more}");
             }
+        }
+    }
+
+    #[test]
+    fn a_large_reply_is_refused_only_if_it_could_cause_unwanted_evictions() {
+        for (more, allows_evictions, expected) in
+            [("", false, false), ("", true, true), ("maxmemory_policy:noeviction", false, true)]
+        {
+            let mut room = Room { allows_evictions, ..Room::default() };
+            room.note(&info(more)).unwrap();
+            assert_eq!((room.allows(FREE / 4), room.allows(FREE)), (true, expected), "{more}");
         }
     }
 
