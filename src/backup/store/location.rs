@@ -1,5 +1,6 @@
 //! The text of `--store`.
 
+use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
 use object_store::path::Path;
@@ -58,17 +59,8 @@ impl Location {
     /// Why a path that can only be a folder was probably meant as another place.
     pub fn doubt_about_folder(text: &str) -> Option<&'static str> {
         let first = text.split('/').next().unwrap_or_default();
-        let is_minute = |rest: &str| rest.bytes().take_while(u8::is_ascii_digit).count() == 2;
-        let is_time = first.split_once(':').is_some_and(|(hour, rest)| {
-            hour.ends_with(|last: char| last.is_ascii_digit()) && rest.split(':').all(is_minute)
-        });
-        // Such as restored-14:30 and redis@6379.
-        let is_name = if first.contains('@') { !first.contains([':', '.']) } else { is_time };
-        if text.contains("://") || first == "localhost" {
-            Some(REMOTE)
-        } else {
-            doubt(text).filter(|why| *why != REMOTE || !(is_name || first.is_empty()))
-        }
+        (text.contains("://") || (is_address(first) && !std::path::Path::new(first).is_dir()))
+            .then_some(REMOTE)
     }
 }
 
@@ -82,6 +74,22 @@ impl std::fmt::Display for Location {
             Self::Bucket { scheme, bucket, prefix } => write!(out, "{scheme}://{bucket}/{prefix}"),
         }
     }
+}
+
+/// Whether the first component of a path is an IP address or `HOST:PORT`, or has a login.
+fn is_address(first: &str) -> bool {
+    let (login, host) = first.rsplit_once('@').unwrap_or(("", first));
+    let is_minute = |rest: &str| rest.bytes().take_while(u8::is_ascii_digit).count() == 2;
+    // Such as restored-14:30.
+    let is_time = first.split_once(':').is_some_and(|(hour, rest)| {
+        hour.ends_with(|last: char| last.is_ascii_digit()) && rest.split(':').all(is_minute)
+    });
+    let has_port = host.split_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
+    let has_login = login.contains(':') || (!login.is_empty() && host.ends_with(':'));
+    host == "localhost"
+        || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
+        || host.parse::<SocketAddr>().is_ok()
+        || ((has_port || has_login) && !is_time)
 }
 
 /// Refuses a relative path that was probably meant as another place. The text may have a password, and isn't repeated.
@@ -99,7 +107,7 @@ fn doubt(text: &str) -> Option<&'static str> {
     let is_scheme = ["s3", "s3a", "gs", "gcs", "az", "azure", "file", "http", "https"]
         .contains(&first.trim_end_matches(';'));
     let is_host = [".com", ".net", ".org", ".io"].iter().any(|end| first.ends_with(end))
-        || first.parse::<std::net::IpAddr>().is_ok();
+        || first.parse::<IpAddr>().is_ok();
     Some(if first.starts_with(['~', '$', '%']) {
         "begins with '~' or a variable that no shell has replaced"
     } else if first.starts_with(['"', '\''])
@@ -142,12 +150,29 @@ mod tests {
 
     #[test]
     fn an_address_is_no_folder_for_a_restore() {
-        for text in
-            ["10.0.0.3:6379", "10.0.0.3", "[::1]:6379", "db:6379", "redis://db", "me@db:/srv", "~/new"]
-        {
+        for text in [
+            "10.0.0.3:6379",
+            "10.0.0.3",
+            "[::1]:6379",
+            "db:6379",
+            "redis://db",
+            "me@db:/srv",
+            "me:pw@db",
+            "10.0.0.3:80",
+        ] {
             assert!(Location::doubt_about_folder(text).is_some(), "{text}");
         }
-        for text in ["new", "./db:6379", "//data", "redis@6379/data", "at-2027-01-04T14:30:00+01:00"] {
+        for text in [
+            "new",
+            "file/data",
+            "data.io",
+            "a:b",
+            "at-14:30",
+            "./db:6379",
+            "//data",
+            "redis@6379/data",
+            "at-2027-01-04T14:30:00+01:00",
+        ] {
             assert_eq!(Location::doubt_about_folder(text), None, "{text}");
         }
     }
