@@ -1,6 +1,8 @@
 //! Reads the options that name a server, by host and port or by a URL.
 
 use std::ffi::{OsStr, OsString};
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
 
 use clap::builder::TypedValueParser;
 use clap::error::ErrorKind;
@@ -10,9 +12,10 @@ use crate::agent::options::address;
 use crate::backup::endpoint::Endpoint;
 use crate::link::login::Address;
 
-/// The arguments that take a name, a path or an address. Messages and reports repeat them.
-const REPEATED: [&str; 10] =
-    ["group", "name", "into_group", "node", "to", "primary", "file", "identity", "server", "report_file"];
+/// The arguments that take a name or an address. Messages and reports repeat them, as they repeat each path.
+const REPEATED: [&str; 8] = ["group", "name", "into_group", "node", "to", "primary", "snapshot", "claim"];
+/// The arguments that take an address, or something that must exist. There `A:B@C` is a login, whatever the host is.
+const EXISTING: [&str; 8] = ["node", "to", "primary", "snapshot", "claim", "file", "identity", "server"];
 
 /// A parser whose error doesn't repeat the password of a URL, as clap's would.
 #[derive(Clone)]
@@ -41,18 +44,38 @@ pub(super) fn without_login(text: &str) -> String {
     }
 }
 
-/// Whether it is a URL that can have a password, or `USER:PASSWORD@HOST:PORT`.
+/// Whether it is a URL that can have a password, or `USER:PASSWORD@HOST` with a port or an IP address.
 fn has_login(text: &str) -> bool {
-    let has_port = |host: &str| host.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
+    let is_address = |host: &str| {
+        host == "localhost"
+            || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
+            || host.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok())
+    };
     text.split_once("://").is_some_and(|(_, rest)| rest.contains(['@', '?']))
-        || text.rsplit_once('@').is_some_and(|(login, host)| login.contains(':') && has_port(host))
+        || host_after_login(text).is_some_and(is_address)
+}
+
+/// The host of `USER:PASSWORD@HOST`. A path such as `./a:b@c` has none.
+fn host_after_login(text: &str) -> Option<&str> {
+    let (login, host) = text.rsplit_once('@')?;
+    login.split_once(':').filter(|(user, _)| !user.contains('/')).map(|_| host)
+}
+
+/// The first value of an argument that has a login, although the argument takes none.
+fn misplaced_login(matches: &ArgMatches, id: &str) -> Option<String> {
+    let is_path = matches!(matches.try_get_one::<PathBuf>(id), Ok(Some(_)));
+    if !is_path && (!REPEATED.contains(&id) || matches.try_get_one::<Endpoint>(id).is_ok()) {
+        return None;
+    }
+    let values = matches.try_get_raw(id).ok()??.filter(|value| !(is_path && Path::new(value).exists()));
+    values
+        .map(|value| value.to_string_lossy().into_owned())
+        .find(|value| has_login(value) || (EXISTING.contains(&id) && host_after_login(value).is_some()))
 }
 
 /// Fails if an argument that takes no URL has one with a login.
 pub(crate) fn refuse_logins(matches: &ArgMatches) -> Result<(), clap::Error> {
-    let plain = REPEATED.iter().filter(|id| matches.try_get_one::<Endpoint>(id).is_err());
-    let values = plain.filter_map(|id| matches.try_get_raw(id).ok()?).flatten();
-    if let Some(value) = values.map(OsStr::to_string_lossy).find(|value| has_login(value)) {
+    if let Some(value) = matches.ids().find_map(|id| misplaced_login(matches, id.as_str())) {
         let message = format!(
             "'{}' has a login, but a name, a path or HOST:PORT belongs there; --help shows the options that take a URL\n",
             without_login(&value)
