@@ -32,6 +32,35 @@ pub(super) fn find(path: &Path) -> Result<Vec<PathBuf>, String> {
     }
 }
 
+/// The names of the files with data that are next to the path's manifest, and that it doesn't list.
+pub(super) fn unlisted(path: &Path) -> Vec<String> {
+    if path.is_dir() {
+        return only_one(path).map(|inner| unlisted(&inner)).unwrap_or_default();
+    }
+    let Some(folder) = path.parent().filter(|_| is_manifest(path)) else { return Vec::new() };
+    let content = files::read(path, LARGEST_MANIFEST).and_then(|bytes| text::decode_string(&bytes));
+    let Ok(content) = content else { return Vec::new() };
+    let words = Vec::from_iter(
+        content
+            .lines()
+            .map(text::trim)
+            .filter(|line| !line.starts_with('#'))
+            .flat_map(|line| split(line.as_bytes()).unwrap_or_default()),
+    );
+    let all = fs::read_dir(folder).into_iter().flatten().flatten();
+    let mut names: Vec<String> = all
+        .filter(|one| {
+            !is_manifest(&one.path())
+                && one.path().metadata().is_ok_and(|file| file.is_file() && file.len() > 0)
+        })
+        .map(|one| one.file_name())
+        .filter(|name| !words.iter().any(|word| word[..] == *name.as_bytes()))
+        .map(|name| name.to_string_lossy().into_owned())
+        .collect();
+    names.sort();
+    names
+}
+
 fn is_manifest(path: &Path) -> bool {
     path.extension().is_some_and(|end| end == "manifest")
 }

@@ -17,6 +17,8 @@ const MOST_DUMPS: usize = 16_384;
 /// So many of the keys in a damaged end are counted, and named.
 const MOST_COUNTED: usize = 200_000;
 const MOST_NAMED: usize = 5;
+/// The hexadecimal digits with which a server ends an RDB file that it sends. `redis-cli --rdb -` prints them, too.
+const MARK: usize = 40;
 
 /// The data of one server: an RDB file, commands, or the first and then the second.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -49,6 +51,7 @@ pub(super) struct Damage {
 /// `ends` are the offsets after the parts of the file. The last dump ends where the damage begins.
 pub(super) fn split(file: &File, ends: &[u64]) -> io::Result<(Vec<Dump>, Option<Damage>)> {
     let (mut dumps, mut offset, mut lacks_checksums) = (Vec::<Dump>::new(), 0, false);
+    let total = ends.last().copied().unwrap_or(0);
     for (part, &end) in ends.iter().enumerate() {
         while offset < end {
             if begins_dump(file, offset)? {
@@ -66,7 +69,12 @@ pub(super) fn split(file: &File, ends: &[u64]) -> io::Result<(Vec<Dump>, Option<
                     has_proven_end,
                     is_about_slots: false,
                 });
-                offset = after;
+                let marked = after + MARK as u64;
+                let has_mark = has_proven_end
+                    && marked <= end
+                    && is_mark(file, after)?
+                    && (marked == total || begins_dump(file, marked)?);
+                offset = if has_mark { marked } else { after };
                 continue;
             }
             let mut dump = dumps.pop().unwrap_or_default();
@@ -74,7 +82,6 @@ pub(super) fn split(file: &File, ends: &[u64]) -> io::Result<(Vec<Dump>, Option<
             offset = dump.end;
             dumps.extend((dump.end > dump.start).then_some(dump));
             if let Some((place, step)) = stop.filter(|_| !begins_dump(file, offset).unwrap_or(false)) {
-                let total = ends.last().copied().unwrap_or(end);
                 let (mut dropped, has_later_commands) = survey(file, offset, place, total)?;
                 dropped.offset = offset - part.checked_sub(1).map_or(0, |before| ends[before]);
                 let is_cut = step == Step::Cut && end == total && !has_later_commands;
@@ -83,6 +90,12 @@ pub(super) fn split(file: &File, ends: &[u64]) -> io::Result<(Vec<Dump>, Option<
         }
     }
     Ok((dumps, None))
+}
+
+fn is_mark(file: &File, offset: u64) -> io::Result<bool> {
+    let mut mark = [0; MARK];
+    file.read_exact_at(&mut mark, offset)?;
+    Ok(mark.iter().all(u8::is_ascii_hexdigit))
 }
 
 fn begins_dump(file: &File, offset: u64) -> io::Result<bool> {
@@ -200,6 +213,18 @@ pub(super) mod tests {
         }
         for length in 1..writes.len() {
             assert!(of(&writes[..length]).1.is_none_or(|damage| damage.is_cut), "{length}");
+        }
+    }
+
+    #[test]
+    fn only_a_whole_mark_may_follow_a_dump() {
+        let (one, mark) = (dump(b"one"), b"0a".repeat(20));
+        let (dumps, damage) = of(&[&one[..], &mark].concat().repeat(2));
+        assert!(damage.is_none() && dumps.len() == 2);
+        assert!(dumps.iter().all(|dump| dump.is_rdb() && dump.end - dump.start == one.len() as u64));
+        for more in [&b""[..], b"x", b"00", &[b"0", &encoded(&["SET a 1"])[..]].concat()] {
+            let dropped = of(&[&one[..], &mark[1..], more].concat()).1.unwrap().dropped;
+            assert_eq!(dropped.offset, one.len() as u64);
         }
     }
 

@@ -14,6 +14,8 @@ use crate::{Error, Screen, now, rdb};
 /// How an RDB file, a command and a time stamp of an append-only file begin.
 const STARTS: [&[u8]; 5] = [b"REDIS", b"VALKEY", rdb::ENVELOPE, b"*", b"#"];
 const PIECE: u64 = 1 << 20;
+/// Most files that a warning names.
+const MOST_NAMED: usize = 10;
 
 /// All parts in one file. A base with its increments is an append-only file, as servers before Redis 7 wrote it.
 pub(super) struct Joined {
@@ -31,6 +33,7 @@ pub(super) fn join(path: &Path, screen: &Screen) -> Result<Joined, Error> {
     // A running server may delete them at any time.
     let parts: Vec<File> =
         files::find(path).map_err(Error::Usage)?.iter().map(|part| open(part)).collect::<Result<_, _>>()?;
+    warn_of_unlisted(path, screen);
     let times =
         parts.iter().filter_map(|part| Timestamp::try_from(part.metadata().ok()?.modified().ok()?).ok());
     let time = times.max().and_then(|time| Timestamp::from_millisecond(time.as_millisecond()).ok());
@@ -64,6 +67,18 @@ pub(super) fn join(path: &Path, screen: &Screen) -> Result<Joined, Error> {
         return Err(Error::Failed("it is empty".to_owned()));
     }
     Ok(Joined { file: output.file, ends, time: time.map_or_else(now, |time| time.min(now())) })
+}
+
+fn warn_of_unlisted(path: &Path, screen: &Screen) {
+    let names = files::unlisted(path);
+    if !names.is_empty() {
+        screen.note(&format!(
+            "Files that the manifest of '{}' doesn't list, and that are left out: '{}'{}.",
+            path.display(),
+            names[..names.len().min(MOST_NAMED)].join("', '"),
+            if names.len() > MOST_NAMED { " and more" } else { "" }
+        ));
+    }
 }
 
 /// The name of the compression, and the content. Both decoders read all members, and fail at other bytes after them.

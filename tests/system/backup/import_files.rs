@@ -97,6 +97,20 @@ fn the_append_only_files_of_a_cluster_load_after_slots_have_moved() {
 }
 
 #[test]
+fn a_file_that_the_manifest_lacks_is_named_and_unusual_paths_work() {
+    let site = Site::new();
+    site.shell("mkdir a:b@c 10.0.0.3").ok();
+    site.write("a:b@c/a.manifest", "file old.aof seq 1 type h\nfile one.aof seq 2 type i\n");
+    for name in ["old", "one", "two"] {
+        site.write(&format!("a:b@c/{name}.aof"), format!("*3\r\n$3\r\nSET\r\n$3\r\n{name}\r\n$1\r\nv\r\n"));
+    }
+    site.run(&format!("backup take {NAME} --file a:b@c")).ok().says("left out: 'two.aof'.");
+    for folder in ["data.io", "10.0.0.3/data"] {
+        site.run(&format!("restore {NAME} --into {folder}")).ok();
+    }
+}
+
+#[test]
 fn an_address_is_no_folder_and_no_password_is_printed() {
     let (site, url) = (Site::new(), "redis://ada:hidden@127.0.0.1:1");
     site.run(&format!("restore {NAME} --into 127.0.0.1:6379")).exits(2).says("--into-node");
@@ -110,6 +124,12 @@ fn an_address_is_no_folder_and_no_password_is_printed() {
         "restore g --into new --store URL",
         "restore g --into new --report-file URL",
         "restore g --into new --server URL",
+        "restore g --into new --snapshot URL",
+        "restore g --into new --file ada:hidden@127.0.0.1",
+        "restore g --into new --file ada:hidden@localhost",
+        "restore g --into new --identity ada:hidden@db",
+        "backup verify g --snapshot URL",
+        "backup take g --node 127.0.0.1:1 --claim URL",
         "backup take URL",
         "backup take g --as URL",
         "backup follow g --admin URL",
