@@ -32,6 +32,7 @@ use self::survey::Survey;
 use self::unmatched::Unmatched;
 use super::catalog::{Catalog, Snapshot};
 use super::format::FILE;
+use super::import::Account;
 pub use super::peer::Breaks;
 use super::peer::{Peer, items};
 use super::restore::Loader;
@@ -180,6 +181,16 @@ impl<'a> Copier<'a> {
         &self.plan
     }
 
+    /// Counts the keys of `--file` that didn't get into the snapshot.
+    pub fn add_import(&mut self, account: &Account) {
+        let damaged = account.dropped.iter().map(|dropped| dropped.keys).sum();
+        self.plan.summary = self.plan.summary.with_import(account.keys_expired, damaged);
+        self.plan.expired += account.keys_expired;
+        if self.request.selection.is_all() {
+            self.plan.steps.expired_at_start += account.keys_expired;
+        }
+    }
+
     /// Starts a scratch server that stores values as the primaries do.
     async fn load(&self, part: &Snapshot, screen: &Screen) -> Result<Scratch, Error> {
         let (origin, target) = (&part.manifest.server, self.targets.primaries[0].before.server());
@@ -233,6 +244,9 @@ impl<'a> Copier<'a> {
         self.request.has_temporary_keys.store(self.plan.steps.needs_temporary_keys, Ordering::Relaxed);
         let mut result = self.attempt(false, copied, screen).await;
         let is_clean = result.is_ok();
+        if result.as_ref().is_err_and(|error| self.has_changed_nothing(error, copied)) {
+            self.request.trace.set(State::Unchanged);
+        }
         for _ in 0..MOST_FAULTS {
             let Err(error) = &result else { break };
             let has_broken = self.request.breaks.take();
@@ -260,8 +274,21 @@ impl<'a> Copier<'a> {
         self.request.has_temporary_keys.fetch_and(!is_clean, Ordering::Relaxed);
         result?;
         let checked = self.plan.account(copied).check();
-        self.request.trace.set(if checked.is_ok() { State::Restored } else { State::Partial });
+        let complete = if copied.evicted > 0 { State::Evicted } else { State::Restored };
+        self.request.trace.set(if checked.is_ok() { complete } else { State::Partial });
         checked
+    }
+
+    /// Whether a full primary has refused the first writes. After other errors, writes may be uncounted.
+    fn has_changed_nothing(&self, error: &Error, copied: &Copied) -> bool {
+        let facts = &self.survey.facts;
+        let has_libraries =
+            !facts.libraries.is_empty() || facts.old_libraries.iter().flatten().any(|old| !old.is_empty());
+        error.to_string().contains("OOM command not allowed")
+            && copied.keys + copied.deleted == 0
+            && self.request.trace.missing().is_empty()
+            && !has_libraries
+            && (!self.plan.may_evict || self.plan.present == 0)
     }
 
     async fn attempt(

@@ -43,6 +43,12 @@ pub(super) enum Fit {
     Evicts(u64),
 }
 
+/// Whether the server evicts keys when it is full.
+pub(super) fn may_evict(node: &Node) -> bool {
+    let has_policy = |start| node.info.contains(&format!("maxmemory_policy:{start}-"));
+    node.memory_limit().is_some() && (has_policy("allkeys") || has_policy("volatile"))
+}
+
 impl Demand {
     /// `old` is the size of the value that the key replaces.
     pub(super) fn add(&mut self, key: &Key, old: u64) {
@@ -64,10 +70,12 @@ impl Demand {
             return Ok(if self.added + self.doubled <= free { Fit::Fits } else { Fit::Barely });
         }
         let evictable = node.details().evictable_bytes().unwrap_or(0);
+        // No eviction frees the server's own overhead, which may be above the limit.
+        let room_without = |bytes: u64| limit.saturating_sub(used.saturating_sub(bytes));
         let (staying, room) = if node.info.contains("maxmemory_policy:allkeys-") {
-            (self.largest, limit)
+            (self.largest, room_without(evictable.max(self.freed)))
         } else if node.info.contains("maxmemory_policy:volatile-") {
-            (self.added.saturating_sub(self.volatile).max(self.largest), limit.min(free + evictable))
+            (self.added.saturating_sub(self.volatile).max(self.largest), room_without(self.freed + evictable))
         } else {
             (self.added, free)
         };
@@ -102,6 +110,7 @@ mod tests {
         assert_eq!(fit("noeviction", Demand { freed: 20, doubled: 20, ..demand }), Some(Fit::Barely));
         assert_eq!(fit("allkeys-lru", demand), Some(Fit::Evicts(10)));
         assert_eq!(fit("allkeys-lru", Demand { added: 150, largest: 150, ..demand }), None);
+        assert_eq!(fit("allkeys-lru", Demand { largest: 50, ..demand }), None);
         assert_eq!(fit("volatile-lru", demand), None);
         assert_eq!(fit("volatile-lru", Demand { volatile: 30, ..demand }), Some(Fit::Evicts(10)));
     }

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use serde::Serialize;
 
 use super::functions::Described;
-use super::memory::{Demand, Fit};
+use super::memory::{Demand, Fit, may_evict};
 use super::summary::{Reason, Reasons, Summary};
 use super::unmatched::Unmatched;
 use crate::Error;
@@ -34,6 +34,9 @@ pub struct Plan {
     pub libraries: usize,
     /// A primary refuses the payloads of the scratch server.
     pub by_commands: bool,
+    /// A primary evicts keys when it is full.
+    #[serde(skip)]
+    pub may_evict: bool,
     pub warnings: Vec<String>,
     /// The result if no key expires, and no client writes.
     pub summary: Summary,
@@ -154,6 +157,7 @@ pub(super) fn decide(facts: &Facts, goal: &Goal<'_>) -> Result<Plan, Error> {
         expired,
         libraries: facts.libraries.len(),
         by_commands: facts.by_commands,
+        may_evict: goal.primaries.iter().any(|node| may_evict(node)),
         warnings: facts.blocking.lines().map(|line| line + ".").collect(),
         summary: Summary::new(facts.read, facts.total.selected - kept, reasons),
         steps: Steps {
@@ -287,7 +291,13 @@ impl Plan {
             (false, _, false) => "exist with other code, and keep it unless you add --replace",
         };
         self.warn(&format!("These libraries of functions {fate}"), &changed);
-        if !goal.replace {
+        if goal.replace {
+            let (old, mut first) = (facts.old_libraries.iter().flatten().flatten(), BTreeMap::new());
+            let uneven = old.filter(|(name, library)| *first.entry(*name).or_insert(*library) != *library);
+            let text = "The target's shards have different versions of these libraries. An undo can't bring back \
+                        more than one version, so save them with FUNCTION DUMP";
+            self.warn(text, BTreeSet::from_iter(uneven.map(|(name, _)| name)));
+        } else {
             self.kept_libraries = changed;
             let text = "The target refuses FUNCTION LIST, so it is unknown whether these libraries exist with \
                         other code, which they would keep";

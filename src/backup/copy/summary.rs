@@ -19,6 +19,7 @@ pub(super) enum Reason {
     Excluded,
     Temporary,
     OtherShard,
+    Damaged,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -41,6 +42,7 @@ impl Reason {
             Self::Excluded => (Fate::Skipped, "in --exclude"),
             Self::Temporary => (Fate::Dropped, "left by another restore as 'vedette-restore:*'"),
             Self::OtherShard => (Fate::Dropped, "on a shard that didn't have their slot"),
+            Self::Damaged => (Fate::Dropped, "with writes after the damage in a file"),
         }
     }
 }
@@ -80,6 +82,14 @@ impl Summary {
         let mut reasons = self.reasons.clone();
         reasons.extend([(Reason::Exists, existed), (Reason::ExpiredDuring, expired)]);
         Self::new(self.read, written, reasons)
+    }
+
+    /// Adds what an import has left out. A key with writes before and after the damage counts twice.
+    pub(super) fn with_import(&self, expired: u64, damaged: u64) -> Self {
+        let mut reasons = self.reasons.clone();
+        *reasons.entry(Reason::ExpiredBefore).or_default() += expired;
+        reasons.insert(Reason::Damaged, damaged);
+        Self::new(self.read + expired + damaged, self.written, reasons)
     }
 
     /// Fails unless each key that was read is counted once.

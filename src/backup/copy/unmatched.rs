@@ -6,6 +6,11 @@ use super::selection::Selection;
 use crate::peer::quoted;
 use crate::protocol::glob;
 
+/// What users write between the items of a list.
+const SEPARATORS: &[u8] = b",;| \t\n'\"";
+/// Each further list in a pattern multiplies its parts.
+const MOST_PARTS: usize = 256;
+
 #[derive(Default)]
 pub(super) struct Unmatched {
     databases: BTreeSet<u32>,
@@ -22,13 +27,30 @@ struct Exclusion {
     exposed: Option<String>,
 }
 
+/// Expands the lists in brackets, as a shell makes `a:*` and `b:*` of `{a,b}:*`. A hash tag stays.
+fn expand(pattern: &[u8]) -> Vec<Vec<u8>> {
+    let list = pattern.iter().enumerate().find_map(|(start, byte)| {
+        let closing = b"})]"[b"{([".iter().position(|opening| opening == byte)?];
+        let end = start + pattern[start..].iter().position(|byte| *byte == closing)?;
+        pattern[start..end].iter().any(|byte| SEPARATORS.contains(byte)).then_some((start, end))
+    });
+    let Some((start, end)) = list else { return vec![pattern.to_vec()] };
+    let items =
+        pattern[start + 1..end].split(|byte| SEPARATORS.contains(byte)).filter(|item| !item.is_empty());
+    let rests = expand(&pattern[end + 1..]);
+    let parts =
+        items.flat_map(|item| rests.iter().map(move |rest| [&pattern[..start], item, &rest[..]].concat()));
+    parts.take(MOST_PARTS).collect()
+}
+
 impl Unmatched {
     pub(super) fn new(selection: &Selection) -> Self {
         let exclusion = |pattern: &Vec<u8>| {
-            let parts = pattern.split(|byte| b",;| \t\n{}()'\"".contains(byte));
+            let expanded = expand(pattern);
+            let parts = expanded.iter().flat_map(|one| one.split(|byte| SEPARATORS.contains(byte)));
             // The star of 'old *' is no pattern of its own.
             let parts = parts.filter(|part| part.iter().any(u8::is_ascii_alphanumeric)).map(<[u8]>::to_vec);
-            let is_list = pattern.iter().any(|byte| b",;| \t\n'\"".contains(byte));
+            let is_list = pattern.iter().any(|byte| SEPARATORS.contains(byte));
             Exclusion { pattern: pattern.clone(), parts: parts.filter(|_| is_list).collect(), exposed: None }
         };
         Self {

@@ -19,6 +19,8 @@ pub enum State {
     /// All writes were sent, but a failover may lose them.
     Unconfirmed,
     Restored,
+    /// All writes are confirmed, but the target has evicted keys meanwhile.
+    Evicted,
 }
 
 #[derive(Clone, Default)]

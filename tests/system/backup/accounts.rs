@@ -240,7 +240,8 @@ fn check(
     if let Some(command) = undo {
         // The earlier data may not pass the limit either.
         target.set("client-query-buffer-limit", "1gb");
-        site.shell(command).ok();
+        assert_eq!(command.contains("--yes"), mode == "--exact");
+        site.shell(&format!("{} --yes", command.replace(" --yes", ""))).ok();
     }
     assert_eq!(content(&target), before);
 }
@@ -275,6 +276,13 @@ proptest! {
     }
 }
 
+/// SIGHUP, unless the tests run under `nohup`: then the restore inherits that it is ignored.
+fn hangup() -> Signal {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap();
+    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:")).unwrap();
+    if u64::from_str_radix(ignored.trim(), 16).unwrap() & 1 == 0 { Signal::HUP } else { Signal::TERM }
+}
+
 #[test]
 fn a_key_that_is_deleted_to_make_room_is_completed_or_named() {
     let (site, node) = (Site::new(), server(REDIS, &["maxmemory 12mb", "repl-backlog-size 16kb"]));
@@ -291,7 +299,7 @@ fn a_key_that_is_deleted_to_make_room_is_completed_or_named() {
         proxy.0
     );
     let run = |fault| proxy.run((&site, &node), &line, "RPUSH", (2, fault)).hides("hidden");
-    run(Fault::Signal(Signal::HUP)).says("Completing the key 'large'");
+    run(Fault::Signal(hangup())).says("Completing the key 'large'");
     assert_eq!(content(&node), whole);
     for (fault, words) in [
         (Fault::Signal(Signal::KILL), "Deleting 'large' in database 0"),
@@ -363,4 +371,42 @@ fn what_a_restore_passes_over_is_named() {
     assert_eq!(node.call(&["EXISTS", "lock:1"]).text(), "1");
     assert_eq!(Vec::from_iter(site.listed().iter().map(|one| one["is_undo"] == true)), [false, true]);
     site.run("backup list").ok().says("; UNDO");
+}
+
+#[test]
+fn a_cache_says_what_it_has_evicted_and_how_that_comes_back() {
+    let (site, source) = (Site::new(), server(REDIS, &[]));
+    let cache = server(REDIS, &["maxmemory 7mb", "maxmemory-policy allkeys-lru", "repl-backlog-size 16kb"]);
+    source.call(&["DEBUG", "POPULATE", "5000", "key", "1000"]);
+    cache.call(&["DEBUG", "POPULATE", "3000", "keep", "1000"]);
+    site.take(&source, "");
+    let line = format!("restore {NAME} --into-node {} --server {REDIS} -y", address(&cache));
+    let exact = format!("{line} --exact --exclude 'keep:*'");
+    site.run(&format!("{exact} --dry-run")).ok().says("also those that are not selected");
+    let report = site.run(&format!("{exact} --output json")).ok().says("keys are MISSING").json();
+    assert_eq!(report["target"]["state"], "evicted");
+    site.run(&line).ok().says("keys are MISSING");
+    cache.set("maxmemory", "0");
+    for command in ["finish_command", "excluded_command"] {
+        site.shell(report["target"][command].as_str().unwrap()).ok();
+    }
+    assert_eq!(cache.call(&["DBSIZE"]).text(), "8000");
+
+    // The server itself needs more than this.
+    cache.call(&["FLUSHALL"]);
+    cache.set("maxmemory", "500kb");
+    site.run(&format!("{line} --dry-run")).exits(1).says("can't evict enough");
+    site.run(&line).exits(1).says("the target is unchanged");
+}
+
+#[test]
+fn the_summary_has_what_an_import_left_out_and_a_pipe_is_named() {
+    let (site, node) = (Site::new(), server(REDIS, &[]));
+    let set = |key| format!("*3\r\n$3\r\nSET\r\n$1\r\n{key}\r\n$1\r\n1\r\n");
+    let expire = "*3\r\n$9\r\nPEXPIREAT\r\n$1\r\ne\r\n$1\r\n5\r\n";
+    site.write("z.aof", format!("{}{}{expire}\0\0\0{}", set("a"), set("e"), set("b")));
+    let line = format!("restore {NAME} --into-node {} --server {REDIS} -y --drop-damaged", address(&node));
+    let ended = site.run(&format!("{line} --file z.aof --undo")).ok().hides("only once");
+    ended.says("Keys read: 3. Written: 1. Expired: 1").says("Dropped: 1").says("DISCARDS later writes");
+    site.shell(&format!("$VEDETTE {line} --file <(cat z.aof)")).ok().says("give it the same input again");
 }

@@ -45,6 +45,14 @@ fn a_function_of_another_library_is_refused_unless_that_is_deleted() {
 }
 
 #[test]
+fn a_rollback_names_the_libraries_that_its_undo_cannot_bring_back() {
+    let mut facts = with_libraries(&[], &[["a", "1", "f"], ["b", "1", "g"]]);
+    assert!(!outcome(&facts, EXACT).unwrap().contains("undo"));
+    facts.old_libraries.extend(with_libraries(&[], &[["a", "2", "f"], ["b", "1", "g"]]).old_libraries);
+    assert!(outcome(&facts, EXACT).unwrap().ends_with("FUNCTION DUMP: a."));
+}
+
+#[test]
 fn only_a_library_that_is_loaded_can_be_refused() {
     let mut facts = with_libraries(&[["a", "1", "f"]], &[["a", "2", "f"]]);
     facts.refused_libraries.insert("a".to_owned(), "no".to_owned());
@@ -71,10 +79,18 @@ fn an_option_without_a_match_is_named_and_a_mistaken_list_is_refused() {
     assert!(
         outcome(&facts("job:*"), EXACT).unwrap().ends_with(": --db 4, --keys 'x*', --literal-key 'order'.")
     );
-    for harmless in ["lock:*", "old *", "a:*,b:*"] {
+    for harmless in ["lock:*", "old *", "a:*,b:*", "{job}:*", "{job,lock}:old"] {
         assert!(outcome(&facts(harmless), EXACT).unwrap().ends_with(&format!(": --exclude '{harmless}'.")));
     }
-    for list in ["lock:*,job:*", "lock:* job:*", "{lock:*,job:*}", "lock:*|job:*"] {
+    for list in [
+        "lock:*,job:*",
+        "lock:* job:*",
+        "{lock:*,job:*}",
+        "lock:*|job:*",
+        "{lock,job}:*",
+        "(lock|job):*",
+        "[lock, job]:*",
+    ] {
         let refusal = outcome(&facts(list), EXACT).unwrap_err();
         assert!(refusal.ends_with("'job:1'; write --exclude 'lock:*' --exclude 'job:*'"), "{refusal}");
     }

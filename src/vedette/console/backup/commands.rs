@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::ffi::{OsStr, OsString};
+use std::path::Path;
 
 use clap::parser::ValueSource;
 use clap::{Args as _, Command};
@@ -11,8 +12,8 @@ use crate::types::explanation::shell_word;
 
 const POINT: [&str; 3] = ["time", "before", "position"];
 /// The options that a restore of the undo snapshot keeps, besides those with a value.
-const UNDO_FLAGS: [&str; 6] =
-    ["yes", "scan", "allow-http", "instance-credentials", "check-names", "only-replicas"];
+const UNDO_FLAGS: [&str; 7] =
+    ["yes", "scan", "allow-evictions", "allow-http", "instance-credentials", "check-names", "only-replicas"];
 /// Parts of the names of directives whose values can be secret.
 const SECRET_DIRECTIVES: [&str; 7] = ["pass", "auth", "user", "secret", "key", "token", "rename"];
 
@@ -81,15 +82,42 @@ impl Line {
     /// Restores the snapshot from before the restore. It keeps the selection: otherwise it would discard the newer
     /// writes to all other keys.
     pub(super) fn undoing(&self, snapshot: &str, is_encrypted: bool, keeps_server: bool) -> String {
+        let mut line = self.reading_undo(is_encrypted, keeps_server);
+        // The user hasn't agreed to delete keys, so the undo must ask. It can't with `--output json`.
+        if !self.has("exact") {
+            line = line.without(&["yes", "output"]);
+        }
+        line.with("exact", None).with("snapshot", Some(shell_word(snapshot))).text()
+    }
+
+    /// Adds the missing keys that match an `--exclude`, from the snapshot from before the restore.
+    pub(super) fn adding_excluded(
+        &self,
+        snapshot: &str,
+        is_encrypted: bool,
+        keeps_server: bool,
+    ) -> Option<String> {
+        let unused = ["keys", "literal-key", "scan", "allow-evictions"];
+        let mut line = self.reading_undo(is_encrypted, keeps_server).without(&unused);
+        for (name, _) in line.options.iter_mut().filter(|(name, _)| name == "exclude") {
+            "keys".clone_into(name);
+        }
+        self.has("exclude").then(|| line.with("snapshot", Some(shell_word(snapshot))).text())
+    }
+
+    /// The options that also suit the snapshot from before the restore.
+    fn reading_undo(&self, is_encrypted: bool, keeps_server: bool) -> Self {
         let mut line = self.clone().without(&POINT).without(&["file", "node"]);
         line.options.retain(|(name, value)| value.is_some() || UNDO_FLAGS.contains(&name.as_str()));
         if !keeps_server {
             line = line.without(&["server"]);
+            // Another program may not know them.
+            line.directives.clear();
         }
         if is_encrypted && !line.has("identity") {
             line = line.with("identity", Some(variable("IDENTITY_FILE")));
         }
-        line.with("exact", None).with("snapshot", Some(shell_word(snapshot))).text()
+        line
     }
 
     fn text(&self) -> String {
@@ -105,6 +133,12 @@ impl Line {
         let words = self.start.iter().cloned().chain(options).chain(dashes).chain(self.directives.clone());
         Vec::from_iter(words).join(" ")
     }
+}
+
+/// Whether a second command can't read the same data from this path, as with a pipe or standard input.
+pub(super) fn is_read_once(path: &Path) -> bool {
+    ["/dev/stdin", "/dev/fd", "/proc/self"].iter().any(|start| path.starts_with(start))
+        || !(path.is_file() || path.is_dir())
 }
 
 /// The variables that the user must set for these commands.
@@ -173,6 +207,21 @@ mod tests {
             format!("{same} --exact --yes --time T --no-undo")
         );
         assert_eq!(line.undoing("s", false, true), format!("{same} --yes --exact --snapshot s"));
+    }
+
+    #[test]
+    fn the_undo_of_a_restore_that_deleted_nothing_asks() {
+        let line = line("v restore a --into-group g --undo -y --output json --scan --allow-evictions");
+        assert_eq!(
+            line.undoing("s", false, true),
+            "v restore a --into-group g --scan --allow-evictions --exact --snapshot s"
+        );
+    }
+
+    #[test]
+    fn the_directives_go_with_their_server() {
+        let line = line("v restore a --into-group g --exact --server valkey -- --databases 32");
+        assert_eq!(line.undoing("s", false, false), "v restore a --into-group g --exact --snapshot s");
     }
 
     #[test]

@@ -21,6 +21,9 @@ pub(super) fn consequences(plan: &Plan, args: &RestoreArgs) -> String {
             grouped(plan.total.extra)
         ));
     }
+    if plan.may_evict {
+        changes.push("at its maxmemory it evicts keys, also those that are not selected".to_owned());
+    }
     let changes = if changes.is_empty() { "none of them is changed".to_owned() } else { changes.join("; ") };
     let target = if plan.is_cluster {
         format!("cluster of {}", plan.primary)

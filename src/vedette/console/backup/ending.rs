@@ -8,6 +8,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{sleep, timeout};
 
 use super::commands::variables;
+use super::counted;
 use super::session::signalled;
 use crate::backup::Screen;
 use crate::backup::copy::{State, Summary, Trace};
@@ -25,6 +26,15 @@ pub(super) struct Ending {
     missing_keys: Vec<String>,
     pub(super) finish_command: Option<String>,
     pub(super) undo_command: Option<String>,
+    /// The paths in `--file` whose data the finish command must get again.
+    pub(super) inputs_to_repeat: Vec<String>,
+    /// What is missing after evictions, and how it comes back.
+    eviction: Option<String>,
+    /// Adds the excluded keys that were evicted.
+    pub(super) excluded_command: Option<String>,
+    /// The undo deletes keys although the restore doesn't.
+    #[serde(skip)]
+    pub(super) only_undo_deletes: bool,
 }
 
 impl Ending {
@@ -33,10 +43,33 @@ impl Ending {
         self.commands("If this command is killed, finish it with:").iter().for_each(|line| screen.note(line));
     }
 
+    /// `undo` is the snapshot from before the restore.
+    pub(super) fn note_evictions(&mut self, keys: u64, undo: Option<&str>) {
+        if keys == 0 {
+            return;
+        }
+        let earlier = undo.map_or_else(
+            || "This run stored no snapshot of the earlier keys.".to_owned(),
+            |name| {
+                format!(
+                    "Keys outside the selection come back only by a restore with --snapshot {name} --keys PATTERN, \
+                     without --exact."
+                )
+            },
+        );
+        self.eviction = Some(format!(
+            "The target has evicted {}, so keys are MISSING, restored ones or others. Raise its maxmemory \
+             before you restore them. {earlier}",
+            counted(keys, "key")
+        ));
+    }
+
     pub(super) fn conclude(&mut self, trace: &Trace) {
         (self.state, self.missing_keys) = (trace.state(), trace.missing());
         self.finish_command.take_if(|_| self.state == State::Restored);
         self.undo_command.take_if(|_| self.state == State::Unchanged);
+        self.excluded_command.take_if(|_| self.eviction.is_none());
+        self.inputs_to_repeat.retain(|_| self.finish_command.is_some());
     }
 
     /// Adds the state to an error. The operator shows only that.
@@ -47,7 +80,7 @@ impl Ending {
                 "the restore is incomplete, so the target can have a mix of old and restored data"
             }
             State::Unconfirmed => "all keys were sent, but not confirmed by the primary and its replicas",
-            State::Restored => return failure,
+            State::Restored | State::Evicted => return failure,
         };
         let missing = self.missing().map(|text| format!(". {text}")).unwrap_or_default();
         let longer = |text: String| {
@@ -72,7 +105,22 @@ impl Ending {
     /// A command is one line, so that it can be pasted.
     fn commands(&self, finish: &str) -> Vec<String> {
         let mut lines = Vec::new();
-        for (title, command) in [(finish, &self.finish_command), ("To undo it:", &self.undo_command)] {
+        let undo = if self.only_undo_deletes {
+            "To undo it, which also DISCARDS later writes to the selected keys:"
+        } else {
+            "To undo it:"
+        };
+        let excluded = self.excluded_command.clone().filter(|_| self.eviction.is_some());
+        for path in &self.inputs_to_repeat {
+            lines.push(format!(
+                "'{path}' can be read only once. To finish the restore, give it the same input again."
+            ));
+        }
+        for (title, command) in [
+            (finish, &self.finish_command),
+            ("To bring back the excluded keys:", &excluded),
+            (undo, &self.undo_command),
+        ] {
             lines.extend(command.iter().flat_map(|command| [title.to_owned(), format!("  {command}")]));
         }
         let names = Vec::from_iter(variables(self.finish_command.iter().chain(&self.undo_command)));
@@ -83,9 +131,11 @@ impl Ending {
 
     pub(super) fn print(&self, summary: Option<&Summary>, terminal: &mut Terminal) -> io::Result<()> {
         summary.iter().try_for_each(|summary| terminal.paragraph("", &summary.text()))?;
-        if let Some(text) = self.missing().filter(|_| self.state == State::Restored) {
+        if let Some(text) = self.missing().filter(|_| matches!(self.state, State::Restored | State::Evicted))
+        {
             terminal.paragraph("", &format!("{text}."))?;
         }
+        self.eviction.iter().try_for_each(|text| terminal.paragraph("", text))?;
         self.commands("To finish the restore:").iter().try_for_each(|line| terminal.line(line))?;
         if self.undo_command.is_none() && matches!(self.state, State::Partial | State::Unconfirmed) {
             terminal.paragraph("", "This run stored no snapshot, so only an earlier one can undo it.")?;

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::args::RestoreArgs;
-use super::commands::Line;
+use super::commands::{Line, is_read_once};
 use super::copy_text::{consequences, details, summary};
 use super::ending::Ending;
 use super::session::{Reached, Session};
@@ -268,7 +268,10 @@ async fn into_server(
         }
     }
     let copier = Copier::prepare(&request, &selected.catalog, selected.index, &loader, &session.screen).await;
-    let copier = copier.map_err(|error| selected.explain(error))?;
+    let mut copier = copier.map_err(|error| selected.explain(error))?;
+    if let Some(account) = session.imported() {
+        copier.add_import(account);
+    }
     let plan = session.plan.insert(copier.plan().clone()).clone();
     note_keys(args, (plan.total.selected, manifest.server.keys()), session);
     // A restore that has ended before its first key leaves nothing to undo, which is no mistake.
@@ -303,20 +306,40 @@ async fn into_server(
             return Err(Failure::Refused("nothing was copied".to_owned()));
         }
     }
+    copy(args, (&request, &selected), copier, session).await
+}
+
+/// Stores the snapshot for an undo, says the next commands, and copies.
+async fn copy(
+    args: &RestoreArgs,
+    (request, selected): (&Request, &Selected),
+    copier: Copier<'_>,
+    session: &mut Session<'_>,
+) -> Result<(), Failure> {
+    let (manifest, plan) = (&selected.catalog.snapshots[selected.index].manifest, copier.plan().clone());
     let (line, mut ending) = (Line::parse(&Vec::from_iter(std::env::args_os())), Ending::default());
     if args.copy.has_undo() {
         let stored = selected.staged.is_none().then(|| &selected.catalog.snapshots[selected.index]);
-        let taken = undo::take(args, &request, stored, session).await?;
+        let taken = undo::take(args, request, stored, session).await?;
         let keeps_server = undo::reads_format(&manifest.rdb_magic, &taken.rdb_magic);
-        ending.undo_command =
-            line.as_ref().map(|line| line.undoing(&taken.name, !taken.recipients.is_empty(), keeps_server));
+        if let Some(line) = &line {
+            let is_encrypted = !taken.recipients.is_empty();
+            ending.undo_command = Some(line.undoing(&taken.name, is_encrypted, keeps_server));
+            ending.excluded_command = line.adding_excluded(&taken.name, is_encrypted, keeps_server);
+        }
+        ending.only_undo_deletes = !args.copy.exact;
     }
+    let pipes = args.import.file.iter().flatten().filter(|path| is_read_once(path));
+    ending.inputs_to_repeat = pipes.map(|path| path.display().to_string()).collect();
     let pinned = selected.staged.is_none().then_some(copier.options.as_str());
     ending.finish_command = line.map(|line| line.finishing(pinned, args.copy.has_undo()));
     let screen = session.screen.clone();
-    session.ending.insert(ending).announce(&screen);
+    let ending = session.ending.insert(ending);
+    ending.announce(&screen);
     let copied = session.copied.insert(Copied::default());
-    copier.run(copied, &screen).await?;
+    let result = copier.run(copied, &screen).await;
+    ending.note_evictions(copied.evicted, session.undo.as_deref());
+    result?;
     session.sentences.push(summary(copied, &plan, args));
     Ok(())
 }

@@ -126,6 +126,11 @@ impl<'a> Session<'a> {
         self.report.oldest = oldest(catalog);
     }
 
+    /// What was read from the files in `--file`.
+    pub(super) fn imported(&self) -> Option<&backup::import::Account> {
+        self.bar.account()
+    }
+
     /// Makes room on the terminal for a question.
     pub(super) fn clear(&self) {
         self.bar.clear();
