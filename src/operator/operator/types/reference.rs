@@ -65,8 +65,8 @@ fn reasons(page: &mut String) {
         }
     }
     page.push_str(
-        "\n[`SpecSafe`](../operator/change.md#edits-that-cant-work) and \
-         [`Forwarding`](../operator/forwarder.md#the-condition-forwarding) have lists of their own.\n",
+        "\n[`SpecSafe`](operator.md#edits-that-cant-work) and \
+         [`Forwarding`](operator.md#the-condition-forwarding) have lists of their own.\n",
     );
 }
 
