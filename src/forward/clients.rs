@@ -44,7 +44,7 @@ impl Client {
         self.own.set(own);
     }
 
-    pub(crate) fn is_blocked(&self) -> bool {
+    pub(crate) fn awaits_unblock(&self) -> bool {
         self.awaited.get() == Awaited::Unblock
     }
 

@@ -114,14 +114,14 @@ impl Daemon {
         };
         let mut held: Option<Rc<Steps>> = None;
         loop {
-            let told = held.as_ref().map(|steps| (steps.number, steps.step()));
-            let answer = self.ask(&mut wire, &id, told).await?;
+            let reported = held.as_ref().map(|steps| (steps.number, steps.step()));
+            let answer = self.ask(&mut wire, &id, reported).await?;
             let hold = if let Answer::Primary(view, _) = &answer { view.hold.clone() } else { None };
             (self.report)(answer);
-            held = hold.map(|hold| self.holds.join(&self.shared, &id, &hold, told));
+            held = hold.map(|hold| self.holds.join(&self.shared, &id, &hold, reported));
             let advanced = async {
                 match &held {
-                    Some(steps) => steps.differs_from(told).await,
+                    Some(steps) => steps.differs_from(reported).await,
                     None => pending().await,
                 }
             };
@@ -133,10 +133,11 @@ impl Daemon {
         }
     }
 
-    /// `told` is the number of a hold, and how far this forwarder has come with it.
-    async fn ask(&self, wire: &mut Wire, id: &str, told: Option<(u64, Step)>) -> Result<Answer, Error> {
-        let (number_told, step) = told.filter(|(_, step)| *step != Step::Draining).unwrap_or((0, Step::Held));
-        let (group, confirmed) = (self.shared.settings.group.as_str(), number_told.to_string());
+    /// `reported` is the number of a hold, and how far this forwarder has come with it.
+    async fn ask(&self, wire: &mut Wire, id: &str, reported: Option<(u64, Step)>) -> Result<Answer, Error> {
+        let (number_reported, step) =
+            reported.filter(|(_, step)| *step != Step::Draining).unwrap_or((0, Step::Held));
+        let (group, confirmed) = (self.shared.settings.group.as_str(), number_reported.to_string());
         let state: Vec<&str> =
             ["SENTINEL", "FORWARDER", group, &self.me, &confirmed].into_iter().chain(step.word()).collect();
         // SENTINEL MASTER has the old address with the new epoch until a failover ends. So the address needs a question of

@@ -54,7 +54,8 @@ pub(crate) struct Steps {
     pub(crate) number: u64,
     step: watch::Receiver<Step>,
     still: watch::Sender<Option<(Address, Duration)>>,
-    /// Empty until the second step has begun.
+    /// Empty until the second step has begun. The route may have the candidate of a later hold, which a late answer to
+    /// this one must not prove.
     candidate: Rc<RefCell<Weak<Candidate>>>,
     _task: AbortOnDropHandle<()>,
 }
@@ -64,34 +65,34 @@ impl Steps {
         *self.step.borrow()
     }
 
-    /// Waits until the daemon has to be told more than `told`.
-    pub(crate) async fn differs_from(&self, told: Option<(u64, Step)>) {
-        let is_new = |step: &Step| *step != Step::Draining && told != Some((self.number, *step));
+    /// Waits until there is a later step than `reported` for the daemon.
+    pub(crate) async fn differs_from(&self, reported: Option<(u64, Step)>) {
+        let is_new = |step: &Step| *step != Step::Draining && reported != Some((self.number, *step));
         if self.step.clone().wait_for(is_new).await.is_err() {
             std::future::pending::<()>().await;
         }
     }
 }
 
-/// The present hold. One daemon may be asked at two addresses, and both must tell it the same.
+/// The present hold. One daemon may be asked at two addresses, and it must get the same reports at both.
 #[derive(Default)]
 pub(crate) struct Holds(RefCell<Weak<Steps>>);
 
 impl Holds {
-    /// Takes a hold from the answer of `daemon` to `told`.
+    /// Takes a hold from the answer of `daemon` to `reported`.
     pub(crate) fn join(
         &self,
         shared: &Rc<Shared>,
         daemon: &str,
         hold: &Hold,
-        told: Option<(u64, Step)>,
+        reported: Option<(u64, Step)>,
     ) -> Rc<Steps> {
         let known = self.0.borrow().upgrade().filter(|it| it.daemon == daemon && it.number == hold.number);
         let steps = known.unwrap_or_else(|| Rc::new(begin(shared, daemon, hold)));
         self.0.replace(Rc::downgrade(&steps));
         if hold.still.is_some() {
             steps.still.send_replace(hold.still.clone());
-            if told == Some((hold.number, Step::Subscribed)) {
+            if reported == Some((hold.number, Step::Subscribed)) {
                 steps.candidate.borrow().upgrade().inspect(|candidate| candidate.window.set(Window::Proven));
             }
         }
@@ -102,21 +103,22 @@ impl Holds {
 fn begin(shared: &Rc<Shared>, daemon: &str, hold: &Hold) -> Steps {
     let patience = Instant::now() + hold.wait / CLIENT_SHARE;
     shared.change_route(|route| (route.patience, route.candidate) = (Some(patience), None));
-    let ((tell, step), (still, mut told)) = (watch::channel(Step::Draining), watch::channel(None));
+    let (progress, step) = watch::channel(Step::Draining);
+    let (still, mut paused) = watch::channel(None);
     let candidate: Rc<RefCell<Weak<Candidate>>> = Rc::default();
     let (shared, chosen, has_second_step) = (Rc::clone(shared), Rc::clone(&candidate), hold.has_second_step);
     let task = spawn_local(async move {
         drain(&shared, patience).await;
         let subscribes =
             has_second_step && shared.clients.any_needs_standby() && shared.route.borrow().is_held();
-        tell.send_replace(if subscribes { Step::Subscribing } else { Step::Held });
+        progress.send_replace(if subscribes { Step::Subscribing } else { Step::Held });
         if subscribes
-            && let Ok(Some((name, left))) = told.wait_for(Option::is_some).await.map(|it| it.clone())
+            && let Ok(Some((name, left))) = paused.wait_for(Option::is_some).await.map(|it| it.clone())
         {
             // The rest of the time is for the daemon's proof.
             let _ = timeout(left * 3 / 4, subscribe(&shared, &name, &chosen)).await;
             chosen.borrow().upgrade().inspect(|candidate| candidate.window.set(Window::Closed));
-            tell.send_replace(Step::Subscribed);
+            progress.send_replace(Step::Subscribed);
         }
     });
     Steps {
@@ -143,7 +145,7 @@ async fn subscribe(shared: &Shared, (host, port): &Address, chosen: &RefCell<Wea
 /// During a hold: waits until no reply is due. Clients get until `patience` to end what they have begun.
 pub(crate) async fn drain(shared: &Shared, patience: Instant) {
     let is_held = shared.route.borrow().is_held();
-    shared.clients.wake(Client::is_blocked);
+    shared.clients.wake(Client::awaits_unblock);
     tokio::select! {
         () = wait_for_replies(&shared.clients, patience, is_held) => return,
         Err(error) = unblock(shared) => shared.warn(&format!(
@@ -186,5 +188,6 @@ async fn unblock(shared: &Shared) -> Result<Infallible, Error> {
             }
         }
         sleep(UNBLOCK_RETRY).await;
+        shared.clients.until(is_due).await;
     }
 }
