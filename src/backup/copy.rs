@@ -34,7 +34,7 @@ use super::catalog::{Catalog, Snapshot};
 use super::format::FILE;
 use super::import::Account;
 pub use super::peer::Breaks;
-use super::peer::{Peer, items};
+use super::peer::items;
 use super::restore::Loader;
 use super::scratch::{Program, Scratch};
 use super::store::Store;
@@ -44,7 +44,6 @@ use super::transfer::copy_keys;
 pub use super::transfer::trace::{State, Trace};
 use super::{Error, Screen, Work};
 use crate::protocol::cluster::Slots;
-use crate::protocol::info::fields;
 use crate::protocol::resp::Reply;
 
 /// The failovers and broken connections after which a comparison or a copy begins again.
@@ -156,7 +155,7 @@ impl<'a> Copier<'a> {
             copy.survey.discount_temporary_keys(&copy.targets).await?;
         }
         if request.selection.has_functions() {
-            copy.survey.add_libraries(&copy.targets, request.is_exact).await?;
+            copy.survey.add_libraries(request, &copy.targets).await?;
         }
         if request.needs_snapshot {
             copy.survey.check_snapshot(request, &copy.targets).await?;
@@ -167,6 +166,7 @@ impl<'a> Copier<'a> {
             primaries: &Vec::from_iter(copy.targets.primaries.iter().map(|one| &one.before)),
             replace: request.replace,
             is_exact: request.is_exact,
+            has_undo: request.has_undo,
             is_all: request.selection.is_all(),
             has_functions: request.selection.has_functions(),
             is_from_file: whole.manifest.server.role == FILE,
@@ -183,8 +183,7 @@ impl<'a> Copier<'a> {
 
     /// Counts the keys of `--file` that didn't get into the snapshot.
     pub fn add_import(&mut self, account: &Account) {
-        let damaged = account.dropped.iter().map(|dropped| dropped.keys).sum();
-        self.plan.summary = self.plan.summary.with_import(account.keys_expired, damaged);
+        self.plan.summary = self.plan.summary.with_import(account);
         self.plan.expired += account.keys_expired;
         if self.request.selection.is_all() {
             self.plan.steps.expired_at_start += account.keys_expired;
@@ -240,11 +239,12 @@ impl<'a> Copier<'a> {
         // The user may have taken long to answer.
         let present = self.request.targets_again(self.targets.is_cluster, screen).await?;
         self.targets.check_unchanged(&present)?;
+        self.request.note_evictions(&present);
         self.targets = present;
         self.request.has_temporary_keys.store(self.plan.steps.needs_temporary_keys, Ordering::Relaxed);
         let mut result = self.attempt(false, copied, screen).await;
         let is_clean = result.is_ok();
-        if result.as_ref().is_err_and(|error| self.has_changed_nothing(error, copied)) {
+        if result.is_err() && self.has_changed_nothing(copied) {
             self.request.trace.set(State::Unchanged);
         }
         for _ in 0..MOST_FAULTS {
@@ -269,7 +269,8 @@ impl<'a> Copier<'a> {
             result = self.attempt(true, copied, screen).await;
             // The keys of an earlier attempt didn't exist before the command.
             let earlier = copied.existed.saturating_sub(self.plan().total.existing);
-            (copied.keys, copied.existed) = (copied.keys + earlier, copied.existed - earlier);
+            copied.keys += earlier;
+            copied.existed -= earlier;
         }
         self.request.has_temporary_keys.fetch_and(!is_clean, Ordering::Relaxed);
         result?;
@@ -280,11 +281,11 @@ impl<'a> Copier<'a> {
     }
 
     /// Whether a full primary has refused the first writes. After other errors, writes may be uncounted.
-    fn has_changed_nothing(&self, error: &Error, copied: &Copied) -> bool {
+    fn has_changed_nothing(&self, copied: &Copied) -> bool {
         let facts = &self.survey.facts;
-        let has_libraries =
-            !facts.libraries.is_empty() || facts.old_libraries.iter().flatten().any(|old| !old.is_empty());
-        error.to_string().contains("OOM command not allowed")
+        let has_old_libraries = facts.old_libraries.iter().flatten().any(|old| !old.is_empty());
+        let has_libraries = !facts.libraries.is_empty() || (self.request.is_exact && has_old_libraries);
+        self.request.trace.has_met_full_primary()
             && copied.keys + copied.deleted == 0
             && self.request.trace.missing().is_empty()
             && !has_libraries
@@ -349,7 +350,8 @@ impl<'a> Copier<'a> {
         let (Request { selection, is_exact, .. }, targets) = (self.request, &self.targets);
         let mut links = self.request.links(scratch, targets, screen).await?;
         for to in &mut links.to {
-            (to.frees_first, to.refuses_payloads) = (self.plan.steps.frees_first, self.plan.by_commands);
+            to.frees_first = self.plan.steps.frees_first;
+            to.refuses_payloads = self.plan.by_commands;
             to.trace = self.request.trace.clone();
         }
         // This comes first, because it makes room.
@@ -380,7 +382,9 @@ impl<'a> Copier<'a> {
         let mut gone = part.selected.saturating_sub(seen);
         // What the server's counters don't explain is missing in the summary. They are incomplete in the other cases.
         if gone > 0 && part.snapshot.replays.is_empty() && !scratch.node.server().is_before_7() {
-            gone = gone.min(scratch.expired() + expiries(&mut links.from.peer).await?);
+            let stats = links.from.peer.info("stats").await?;
+            gone = gone
+                .min(scratch.expired() + stats.sum(&["expired_keys", "expired_subkeys", "expired_fields"]));
         }
         copied.expired += gone;
         // A key that has expired in the scratch server meanwhile was neither deleted nor overwritten.
@@ -393,11 +397,4 @@ impl<'a> Copier<'a> {
         }
         Ok(())
     }
-}
-
-/// The keys and the fields that have expired since the server has loaded its file.
-async fn expiries(peer: &mut Peer) -> Result<u64, Error> {
-    let (node, names) = (peer.info("stats").await?, ["expired_keys", "expired_subkeys", "expired_fields"]);
-    let counts = fields(node.info.as_bytes()).filter(|(name, _)| names.contains(name));
-    Ok(counts.filter_map(|(_, count)| count.parse::<u64>().ok()).sum())
 }

@@ -39,15 +39,24 @@ impl From<NoInfo> for Error {
     }
 }
 
-/// The error for a request that a server has refused or not answered.
+/// The error for a request that a data node has refused or not answered.
 pub(super) fn explain(server: &str, command: &str, error: &client::Error) -> Error {
+    explain_with(["data nodes", "--node"], server, command, error)
+}
+
+/// `owners` are the servers that share a login, and `prefix` begins its options.
+fn explain_with([owners, prefix]: [&str; 2], server: &str, command: &str, error: &client::Error) -> Error {
     let kind = error.refusal();
     let scope = if kind == Some(Refusal::Tls) {
         "; --tls node or --tls vedettes limits TLS to one kind of server"
     } else {
         ""
     };
-    let hint = error.hint("--node-pass-file, --sentinel-pass-file");
+    let hint = if kind == Some(Refusal::WrongLogin) {
+        Some(format!("the {owners}' login: {prefix}-user, {prefix}-pass-file"))
+    } else {
+        error.hint(&format!("{prefix}-pass-file"))
+    };
     let hint = hint.map(|hint| format!(" ({hint}{scope})")).unwrap_or_default();
     let Some(kind) = kind.filter(|kind| *kind != Refusal::Tls) else {
         return Error::NoAnswer(format!("{server} doesn't answer: {error}{hint}"));
@@ -121,9 +130,13 @@ impl Fleet {
         format!("the daemon {}", with_port(&self.at.0, self.at.1))
     }
 
+    fn explain(&self, command: &str, error: &client::Error) -> Error {
+        explain_with(["daemons", "--sentinel"], &self.name(), command, error)
+    }
+
     async fn ask(&self, subcommand: &str, group: &str) -> Result<Reply, AskError> {
         ask_twice(&mut self.login.client(&self.at), &["SENTINEL", subcommand, group]).await.map_err(|error| {
-            let explained = explain(&self.name(), &format!("SENTINEL {subcommand}"), &error);
+            let explained = self.explain(&format!("SENTINEL {subcommand}"), &error);
             if error.refusal() == Some(Refusal::UnknownCommand) {
                 let hint = "; a single server, or a node of a cluster, belongs in --node";
                 AskError::NoDaemon(explained.map(|text| text + hint))
@@ -155,7 +168,7 @@ impl Fleet {
             let daemon = Self { at, login: self.login.clone() };
             match daemon.login.client(&daemon.at).ask(&["SENTINEL", "BACKUP-REPORT", group, report]).await {
                 Err(client::Error::Refused(Refusal::UnknownSubcommand, _)) => None,
-                answer => answer.err().map(|error| explain(&daemon.name(), "SENTINEL BACKUP-REPORT", &error)),
+                answer => answer.err().map(|error| daemon.explain("SENTINEL BACKUP-REPORT", &error)),
             }
         };
         let missed = join_all(daemons.map(send)).await;

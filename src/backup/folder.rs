@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, SyncSender};
 use std::thread;
 
-use rustix::fs::{Advice, fadvise};
+use rustix::fs::{Access, Advice, fadvise};
 
 use super::Error;
 use crate::types::explanation::size;
@@ -61,17 +61,32 @@ impl Folder {
             }
             let folder = Self { path: path.to_owned(), handle, nodes: None };
             folder.undo()?;
-            match (folder.data_file()?, folder.server()) {
-                (Some(file), _) => Ok(Opened::HasData(file)),
-                (None, Some(pid)) => Err(io::Error::other(format!(
-                    "a server runs in it (process {pid}), and would overwrite the restored data; stop it first"
-                ))),
-                (None, None) => Ok(Opened::Empty(folder)),
-            }
+            Ok(Self::obstacle(path)?.map_or(Opened::Empty(folder), Opened::HasData))
         };
-        open().map_err(|error: io::Error| {
-            Error::Failed(format!("failed to use the folder {}: {error}", path.display()))
-        })
+        open().map_err(|error| unusable(path, &error))
+    }
+
+    /// The data file that opening the folder would find. It changes nothing.
+    pub fn inspect(path: &Path, is_for_shard: bool) -> Result<Option<String>, Error> {
+        let inspect = || {
+            let path = std::path::absolute(path)?;
+            let nearest = path.ancestors().find(|one| one.exists()).unwrap_or(&path);
+            fs::read_dir(nearest)?;
+            rustix::fs::access(nearest, Access::WRITE_OK)?;
+            let file = if nearest == path { Self::obstacle(&path)? } else { None };
+            Ok(file.or_else(|| (is_for_shard && path.join(NODES).exists()).then(|| NODES.to_owned())))
+        };
+        inspect().map_err(|error| unusable(path, &error))
+    }
+
+    /// The name of a data file in the folder. Without one, it fails if a server runs there.
+    fn obstacle(path: &Path) -> io::Result<Option<String>> {
+        match (Self::data_file(path)?, Self::server(path)) {
+            (None, Some(pid)) => Err(io::Error::other(format!(
+                "a server runs in it (process {pid}), and would overwrite the restored data; stop it first"
+            ))),
+            (file, _) => Ok(file),
+        }
     }
 
     /// For a node of a cluster, the file with its id and slots counts as data.
@@ -83,9 +98,9 @@ impl Folder {
     }
 
     /// The process of a server whose `dir` is this folder. Only root sees those of other users.
-    fn server(&self) -> Option<String> {
+    fn server(path: &Path) -> Option<String> {
         let id = |folder: fs::Metadata| (folder.dev(), folder.ino());
-        let own = self.handle.metadata().map(id).ok()?;
+        let own = fs::metadata(path).map(id).ok()?;
         let is_server = |process: &fs::DirEntry| {
             let line = fs::read(process.path().join("cmdline")).unwrap_or_default();
             let program = line.split(|byte| b"\0 ".contains(byte)).next().unwrap_or_default();
@@ -95,10 +110,10 @@ impl Folder {
         fs::read_dir("/proc").ok()?.flatten().find(is_server)?.file_name().into_string().ok()
     }
 
-    fn data_file(&self) -> io::Result<Option<String>> {
-        for entry in fs::read_dir(&self.path)? {
+    fn data_file(path: &Path) -> io::Result<Option<String>> {
+        for entry in fs::read_dir(path)? {
             let name = entry?.file_name().to_string_lossy().into_owned();
-            let is_data = match fs::read_dir(self.path.join(&name)) {
+            let is_data = match fs::read_dir(path.join(&name)) {
                 Ok(mut inside) => inside.any(|file| {
                     name == AOF_FOLDER
                         || file.is_ok_and(|file| file.path().extension() == Some("manifest".as_ref()))
@@ -168,7 +183,7 @@ impl Folder {
                 }
                 File::open(path)?.sync_all()?;
             }
-            if let Some(name) = self.data_file()? {
+            if let Some(name) = Self::data_file(&self.path)? {
                 return Err(io::Error::other(format!(
                     "{name} has appeared in it; is a server running there?"
                 )));
@@ -189,6 +204,10 @@ impl Folder {
     fn failed(&self, error: &io::Error) -> Error {
         Error::Failed(format!("failed to write into {}: {error}", self.path.display()))
     }
+}
+
+fn unusable(path: &Path, error: &io::Error) -> Error {
+    Error::Failed(format!("failed to use the folder {}: {error}", path.display()))
 }
 
 impl Drop for Folder {

@@ -22,6 +22,7 @@ pub mod endpoint;
 pub mod fleet;
 mod folder;
 pub mod follow;
+pub mod foresee;
 pub mod format;
 pub mod import;
 pub mod keys;
@@ -114,6 +115,8 @@ pub trait Progress: Send + Sync {
     fn note(&self, text: &str);
     /// Files are loaded.
     fn imported(&self, _: &import::Account) {}
+    /// A server is scanned.
+    fn scanned(&self, _: import::Scanned) {}
 }
 
 /// Shows nothing.

@@ -1,7 +1,7 @@
 //! What a backup needs to know of a data node, from its INFO.
 
 use super::format::Server;
-use crate::protocol::info::{Details, Info, Mode};
+use crate::protocol::info::{Details, Info, Mode, fields};
 use crate::protocol::resp::Reply;
 use crate::protocol::role::Role;
 use crate::types::explanation::size;
@@ -35,6 +35,21 @@ impl Node {
 
     pub(super) fn details(&self) -> Details<'_> {
         Details::parse(&self.info)
+    }
+
+    /// The sum of these counters of INFO. A missing one counts as 0.
+    pub(super) fn sum(&self, names: &[&str]) -> u64 {
+        let counts = fields(self.info.as_bytes()).filter(|(name, _)| names.contains(name));
+        counts.filter_map(|(_, count)| count.parse::<u64>().ok()).sum()
+    }
+
+    /// Whether it has keys, and INFO shows that none of them has a TTL.
+    pub(super) fn has_only_lasting_keys(&self) -> bool {
+        let is_database =
+            |name: &str| name.strip_prefix("db").is_some_and(|rest| rest.parse::<u32>().is_ok());
+        let mut databases = fields(self.info.as_bytes()).filter(|(name, _)| is_database(name)).peekable();
+        databases.peek().is_some()
+            && databases.all(|(_, counts)| counts.split(',').any(|one| one == "expires=0"))
     }
 
     /// `maxmemory` in bytes, if it reports a limit.
@@ -130,6 +145,15 @@ pub(super) mod tests {
 
     pub(crate) fn node(address: &str, info: &str) -> Node {
         Node::new(address, &Reply::bulk(info.replace(' ', "\r\n")))
+    }
+
+    #[test]
+    fn ttls_are_assumed_unless_info_shows_none() {
+        let none = "db0:keys=2,expires=0,avg_ttl=0";
+        assert!(node("a", none).has_only_lasting_keys());
+        for info in ["", "db0:keys=2", &format!("{none} db3:keys=1,expires=1")] {
+            assert!(!node("a", info).has_only_lasting_keys(), "{info}");
+        }
     }
 
     #[test]

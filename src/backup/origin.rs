@@ -1,7 +1,8 @@
 //! Distinguishes the snapshots of groups that have the same name in one store. It does no IO.
 //!
 //! A name that the user has given always counts. Otherwise snapshots that share a trace have one origin.
-//! A snapshot of 9bb3922 records none. A guess may decide under which origin it is read, but only a proof lets it be pruned.
+//! Early builds of version 0.1.0 recorded no origin. A guess may decide under which origin such a snapshot is read, but
+//! only a proof lets it be pruned.
 
 #[cfg(test)]
 mod tests;
@@ -21,7 +22,7 @@ const MOST_LISTED: usize = 8;
 /// Most replication ids that one claim records.
 const MOST_CLAIMED: usize = 2000;
 
-/// What a snapshot has in common with those of earlier releases, which name only the servers that have sent them.
+/// What a snapshot has in common with snapshots without an origin, which name only the servers that have sent them.
 fn old_traces(manifest: &Manifest) -> BTreeSet<String> {
     let sources = manifest.parts().into_iter().flat_map(|part| [part.replication_id, part.server.address]);
     let traces = manifest.origin.iter().flat_map(|origin| &origin.traces);
@@ -124,7 +125,7 @@ fn resolve(manifests: &[&Manifest]) -> Vec<Option<String>> {
     names.into_iter().map(|name| name.or_else(|| first.clone())).collect()
 }
 
-/// The newest snapshot among those that share the most traces.
+/// The snapshot that shares the most traces. Among equals, the newest snapshot.
 fn closest<'a>(snapshots: impl Iterator<Item = &'a Snapshot>, traces: &Traces) -> Option<&'a Snapshot> {
     let shared = |one: &Snapshot| {
         one.manifest.origin.as_ref().map_or(0, |own| own.traces.intersection(&traces.all).count())
@@ -173,7 +174,7 @@ impl Catalog {
         });
     }
 
-    /// Gives the origin of the next snapshot to one that records none, and to those that share its server.
+    /// Gives the origin of the next snapshot to a snapshot without an origin, and to the snapshots from the same server.
     pub fn claim_snapshot(&mut self, name: &str) -> Result<(), Error> {
         let index = self.choose(Some(name))?;
         let manifests = Vec::from_iter(self.snapshots.iter().map(|one| &one.manifest));

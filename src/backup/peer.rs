@@ -236,6 +236,20 @@ impl Peer {
         Ok(field(&reply, name).text().map(str::to_owned))
     }
 
+    /// Its refusal to send a snapshot. Without arguments, neither command starts a replication.
+    /// Only ACL DRYRUN shows the right to PSYNC.
+    pub(super) async fn refusal_of_snapshot(&mut self) -> Result<Option<String>, Error> {
+        for command in [&b"replconf"[..], b"psync"] {
+            let reply = self.try_ask(&[command]).await?;
+            if is_denied(&reply) {
+                return Ok(reply.text().map(|text| text.trim().to_owned()));
+            }
+        }
+        let Some(user) = bytes(&self.try_ask(&[b"ACL", b"WHOAMI"]).await?) else { return Ok(None) };
+        let reply = self.try_ask(&[b"ACL", b"DRYRUN", &user, b"psync", b"?", b"-1"]).await?;
+        Ok(reply.text().filter(|text| text.contains("'psync'") && bytes(&reply).is_some()).map(str::to_owned))
+    }
+
     /// After UNLINK, memory counts for `maxmemory` until a thread has freed it. Waits up to ten seconds for that.
     pub(super) async fn wait_until_freed(&mut self) -> Result<(), Error> {
         let since = Instant::now();

@@ -73,6 +73,12 @@ impl Loader {
         self.publish(folder, output, doubtful, &manifest.server, screen).await.map(|()| snapshot.manifest)
     }
 
+    /// Checks the key and the server as [`Self::write_files`] does, without reading the data.
+    pub async fn check(&self, manifest: &Manifest) -> Result<(), Error> {
+        self.check_key(manifest)?;
+        self.check_server(&manifest.rdb_magic, &manifest.server).await.map(drop)
+    }
+
     /// Writes the files for a new server from a running group. The manifest describes what was received.
     /// `owner` is the primary if the source is a shard.
     pub(super) async fn clone_files(

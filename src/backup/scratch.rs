@@ -26,11 +26,15 @@ use crate::types::explanation::size;
 pub(super) const STALL: Duration = Duration::from_secs(300);
 /// Timeout for a reply. One large key can take long.
 pub(super) const REPLY_TIMEOUT: Duration = Duration::from_secs(60);
+/// The latest expiry that a hash field can have. Redis 8 ignores HPERSIST for a field whose expiry has passed by now,
+/// also as a replica and while it loads an append-only file. So a scratch server first gets HPEXPIREAT with this time.
+pub(super) const FAR_FUTURE: &str = "70368744177663";
 const POLL_PERIOD: Duration = Duration::from_millis(20);
 const MOST_PROGRAMS: usize = 16;
 const LOG: &str = "log";
 /// How the names of the variables with passwords and keys begin.
-const LOGINS: [&str; 4] = ["REDISCLI_AUTH", "AWS_", "AZURE_", "GOOGLE_"];
+const LOGINS: [&str; 6] =
+    ["REDISCLI_AUTH", "VEDETTE_SENTINEL_PASS", "VEDETTE_NODE_PASS", "AWS_", "AZURE_", "GOOGLE_"];
 /// Fewer databases would fail, and a server without the directive has so many.
 const DEFAULT_DATABASES: u32 = 16;
 

@@ -110,13 +110,27 @@ impl Choice {
     }
 
     /// The part of the snapshot that the folder gets, with the `nodes.conf` that this adds. `None` if it gets nothing.
-    pub fn part_of(self, manifest: &Manifest, folder: &mut Folder) -> Result<Option<usize>, Error> {
+    pub fn part_of(self, manifest: &Manifest, folder: Option<&mut Folder>) -> Result<Option<usize>, Error> {
         let slots: Vec<String> = manifest.shards.iter().map(|shard| shard.slots.clone()).collect();
         self.choose(&format!("snapshot {}", manifest.name), &slots, folder)
     }
 
+    /// As [`Self::part_of`], for the snapshot that a running source would send.
+    pub fn part_of_source(self, foreseen: &Manifest) -> Result<Option<usize>, Error> {
+        self.choose(
+            "the source",
+            &Vec::from_iter(foreseen.shards.iter().map(|shard| shard.slots.clone())),
+            None,
+        )
+    }
+
     /// `slots` are those of each shard of `source`. A single server has no shard.
-    fn choose(self, source: &str, slots: &[String], folder: &mut Folder) -> Result<Option<usize>, Error> {
+    fn choose(
+        self,
+        source: &str,
+        slots: &[String],
+        folder: Option<&mut Folder>,
+    ) -> Result<Option<usize>, Error> {
         let (count, copy) = (slots.len(), "copy its keys to a running cluster with --into-node");
         match self.shard {
             None if count == 0 => Ok(Some(0)),
@@ -141,7 +155,9 @@ impl Choice {
                          reduce them afterwards, or {copy}"
                     )));
                 }
-                folder.nodes = slots.get(shard).map(|slots| nodes_file(shard, slots));
+                if let Some(folder) = folder {
+                    folder.nodes = slots.get(shard).map(|slots| nodes_file(shard, slots));
+                }
                 Ok((shard < count).then_some(shard))
             }
         }
@@ -170,7 +186,7 @@ pub async fn clone_files(
         None => Vec::new(),
     };
     let slots: Vec<String> = owners.iter().map(|owner| owner.slots.to_string()).collect();
-    let Some(part) = choice.choose("the source", &slots, &mut folder)? else { return Ok(None) };
+    let Some(part) = choice.choose("the source", &slots, Some(&mut folder))? else { return Ok(None) };
     let cloned = match owners.get(part) {
         Some(owner) => loader.clone_files(&source.of_shard(owner).await, Some(owner), folder, screen).await,
         None => loader.clone_files(source, None, folder, screen).await,

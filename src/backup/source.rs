@@ -120,13 +120,17 @@ impl Source {
                 progress.note(&format!("Trying again: {}", passing.error()));
             }
         }
-        let causes: Vec<String> = errors.iter().map(Error::to_string).collect();
-        let text = format!("no snapshot was taken: {}", causes.join("; "));
-        if matches!(errors.last(), Some(Error::Timeout(_))) {
-            return Err(Error::Timeout(text));
+        Err(untaken(&errors))
+    }
+
+    /// The nodes that could send a snapshot now, in the order in which they are tried. Fails if there is none.
+    pub(super) async fn candidates(&self) -> Result<Vec<(Client, Node)>, Error> {
+        let (mut fit, misses) = self.examine(false).await?;
+        fit.sort_by_key(|(_, node)| node.is_primary());
+        if fit.is_empty() {
+            return Err(untaken(&Vec::from_iter(misses.iter().map(|miss| miss.error().clone()))));
         }
-        let is_silence = errors.iter().all(|error| matches!(error, Error::NoAnswer(_)));
-        Err(if is_silence { Error::NoAnswer(text) } else { Error::Failed(text) })
+        Ok(fit)
     }
 
     /// The nodes that can send a snapshot, those with the newest data first; and why the others can't.
@@ -247,6 +251,17 @@ impl Miss {
         let (Self::ForNow(error) | Self::ForGood(error) | Self::Fatal(error)) = self;
         error
     }
+}
+
+/// One error for the causes of all nodes.
+fn untaken(errors: &[Error]) -> Error {
+    let causes: Vec<String> = errors.iter().map(Error::to_string).collect();
+    let text = format!("no snapshot was taken: {}", causes.join("; "));
+    if matches!(errors.last(), Some(Error::Timeout(_))) {
+        return Error::Timeout(text);
+    }
+    let is_silence = errors.iter().all(|error| matches!(error, Error::NoAnswer(_)));
+    if is_silence { Error::NoAnswer(text) } else { Error::Failed(text) }
 }
 
 fn warn_if_silent(node: &Node, progress: &dyn Progress) {

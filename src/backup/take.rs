@@ -8,7 +8,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::catalog::{Catalog, Snapshot};
 use super::fleet::Address;
-use super::format::{self, Manifest};
+use super::format::{self, Manifest, Provenance};
 use super::keys::Recipients;
 use super::source::{Origin, Source};
 use super::store::Part;
@@ -41,27 +41,13 @@ pub async fn take(
     labels: &Labels<'_>,
     screen: &Screen,
 ) -> Result<(), Error> {
-    // A file shows nothing about whose data it has, and a restore must not take it for that group's newest snapshot.
-    if source.file().is_some()
-        && catalog.origin.is_none()
-        && catalog.snapshots.iter().any(|one| one.manifest.origin.is_none())
-    {
-        return Err(Error::Usage(format!(
-            "{} has snapshots of an unknown origin: store the file under another name, or add --origin if it has that group's data",
-            catalog.group.place()
-        )));
-    }
+    check_origin(source, catalog)?;
     catalog.mark().await?;
     let mut manifest = match source.cluster_entry().await? {
         Some(entry) => take_cluster(source, &entry, catalog, labels, screen).await?,
         None => receive(source, catalog, None, labels, screen).await?,
     };
-    let mut traces = match source.file() {
-        Some(path) => Traces::of_file(path),
-        None => Traces::of(&source.nodes, &source.login).await,
-    };
-    traces.all.extend(manifest.parts().into_iter().take(1).map(|part| part.replication_id));
-    manifest.origin = Some(catalog.identify(&traces));
+    manifest.origin = Some(origin_of(source, &manifest, catalog).await);
     let (object, document) = (manifest.object(), format::seal(&manifest));
     if document.len() as u64 > format::LARGEST_DOCUMENT {
         let shards = manifest.shards.len();
@@ -71,6 +57,29 @@ pub async fn take(
     let objects = [object].into_iter().chain(manifest.parts().iter().map(Manifest::data_object)).collect();
     catalog.snapshots.push(Snapshot { manifest, objects, ..Snapshot::default() });
     Ok(())
+}
+
+/// A file shows nothing about whose data it has, and a restore must not take it for that group's newest snapshot.
+pub(super) fn check_origin(source: &Source, catalog: &Catalog) -> Result<(), Error> {
+    if source.file().is_some()
+        && catalog.origin.is_none()
+        && catalog.snapshots.iter().any(|one| one.manifest.origin.is_none())
+    {
+        return Err(Error::Usage(format!(
+            "{} has snapshots of an unknown origin: store the file under another name, or add --origin if it has that group's data",
+            catalog.group.place()
+        )));
+    }
+    Ok(())
+}
+
+pub(super) async fn origin_of(source: &Source, manifest: &Manifest, catalog: &Catalog) -> Provenance {
+    let mut traces = match source.file() {
+        Some(path) => Traces::of_file(path),
+        None => Traces::of(&source.nodes, &source.login).await,
+    };
+    traces.all.extend(manifest.parts().into_iter().take(1).map(|part| part.replication_id));
+    catalog.identify(&traces)
 }
 
 /// Stores all shards of a cluster. If slots move meanwhile, a key may be in two shards or in none, so it begins again.

@@ -66,6 +66,9 @@ pub(crate) async fn copy_keys(
             return if transfer.from.is_live { transfer.copy_expiries(names).await } else { Ok(()) };
         }
     }
+    if let Some(error) = transfer.from.refusal_of(&transfer.again) {
+        return Err(error);
+    }
     Err(Error::Failed(format!(
         "the key {} was incomplete in {ATTEMPTS} attempts: it changes in {}, or {} evicts or deletes its pieces",
         quoted(&transfer.again[0]),
@@ -250,13 +253,13 @@ impl Transfer<'_> {
         let time = expiry.unwrap_or(0).to_string();
         let options = [b"NX", &b"PXAT"[..], time.as_bytes()];
         let usage = job.key.usage.map(|(usage, value)| (usage.word(), value.to_string()));
-        let mut after =
-            Vec::from_iter([&b"ABSTTL"[..]].into_iter().chain(self.to.replace.then_some(&b"REPLACE"[..])));
-        after.extend(usage.iter().flat_map(|(word, value)| [*word, value.as_bytes()]));
+        let (word, value) = usage.as_ref().map_or((&b""[..], ""), |(word, value)| (*word, value.as_str()));
+        let after = [b"REPLACE", &b"ABSTTL"[..], word, value.as_bytes()];
+        let after = &after[usize::from(!self.to.replace)..if usage.is_some() { 4 } else { 2 }];
         let words: [&[&[u8]]; 2] = if job.by_commands {
             [&[b"SET", name], &options[usize::from(self.to.replace)..if expiry.is_some() { 3 } else { 1 }]]
         } else {
-            [&[b"RESTORE", name, time.as_bytes()], &after]
+            [&[b"RESTORE", name, time.as_bytes()], after]
         };
         self.to.relay(words, &mut self.from.peer, length).await
     }

@@ -5,7 +5,7 @@ use super::format::{self, Verification};
 use super::restore::{self, Loader};
 use super::{Error, Screen, Work, blocking};
 use crate::types::backup::Verdict;
-use crate::types::explanation::grouped;
+use crate::types::explanation::{counted, grouped};
 
 /// Verifies the checksum; with a loader, also that a server loads the snapshot. Damage is a result. An error says nothing
 /// about the snapshot: the store is gone, or the server lacks a module.
@@ -57,7 +57,7 @@ pub async fn load(
         let server = scratch.node.server();
         (program, keys, expired) = (server.program(), keys + server.keys(), expired + scratch.expired());
     }
-    let detail = format!("{program} has loaded {} key{}", grouped(keys), if keys == 1 { "" } else { "s" });
+    let detail = format!("{program} has loaded {}", counted(keys, "key"));
     // A replay keeps expired keys, because a later write may prolong them.
     if !catalog.snapshots[index].replays.is_empty() {
         return Ok(format!("{detail}, including any that have expired since"));

@@ -25,8 +25,7 @@ pub(super) async fn confirm(
     loop {
         targets.check_unchanged(&present)?;
         let pairs = || targets.primaries.iter().zip(&present.primaries);
-        let evicted = |one: &Target| one.before.details().evicted_keys.unwrap_or(0);
-        copied.evicted = pairs().map(|(old, new)| evicted(new).saturating_sub(evicted(old))).sum();
+        copied.evicted = request.trace.evicted();
         let late: Behind =
             present.primaries.iter().zip(&goals).flat_map(|(one, goal)| behind(&one.before, *goal)).collect();
         let connected: usize = present.primaries.iter().map(replica_count).sum();

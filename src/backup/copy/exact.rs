@@ -46,7 +46,7 @@ pub(super) async fn for_extra_keys(
     Ok(())
 }
 
-/// Deletes those keys, and adds their number to `deleted`.
+/// Deletes the selected keys that the backup lacks, and adds their number to `deleted`.
 pub(super) async fn delete_extra_keys(
     links: &mut Links,
     targets: &Targets,

@@ -54,14 +54,15 @@ pub(super) struct Steps {
     pub(super) needs_temporary_keys: bool,
     pub(super) frees_first: bool,
     pub(super) deletes_libraries: bool,
-    /// The count of expired keys begins with those that expired before the command.
+    /// The keys that expired before the command. `Copied::expired` starts at this number.
     pub(super) expired_at_start: u64,
 }
 
 #[derive(Clone, Copy, Debug, Default, Serialize)]
 pub struct Counts {
-    /// Keys of the snapshot that match, and how many of those exist in the primary.
+    /// Keys of the snapshot that match the selection.
     pub selected: u64,
+    /// Selected keys that exist in the primary.
     pub existing: u64,
     /// Keys that an exact restore deletes.
     pub extra: u64,
@@ -130,6 +131,7 @@ pub(super) struct Goal<'a> {
     pub(super) primaries: &'a [&'a Node],
     pub(super) replace: bool,
     pub(super) is_exact: bool,
+    pub(super) has_undo: bool,
     /// No option limits the selection.
     pub(super) is_all: bool,
     pub(super) has_functions: bool,
@@ -291,13 +293,14 @@ impl Plan {
             (false, _, false) => "exist with other code, and keep it unless you add --replace",
         };
         self.warn(&format!("These libraries of functions {fate}"), &changed);
-        if goal.replace {
+        if goal.replace || goal.has_undo {
             let (old, mut first) = (facts.old_libraries.iter().flatten().flatten(), BTreeMap::new());
             let uneven = old.filter(|(name, library)| *first.entry(*name).or_insert(*library) != *library);
             let text = "The target's shards have different versions of these libraries. An undo can't bring back \
                         more than one version, so save them with FUNCTION DUMP";
             self.warn(text, BTreeSet::from_iter(uneven.map(|(name, _)| name)));
-        } else {
+        }
+        if !goal.replace {
             self.kept_libraries = changed;
             let text = "The target refuses FUNCTION LIST, so it is unknown whether these libraries exist with \
                         other code, which they would keep";

@@ -13,11 +13,13 @@ use crate::scratch::Scratch;
 use crate::targets::Targets;
 use crate::transfer::reader::Reader;
 use crate::transfer::temporary::sweep;
-use crate::transfer::trace::Trace;
+use crate::transfer::trace::{State, Trace};
 use crate::transfer::writer::Writer;
 use crate::{Error, Screen, Work};
 
 const CLEAN_UP_TIMEOUT: Duration = Duration::from_secs(10);
+/// The wait for the number of evictions after a copy has failed.
+const COUNT_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a single server may be out of reach.
 const ABSENCE: Duration = Duration::from_secs(15);
 pub(super) const POLL_PERIOD: Duration = Duration::from_millis(100);
@@ -29,7 +31,9 @@ pub struct Request {
     pub replace: bool,
     /// The selected keys that the snapshot lacks are deleted. Needs `replace`.
     pub is_exact: bool,
-    /// The target must send a snapshot before the copy.
+    /// The target's data are stored before the copy.
+    pub has_undo: bool,
+    /// The target must send them as a snapshot, because no scan is allowed.
     pub needs_snapshot: bool,
     /// Set while the primaries may have temporary keys of this copy.
     pub has_temporary_keys: AtomicBool,
@@ -47,7 +51,15 @@ pub(super) struct Links {
 impl Request {
     pub(super) async fn targets(&self, screen: &Screen) -> Result<Targets, Error> {
         let found = Targets::find(&self.nodes, &self.login, self.breaks.clone(), &**screen).await;
-        found.inspect_err(|error| self.breaks.note(error))
+        let targets = found.inspect_err(|error| self.breaks.note(error))?;
+        if self.trace.state() != State::Unchanged {
+            self.note_evictions(&targets);
+        }
+        Ok(targets)
+    }
+
+    pub(super) fn note_evictions(&self, targets: &Targets) {
+        targets.primaries.iter().for_each(|one| self.trace.note_evictions(&one.before));
     }
 
     /// As [`Self::targets`], for primaries that have answered before. It outlasts a failover or a fault of the network.
@@ -79,8 +91,15 @@ impl Request {
         Ok(Links { from, to })
     }
 
-    /// Deletes the temporary keys of a copy that has failed or was interrupted.
+    /// Counts the evictions of a copy that has failed or was interrupted, and deletes its temporary keys.
     pub async fn clean_up(&self, screen: &Screen) {
+        if self.trace.may_lack_evictions() {
+            // The primary first executes what it has received on the closed connection.
+            sleep(POLL_PERIOD).await;
+            if !matches!(timeout(COUNT_TIMEOUT, self.targets(screen)).await, Ok(Ok(_))) {
+                screen.note("The target doesn't answer, so it is unknown whether it has evicted keys.");
+            }
+        }
         let clean = async {
             loop {
                 // The primary first executes what it has received on the closed connection.

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use crate::Error;
+use crate::import::Account;
 use crate::types::explanation::grouped;
 
 /// Why a key isn't written.
@@ -42,7 +43,7 @@ impl Reason {
             Self::Excluded => (Fate::Skipped, "in --exclude"),
             Self::Temporary => (Fate::Dropped, "left by another restore as 'vedette-restore:*'"),
             Self::OtherShard => (Fate::Dropped, "on a shard that didn't have their slot"),
-            Self::Damaged => (Fate::Dropped, "with writes after the damage in a file"),
+            Self::Damaged => (Fate::Dropped, "written only after the damage in a file"),
         }
     }
 }
@@ -61,6 +62,9 @@ pub struct Summary {
     /// Keys that a copy hasn't reached, or whose reply it hasn't read.
     unknown: u64,
     reasons: Reasons,
+    /// No server has counted the keys in the file. The numbers are from INFO at about the time of the data.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_estimate: bool,
 }
 
 impl Summary {
@@ -74,7 +78,16 @@ impl Summary {
                 .sum::<u64>()
         });
         let unknown = read.saturating_sub(written + expired + skipped + dropped);
-        Self { read, written, expired, skipped, dropped, unknown, reasons }
+        Self { read, written, expired, skipped, dropped, unknown, reasons, is_estimate: false }
+    }
+
+    /// For a whole RDB file that is written into a folder.
+    pub fn of_file(keys: u64, imported: Option<&Account>) -> Self {
+        let whole = Self::new(keys, keys, Reasons::new());
+        match imported {
+            Some(account) => whole.with_import(account),
+            None => Self { is_estimate: true, ..whole },
+        }
     }
 
     /// This forecast, with the numbers that a copy has counted.
@@ -84,8 +97,9 @@ impl Summary {
         Self::new(self.read, written, reasons)
     }
 
-    /// Adds what an import has left out. A key with writes before and after the damage counts twice.
-    pub(super) fn with_import(&self, expired: u64, damaged: u64) -> Self {
+    /// Adds what an import has left out.
+    pub(super) fn with_import(&self, account: &Account) -> Self {
+        let (expired, damaged) = (account.keys_expired, account.keys_lost);
         let mut reasons = self.reasons.clone();
         *reasons.entry(Reason::ExpiredBefore).or_default() += expired;
         reasons.insert(Reason::Damaged, damaged);
@@ -101,6 +115,12 @@ impl Summary {
     }
 
     pub fn text(&self) -> String {
+        if self.is_estimate {
+            let keys = grouped(self.read);
+            return format!(
+                "Keys read: about {keys}. Written: all. A server drops the expired keys when it starts."
+            );
+        }
         let mut parts =
             vec![format!("Keys read: {}. Written: {}.", grouped(self.read), grouped(self.written))];
         for (label, fate, sum) in [

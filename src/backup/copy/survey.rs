@@ -14,7 +14,7 @@ use super::request::{Links, Request};
 use super::summary::Reason;
 use crate::fleet::Nodes;
 use crate::format::Server;
-use crate::peer::{Peer, bytes, is_denied, number};
+use crate::peer::{is_denied, number};
 use crate::protocol::cluster::{Slots, slot_of};
 use crate::protocol::resp::Reply;
 use crate::targets::{Target, Targets};
@@ -113,8 +113,12 @@ impl Survey {
             if key.memory > share.largest.0 {
                 share.largest = (key.memory, Bytes::copy_from_slice(&key.name));
             }
-            self.check_type((from, to), (index, target), own, key).await?;
-            self.check_route((from, to), index, key, *old).await?;
+            if let Kind::Other(kind) = &key.kind {
+                self.check_type((from, to), (index, target), own, (key, kind)).await?;
+            }
+            if !Case::new(key, *old, from, to).is_plain() {
+                self.check_route((from, to), index, key, *old).await?;
+            }
         }
         if self.has_key_rules {
             self.check_rights(to, &Vec::from_iter(written.iter().map(|(key, _)| key.name.clone()))).await?;
@@ -156,10 +160,9 @@ impl Survey {
         (from, to): (&mut Reader, &mut Writer),
         (index, target): (usize, &Target),
         own: &Server,
-        key: &Key,
+        (key, kind): (&Key, &str),
     ) -> Result<(), Error> {
-        let Kind::Other(kind) = &key.kind else { return Ok(()) };
-        let id = (index, kind.clone());
+        let id = (index, kind.to_owned());
         let is_taken = match self.types.get(&id) {
             Some(known) => *known,
             None if to.refuses_payloads => false,
@@ -178,6 +181,7 @@ impl Survey {
         Ok(())
     }
 
+    /// For a key that needs more than one RESTORE.
     async fn check_route(
         &mut self,
         (from, to): (&mut Reader, &mut Writer),
@@ -186,9 +190,6 @@ impl Survey {
         old: Present,
     ) -> Result<(), Error> {
         let (case, facts) = (Case::new(key, old, from, to), &mut self.facts);
-        if case.is_plain() {
-            return Ok(());
-        }
         let abilities = to.abilities(slot_of(&key.name)).await?;
         let route = match case.route(&abilities) {
             Ok(route) => route,
@@ -277,9 +278,9 @@ impl Survey {
     }
 
     /// Finds the libraries of each primary, and which of the backup's it refuses.
-    pub(super) async fn add_libraries(&mut self, targets: &Targets, is_exact: bool) -> Result<(), Error> {
-        let facts = &mut self.facts;
-        if facts.libraries.is_empty() && !is_exact {
+    pub(super) async fn add_libraries(&mut self, request: &Request, targets: &Targets) -> Result<(), Error> {
+        let (facts, is_exact) = (&mut self.facts, request.is_exact);
+        if facts.libraries.is_empty() && !is_exact && !request.has_undo {
             return Ok(());
         }
         for mut peer in targets.connect().await? {
@@ -302,7 +303,7 @@ impl Survey {
     pub(super) async fn check_snapshot(&mut self, request: &Request, targets: &Targets) -> Result<(), Error> {
         let is_single = matches!(request.nodes, Nodes::One(_)) && !targets.is_cluster;
         for (mut peer, target) in targets.connect().await?.into_iter().zip(&targets.primaries) {
-            let Some(text) = refusal_of_snapshot(&mut peer).await? else { continue };
+            let Some(text) = peer.refusal_of_snapshot().await? else { continue };
             let is_only_source = is_single || target.before.parsed().replicas.is_empty();
             let refusal = (is_only_source, format!("{} refuses to send a snapshot ({text})", peer.name));
             self.facts.refused_snapshot = self.facts.refused_snapshot.take().max(Some(refusal));
@@ -321,19 +322,6 @@ impl Survey {
         }
         Ok(())
     }
-}
-
-/// Without arguments, neither command starts a replication. Only ACL DRYRUN shows the right to PSYNC.
-async fn refusal_of_snapshot(peer: &mut Peer) -> Result<Option<String>, Error> {
-    for command in [&b"replconf"[..], b"psync"] {
-        let reply = peer.try_ask(&[command]).await?;
-        if is_denied(&reply) {
-            return Ok(reply.text().map(|text| text.trim().to_owned()));
-        }
-    }
-    let Some(user) = bytes(&peer.try_ask(&[b"ACL", b"WHOAMI"]).await?) else { return Ok(None) };
-    let reply = peer.try_ask(&[b"ACL", b"DRYRUN", &user, b"psync", b"?", b"-1"]).await?;
-    Ok(reply.text().filter(|text| text.contains("'psync'") && bytes(&reply).is_some()).map(str::to_owned))
 }
 
 /// Whether the user may send the command, but not for this key.

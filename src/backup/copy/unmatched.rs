@@ -79,7 +79,7 @@ impl Unmatched {
         }
     }
 
-    /// The options that select nothing in the backup, and those that exclude nothing.
+    /// The options that select nothing in the backup, and the exclusions that match no key.
     pub(super) fn options(&self) -> [Vec<String>; 2] {
         let databases = self.databases.iter().map(|database| format!("--db {database}"));
         let patterns = self.patterns.iter().map(|pattern| format!("--keys {}", quoted(pattern)));

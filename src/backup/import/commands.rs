@@ -8,7 +8,7 @@ const LONGEST_LINE: u64 = 32;
 /// A server reads no longer annotation.
 const LONGEST_ANNOTATION: u64 = 1024;
 /// So much of a word is kept.
-const WORD_START: u64 = 100;
+pub(super) const WORD_START: u64 = 100;
 /// A command about slots is kept whole. It has two words for each range.
 const MOST_WORDS: usize = 40_000;
 
@@ -27,12 +27,23 @@ pub(super) struct Commands<'a> {
     end: u64,
     /// The name and the first argument of the last command, as far as they were read.
     pub(super) words: Vec<Vec<u8>>,
+    /// The number of all its words.
+    pub(super) count: u64,
+    /// The offsets after its name, and after its first argument.
+    pub(super) word_ends: [u64; 2],
 }
 
 impl<'a> Commands<'a> {
     pub(super) fn new(mut file: &'a File, offset: u64, end: u64) -> io::Result<Self> {
         file.seek(io::SeekFrom::Start(offset))?;
-        Ok(Self { input: BufReader::with_capacity(64 << 10, file), offset, end, words: Vec::new() })
+        Ok(Self {
+            input: BufReader::with_capacity(64 << 10, file),
+            offset,
+            end,
+            words: Vec::new(),
+            count: 0,
+            word_ends: [0; 2],
+        })
     }
 
     pub(super) fn go_to(&mut self, offset: u64) -> io::Result<()> {
@@ -62,7 +73,8 @@ impl<'a> Commands<'a> {
             Ok(count) => count,
             Err(step) => return Ok(step),
         };
-        for _ in 0..count {
+        self.count = count;
+        for index in 0..count {
             let length = match self.number(b'$', &mut line)? {
                 Ok(length) => length,
                 Err(step) => return Ok(step),
@@ -82,6 +94,9 @@ impl<'a> Commands<'a> {
             self.offset += 2;
             if end != *b"\r\n" {
                 return Ok(Step::Invalid);
+            }
+            if let Some(end) = usize::try_from(index).ok().and_then(|index| self.word_ends.get_mut(index)) {
+                *end = self.offset;
             }
         }
         Ok(Step::Command)
@@ -116,6 +131,16 @@ impl<'a> Commands<'a> {
     /// Whether only a node of a Redis Cluster runs the command.
     pub(super) fn is_about_slots(&self) -> bool {
         self.has(0, "TRIMSLOTS") || self.has(0, "CLUSTER")
+    }
+
+    /// Whether the command removes the TTLs of hash fields.
+    pub(super) fn is_hpersist(&self) -> bool {
+        self.has(0, "HPERSIST") && self.count > 2
+    }
+
+    /// The database that the command selects.
+    pub(super) fn selected(&self) -> Option<u32> {
+        if self.has(0, "SELECT") { str::from_utf8(self.words.get(1)?).ok()?.parse().ok() } else { None }
     }
 
     /// Whether the command changes data.

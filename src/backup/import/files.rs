@@ -10,55 +10,65 @@ use crate::protocol::resp::inline::split;
 
 const LARGEST_MANIFEST: usize = 1 << 20;
 
-/// The files in the order in which a server loads them.
-pub(super) fn find(path: &Path) -> Result<Vec<PathBuf>, String> {
+/// The files that a path means.
+pub(super) struct Found {
+    /// In the order in which a server loads them.
+    pub(super) parts: Vec<PathBuf>,
+    /// The names of the files with data that are next to the manifest, and that it doesn't list.
+    pub(super) unlisted: Vec<String>,
+}
+
+/// The names in a manifest.
+#[derive(Debug)]
+pub(super) struct Listed {
+    /// The base comes first.
+    pub(super) parts: Vec<PathBuf>,
+    /// Files of the type `h`. Their writes are in the base.
+    history: Vec<PathBuf>,
+}
+
+pub(super) fn find(path: &Path) -> Result<Found, String> {
     if path.metadata().map_err(|error| error.to_string())?.is_dir() {
         return find(&only_one(path)?);
     }
     if is_manifest(path) {
-        return parts(path);
+        let listed = read_manifest(path)?;
+        return Ok(Found { parts: listed.paths(path), unlisted: listed.others(path) });
     }
     // One part alone would load without an error, and lack the writes of the others.
     let has_more = |manifest: &PathBuf| {
-        let parts = parts(manifest).unwrap_or_default();
-        let has_data = |part: &PathBuf| part != path && part.metadata().is_ok_and(|file| file.len() > 0);
-        parts.iter().any(|part| part == path) && parts.iter().any(has_data)
+        let parts = read_manifest(manifest).map(|listed| listed.paths(manifest)).unwrap_or_default();
+        parts.iter().any(|part| part == path) && parts.iter().any(|part| part != path && has_data(part))
     };
     match path.parent().into_iter().flat_map(manifests).find(has_more) {
         Some(manifest) => {
             Err(format!("it is only a part of an append-only file: name {}", manifest.display()))
         }
-        None => Ok(vec![path.to_owned()]),
+        None => Ok(Found { parts: vec![path.to_owned()], unlisted: Vec::new() }),
     }
 }
 
-/// The names of the files with data that are next to the path's manifest, and that it doesn't list.
-pub(super) fn unlisted(path: &Path) -> Vec<String> {
-    if path.is_dir() {
-        return only_one(path).map(|inner| unlisted(&inner)).unwrap_or_default();
+impl Listed {
+    fn paths(&self, manifest: &Path) -> Vec<PathBuf> {
+        self.parts.iter().map(|name| manifest.with_file_name(name)).collect()
     }
-    let Some(folder) = path.parent().filter(|_| is_manifest(path)) else { return Vec::new() };
-    let content = files::read(path, LARGEST_MANIFEST).and_then(|bytes| text::decode_string(&bytes));
-    let Ok(content) = content else { return Vec::new() };
-    let words = Vec::from_iter(
-        content
-            .lines()
-            .map(text::trim)
-            .filter(|line| !line.starts_with('#'))
-            .flat_map(|line| split(line.as_bytes()).unwrap_or_default()),
-    );
-    let all = fs::read_dir(folder).into_iter().flatten().flatten();
-    let mut names: Vec<String> = all
-        .filter(|one| {
-            !is_manifest(&one.path())
-                && one.path().metadata().is_ok_and(|file| file.is_file() && file.len() > 0)
-        })
-        .map(|one| one.file_name())
-        .filter(|name| !words.iter().any(|word| word[..] == *name.as_bytes()))
-        .map(|name| name.to_string_lossy().into_owned())
-        .collect();
-    names.sort();
-    names
+
+    /// As [`Found::unlisted`].
+    fn others(&self, manifest: &Path) -> Vec<String> {
+        let all = manifest.parent().into_iter().flat_map(fs::read_dir).flatten().flatten();
+        let mut names: Vec<String> = all
+            .filter(|one| !is_manifest(&one.path()) && has_data(&one.path()))
+            .map(|one| PathBuf::from(one.file_name()))
+            .filter(|name| !self.parts.contains(name) && !self.history.contains(name))
+            .map(|name| name.to_string_lossy().into_owned())
+            .collect();
+        names.sort();
+        names
+    }
+}
+
+fn has_data(path: &Path) -> bool {
+    path.metadata().is_ok_and(|file| file.is_file() && file.len() > 0)
 }
 
 fn is_manifest(path: &Path) -> bool {
@@ -93,15 +103,14 @@ fn only_one(folder: &Path) -> Result<PathBuf, String> {
     }
 }
 
-fn parts(manifest: &Path) -> Result<Vec<PathBuf>, String> {
+fn read_manifest(manifest: &Path) -> Result<Listed, String> {
     let wrong = |why: String| format!("{}: {why}", manifest.display());
     let content = files::read(manifest, LARGEST_MANIFEST).and_then(|bytes| text::decode_string(&bytes));
-    let names = listed(&content.map_err(|error| wrong(error.to_string()))?).map_err(wrong)?;
-    Ok(names.iter().map(|name| manifest.with_file_name(name)).collect())
+    listed(&content.map_err(|error| wrong(error.to_string()))?).map_err(wrong)
 }
 
-/// The base comes first. Files of the type `h` are in it already.
-fn listed(manifest: &str) -> Result<Vec<PathBuf>, String> {
+pub(super) fn listed(manifest: &str) -> Result<Listed, String> {
+    let mut history = Vec::new();
     let (mut names, mut has_base, mut last) = (Vec::new(), false, None);
     for (line, number) in manifest.lines().map(text::trim).zip(1..) {
         if line.is_empty() || line.starts_with('#') {
@@ -130,7 +139,7 @@ fn listed(manifest: &str) -> Result<Vec<PathBuf>, String> {
                 names.push(name);
                 last = last.max(sequence);
             }
-            Some((_, b"h")) => {}
+            Some((name, b"h")) => history.push(name),
             _ => {
                 return Err(format!(
                     "line {number} names no further file of this folder: '{:.80}'",
@@ -139,7 +148,7 @@ fn listed(manifest: &str) -> Result<Vec<PathBuf>, String> {
             }
         }
     }
-    if names.is_empty() { Err("it lists no file".to_owned()) } else { Ok(names) }
+    if names.is_empty() { Err("it lists no file".to_owned()) } else { Ok(Listed { parts: names, history }) }
 }
 
 #[cfg(test)]
@@ -150,7 +159,7 @@ mod tests {
     fn a_manifest_gives_the_base_and_then_the_increments() {
         let manifest =
             "# note\r\nfile old seq 1 type h\r\nfile \"a b\" seq 2 type i startoffset 9\r\n\r\ntype b file c";
-        assert_eq!(listed(manifest).unwrap(), ["c", "a b"].map(PathBuf::from));
+        assert_eq!(listed(manifest).unwrap().parts, ["c", "a b"].map(PathBuf::from));
         for wrong in ["file a type b\nfile b type b", "file a seq 2 type i\nfile b seq 1 type i"] {
             assert!(listed(wrong).unwrap_err().starts_with("line 2"), "{wrong}");
         }

@@ -1,17 +1,19 @@
 //! Lets a scratch server load a user's data files. It gets a copy, because a server changes the files that it loads.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io;
+use std::mem;
 use std::path::Path;
 use std::sync::Arc;
 
 use jiff::Timestamp;
 
-use super::account::{Account, Dropped};
+use super::account::{Account, Dropped, KeyId};
 use super::merge::merge;
 use super::split::{Damage, Dump, split};
 use super::unpack::{Joined, join};
-use super::{DATABASES, DIRECTIVES, Files, drop_expired, expired, slots};
+use super::{DATABASES, DIRECTIVES, Files, drop_expired, expired, rewrite};
 use crate::restore::nameless_file;
 use crate::scratch::{Program, Scratch};
 use crate::{Error, Screen, Work, blocking};
@@ -35,7 +37,9 @@ pub(super) async fn load(
     let is_increment = |path: &&std::path::PathBuf| {
         path.file_name().is_some_and(|name| name.to_string_lossy().contains(".incr.aof"))
     };
-    if let Some(path) = files.paths.iter().find(is_increment).filter(|_| files.paths.len() > 1) {
+    if files.paths.len() > 1
+        && let Some(path) = files.paths.iter().find(is_increment)
+    {
         return Err(Error::Usage(format!(
             "'{}' is only a part of an append-only file: name the folder with its manifest",
             path.display()
@@ -49,7 +53,15 @@ pub(super) async fn load(
     }
     let Loading { mut account, first, .. } = loading;
     let (mut scratch, time) = first.zip(newest).ok_or_else(|| Error::Usage("no file is named".to_owned()))?;
-    drop_expired(&mut scratch).await?;
+    let damaged = account.dropped.iter_mut().flat_map(|dropped| mem::take(&mut dropped.key_ids));
+    let mut lost = BTreeSet::from_iter(damaged);
+    let damaged = lost.len() as u64;
+    drop_expired(&mut scratch, |database, key| {
+        lost.remove(&KeyId::of(database, key));
+    })
+    .await?;
+    account.keys_lost = lost.len() as u64;
+    account.keys_outdated = damaged - account.keys_lost;
     account.keys_written = scratch.node.server().keys();
     // The server has no memory limit and no other client, and each merge has counted its keys.
     account.keys_expired = account.keys_read.checked_sub(account.keys_written).ok_or_else(|| {
@@ -113,11 +125,11 @@ impl Loading<'_> {
         self.screen.begin("Loading", Work::Wait);
         let (file, is_rdb) = (file.clone(), dump.is_rdb());
         let (own, is_importing) = blocking(move || {
-            if is_alone && !dump.is_about_slots {
+            if is_alone && !dump.needs_rewriting {
                 return Ok((file.set_len(dump.end).and_then(|()| file.try_clone()).map_err(failed)?, false));
             }
             let mut output = nameless_file(dump.end - dump.start)?;
-            slots::copy(&file, &dump, &mut output)
+            rewrite::copy(&file, &dump, &mut output)
                 .map(|is_importing| (output.file, is_importing))
                 .map_err(failed)
         })

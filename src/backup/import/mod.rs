@@ -3,8 +3,11 @@
 mod account;
 mod commands;
 mod files;
+#[cfg(any(test, feature = "fuzz"))]
+mod fuzz;
 mod load;
 mod merge;
+mod rewrite;
 mod scan;
 mod slots;
 mod split;
@@ -14,7 +17,9 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 
-pub use self::account::{Account, Dropped};
+pub use self::account::{Account, Dropped, Scanned};
+#[cfg(feature = "fuzz")]
+pub use self::fuzz::fuzz;
 use super::format::{FILE, SCAN, Server};
 use super::peer::{Peer, START};
 use super::pipe::Reader;
@@ -23,7 +28,6 @@ use super::scratch::{Program, Scratch};
 use super::source::{Origin, Source};
 use super::{Error, Screen};
 use crate::protocol::hex::hex;
-use crate::protocol::info::fields;
 use crate::types::explanation::grouped;
 
 /// The highest database of a file is unknown until it is loaded.
@@ -102,7 +106,7 @@ impl Import {
             }
         };
         // Files have an account of their own.
-        let expired = if role == FILE { 0 } else { drop_expired(&mut scratch).await? };
+        let expired = if role == FILE { 0 } else { drop_expired(&mut scratch, |_, _| ()).await? };
         if expired > 0 {
             screen.note(&format!("Keys that have expired, and are left out: {}.", grouped(expired)));
         }
@@ -114,14 +118,15 @@ impl Import {
 }
 
 /// Deletes expired keys by a SCAN, so that INFO doesn't count them. Returns the number of expired keys.
-async fn drop_expired(scratch: &mut Scratch) -> Result<u64, Error> {
+/// `see` gets the database and the name of each other key.
+async fn drop_expired(scratch: &mut Scratch, mut see: impl FnMut(u32, &[u8])) -> Result<u64, Error> {
     scratch.refresh().await?;
     let mut peer = Peer::connect(&scratch.client, &scratch.node.address).await?;
     for database in scratch.node.server().databases.into_keys() {
         peer.select(database).await?;
         let mut cursor = START;
         while cursor.is_some() {
-            peer.scan(&mut cursor, None).await?;
+            peer.scan(&mut cursor, None).await?.iter().for_each(|key| see(database, key));
         }
     }
     scratch.refresh().await?;
@@ -130,6 +135,5 @@ async fn drop_expired(scratch: &mut Scratch) -> Result<u64, Error> {
 
 /// The keys that have expired while the server loaded them, and until its last INFO.
 fn expired(scratch: &Scratch) -> u64 {
-    let later = fields(scratch.node.info.as_bytes()).find(|(name, _)| *name == "expired_keys");
-    scratch.expired() + later.and_then(|(_, count)| count.parse().ok()).unwrap_or(0)
+    scratch.expired() + scratch.node.sum(&["expired_keys"])
 }

@@ -5,7 +5,7 @@ use std::io::Write as _;
 
 use bytes::Bytes;
 
-use super::{DATABASES, DIRECTIVES};
+use super::{DATABASES, DIRECTIVES, Scanned};
 use crate::copy::functions;
 use crate::fleet::examine;
 use crate::node::{Node, Unfit};
@@ -78,29 +78,30 @@ async fn attempt(
         Err(error) => return Ok(Err(error)),
     };
     from.room.allows_evictions = allows_evictions;
-    if from.touches_keys && Usage::of_policy(&node.info).is_some() {
+    to.is_scratch = true;
+    if from.touches_keys {
+        let effect = match Usage::of_policy(&node.info) {
+            Some(_) => "changes what it evicts next",
+            None => "resets their idle times",
+        };
         screen.note(&format!(
-            "{} counts the scan as an access to each key, which changes what it evicts next. Redis 7.2 and Valkey \
-             don't, if the user has +client|no-touch.",
+            "{} counts the scan as an access to each key, which {effect}. Redis 7.2 and Valkey don't, if the user \
+             has +client|no-touch.",
             node.address
         ));
     }
     screen.begin(&format!("Scanning {}", node.address), Work::Keys(node.server().keys()));
     match copy(&mut from, &mut to, &node, screen).await {
-        Ok(after) if is_same(&node, &after) => Ok(Ok((scratch, node.address))),
+        Ok((after, scanned)) if is_same(&node, &after) => {
+            screen.scanned(scanned);
+            Ok(Ok((scratch, node.address)))
+        }
         Ok(_) => {
             Ok(Err(Error::Failed(format!("{} has restarted or failed over during the scan", node.address))))
         }
         Err(error) if from.peer.is_broken() => Ok(Err(error)),
         Err(error) if from.room.has_stopped => Err(error),
         Err(error) => Err(error.map(|text| {
-            if let Some(key) = from.too_large.as_ref().filter(|key| text.contains(*key)) {
-                return format!(
-                    "the key {key} keeps changing, and {} has too little memory below maxmemory to send it at once. \
-                     Name a replica in --node, raise maxmemory, or add --allow-evictions",
-                    node.address
-                );
-            }
             let (own, other) = (scratch.node.server().program(), node.server().program());
             format!("{text} (the source is {other}, and the scratch server {own}; --server names another)")
         })),
@@ -128,8 +129,13 @@ async fn start(program: &Program, source: &Node) -> Result<Scratch, Error> {
         .await
 }
 
-/// Returns the source's INFO at the end.
-async fn copy(from: &mut Reader, to: &mut Writer, node: &Node, screen: &Screen) -> Result<Node, Error> {
+/// Returns the source's INFO at the end, and what the snapshot lacks.
+async fn copy(
+    from: &mut Reader,
+    to: &mut Writer,
+    node: &Node,
+    screen: &Screen,
+) -> Result<(Node, Scanned), Error> {
     from.look().await?;
     let usage = Usage::of_policy(&node.info);
     // A provider may hide the list of databases.
@@ -149,6 +155,11 @@ async fn copy(from: &mut Reader, to: &mut Writer, node: &Node, screen: &Screen) 
             screen.advance(keys.len() as u64);
         }
     }
+    let mut scanned = Scanned {
+        address: node.address.clone(),
+        has_reset_idle_times: from.touches_keys,
+        ..Scanned::default()
+    };
     match functions::list(&mut from.peer).await {
         Ok(libraries) => {
             for code in libraries.values() {
@@ -156,20 +167,25 @@ async fn copy(from: &mut Reader, to: &mut Writer, node: &Node, screen: &Screen) 
             }
         }
         Err(error) if from.peer.is_broken() => return Err(error),
-        Err(error) => screen.note(&format!("The functions are left out: {error}")),
+        Err(error) => {
+            screen.note(&format!("The functions are left out: {error}"));
+            scanned.functions_left_out = Some(error.to_string());
+        }
     }
     for index in items(&from.peer.try_ask(&[b"FT._LIST"]).await?).iter().filter_map(Reply::text) {
         screen.note(&format!("The search index '{index}' is left out: create it with FT.CREATE."));
+        scanned.search_indexes_left_out.push(index.to_owned());
     }
     let after = from.look().await?;
-    if from.room.evicted > 0 {
-        let count = grouped(from.room.evicted);
+    scanned.evicted = from.room.evicted;
+    if scanned.evicted > 0 {
+        let count = grouped(scanned.evicted);
         screen.note(&format!(
             "Keys that {} has evicted during the scan, and that may be missing: {count}.",
             node.address
         ));
     }
-    Ok(after)
+    Ok((after, scanned))
 }
 
 async fn set_usage(

@@ -1,14 +1,12 @@
 //! Assigns each byte of a file to a dump or to the damaged end. A server reads only the first dump of a file, and
 //! ignores what follows it. All functions block.
 
-use std::collections::BTreeSet;
 use std::fs::File;
 use std::io;
+use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 
-use crc_fast::CrcAlgorithm;
-
-use super::account::Dropped;
+use super::account::{Dropped, KeyId};
 use super::commands::{Commands, Step};
 use crate::rdb::{self, End};
 
@@ -29,7 +27,10 @@ pub(super) struct Dump {
     pub(super) end: u64,
     /// It is proven that an RDB file ends at `commands`.
     has_proven_end: bool,
-    pub(super) is_about_slots: bool,
+    /// A scratch server would refuse one of its commands, or get it wrong.
+    pub(super) needs_rewriting: bool,
+    /// The database that is selected at `end`.
+    database: u32,
 }
 
 impl Dump {
@@ -67,7 +68,7 @@ pub(super) fn split(file: &File, ends: &[u64]) -> io::Result<(Vec<Dump>, Option<
                     commands: after,
                     end: after,
                     has_proven_end,
-                    is_about_slots: false,
+                    ..Dump::default()
                 });
                 let marked = after + MARK as u64;
                 let has_mark = has_proven_end
@@ -80,9 +81,12 @@ pub(super) fn split(file: &File, ends: &[u64]) -> io::Result<(Vec<Dump>, Option<
             let mut dump = dumps.pop().unwrap_or_default();
             let stop = walk(file, &mut dump, end)?;
             offset = dump.end;
+            let database = dump.database;
             dumps.extend((dump.end > dump.start).then_some(dump));
-            if let Some((place, step)) = stop.filter(|_| !begins_dump(file, offset).unwrap_or(false)) {
-                let (mut dropped, has_later_commands) = survey(file, offset, place, total)?;
+            if let Some((place, step)) = stop
+                && !begins_dump(file, offset)?
+            {
+                let (mut dropped, has_later_commands) = survey(file, offset..total, place, database)?;
                 dropped.offset = offset - part.checked_sub(1).map_or(0, |before| ends[before]);
                 let is_cut = step == Step::Cut && end == total && !has_later_commands;
                 return Ok((dumps, Some(Damage { part, is_cut, dropped })));
@@ -107,6 +111,7 @@ fn begins_dump(file: &File, offset: u64) -> io::Result<bool> {
 /// Adds whole commands and transactions to the dump. If they stop before `end`, returns where and why.
 fn walk(file: &File, dump: &mut Dump, end: u64) -> io::Result<Option<(u64, Step)>> {
     let (mut commands, mut is_in_transaction) = (Commands::new(file, dump.end, end)?, false);
+    let mut database = dump.database;
     while dump.end < end {
         let start = commands.offset;
         match commands.read()? {
@@ -118,26 +123,31 @@ fn walk(file: &File, dump: &mut Dump, end: u64) -> io::Result<Option<(u64, Step)
             step @ (Step::Cut | Step::Invalid) => return Ok(Some((start, step))),
         }
         is_in_transaction = commands.has(0, "MULTI") || (is_in_transaction && !commands.has(0, "EXEC"));
-        dump.is_about_slots |= commands.is_about_slots();
+        dump.needs_rewriting |= commands.is_about_slots() || commands.is_hpersist();
+        database = commands.selected().unwrap_or(database);
         if !is_in_transaction {
+            dump.database = database;
             dump.end = commands.offset;
         }
     }
     Ok(None)
 }
 
-/// What can still be recognized from `start` on, and whether a whole command follows the one at `broken`.
-fn survey(file: &File, start: u64, broken: u64, end: u64) -> io::Result<(Dropped, bool)> {
+/// What can still be recognized in these bytes, and whether a whole command follows the one at `broken`.
+fn survey(file: &File, bytes: Range<u64>, broken: u64, mut database: u32) -> io::Result<(Dropped, bool)> {
+    let Range { start, end } = bytes;
     let mut dropped = Dropped { bytes: end - start, ..Dropped::default() };
-    let (mut commands, mut keys, mut has_later) = (Commands::new(file, start, end)?, BTreeSet::new(), false);
+    let (mut commands, mut has_later) = (Commands::new(file, start, end)?, false);
     while commands.search()? {
         let place = commands.offset;
         let is_whole = commands.read()? == Step::Command;
         if is_whole || (place == broken && !commands.words.is_empty()) {
             dropped.writes += u64::from(commands.is_write());
-            if let Some(key) = commands.key().filter(|_| keys.len() < MOST_COUNTED)
-                && keys.insert(crc_fast::checksum(CrcAlgorithm::Crc64Redis, key))
-                && keys.len() <= MOST_NAMED
+            database = commands.selected().unwrap_or(database);
+            if dropped.key_ids.len() < MOST_COUNTED
+                && let Some(key) = commands.key()
+                && dropped.key_ids.insert(KeyId::of(database, key))
+                && dropped.key_ids.len() <= MOST_NAMED
             {
                 dropped.first_keys.push(key.escape_ascii().to_string());
             }
@@ -147,7 +157,7 @@ fn survey(file: &File, start: u64, broken: u64, end: u64) -> io::Result<(Dropped
             commands.go_to(place + 1)?;
         }
     }
-    dropped.keys = keys.len() as u64;
+    dropped.keys = dropped.key_ids.len() as u64;
     Ok((dropped, has_later))
 }
 
@@ -230,11 +240,11 @@ pub(super) mod tests {
 
     #[test]
     fn a_wrong_length_is_no_cut_and_the_writes_after_it_are_counted() {
-        let (before, after) = (encoded(&["SET a 1"]), encoded(&["SET c 1", "SELECT 1", "DEL c", "SET d 1"]));
+        let (before, after) = (encoded(&["SET a 1"]), encoded(&["SET c 1", "DEL c", "SELECT 1", "SET c 1"]));
         let broken = b"*3\r\n$3\r\nSET\r\n$1\r\nb\r\n$9999\r\n1\r\n";
         let Damage { is_cut, dropped, .. } = of(&[&before[..], broken, &after].concat()).1.unwrap();
         assert_eq!((is_cut, dropped.offset, dropped.writes, dropped.keys), (false, 27, 4, 3));
-        assert_eq!(dropped.first_keys, ["b", "c", "d"]);
+        assert_eq!(dropped.first_keys, ["b", "c", "c"]);
         assert!(!of(&[&dump(b"one")[..], b"other bytes"].concat()).1.unwrap().is_cut);
     }
 }

@@ -30,10 +30,10 @@ pub(super) fn join(path: &Path, screen: &Screen) -> Result<Joined, Error> {
     let failed = |error| Error::from_io(error, |error| Error::Failed(error.to_string()));
     let open =
         |part: &Path| File::open(part).map_err(|error| Error::Failed(format!("{}: {error}", part.display())));
+    let found = files::find(path).map_err(Error::Usage)?;
     // A running server may delete them at any time.
-    let parts: Vec<File> =
-        files::find(path).map_err(Error::Usage)?.iter().map(|part| open(part)).collect::<Result<_, _>>()?;
-    warn_of_unlisted(path, screen);
+    let parts: Vec<File> = found.parts.iter().map(|part| open(part)).collect::<Result<_, _>>()?;
+    warn_of_unlisted(path, &found.unlisted, screen);
     let times =
         parts.iter().filter_map(|part| Timestamp::try_from(part.metadata().ok()?.modified().ok()?).ok());
     let time = times.max().and_then(|time| Timestamp::from_millisecond(time.as_millisecond()).ok());
@@ -69,8 +69,7 @@ pub(super) fn join(path: &Path, screen: &Screen) -> Result<Joined, Error> {
     Ok(Joined { file: output.file, ends, time: time.map_or_else(now, |time| time.min(now())) })
 }
 
-fn warn_of_unlisted(path: &Path, screen: &Screen) {
-    let names = files::unlisted(path);
+fn warn_of_unlisted(path: &Path, names: &[String], screen: &Screen) {
     if !names.is_empty() {
         screen.note(&format!(
             "Files that the manifest of '{}' doesn't list, and that are left out: '{}'{}.",
@@ -82,7 +81,9 @@ fn warn_of_unlisted(path: &Path, screen: &Screen) {
 }
 
 /// The name of the compression, and the content. Both decoders read all members, and fail at other bytes after them.
-fn unpacked<'a>(mut input: impl Read + 'a) -> io::Result<(Option<&'static str>, Box<dyn Read + 'a>)> {
+pub(super) fn unpacked<'a>(
+    mut input: impl Read + 'a,
+) -> io::Result<(Option<&'static str>, Box<dyn Read + 'a>)> {
     let mut start = Vec::new();
     input.by_ref().take(4).read_to_end(&mut start)?;
     let whole = BufReader::with_capacity(64 << 10, io::Cursor::new(start.clone()).chain(input));

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use object_store::path::Path;
 
 use crate::Error;
+use crate::types::text::is_host_literal;
 
 const REMOTE: &str = "looks like the address of another machine";
 
@@ -59,7 +60,7 @@ impl Location {
     /// Why a path that can only be a folder was probably meant as another place.
     pub fn doubt_about_folder(text: &str) -> Option<&'static str> {
         let first = text.split('/').next().unwrap_or_default();
-        (text.contains("://") || (is_address(first) && !std::path::Path::new(first).is_dir()))
+        (text.contains("://") || (looks_remote(first) && !std::path::Path::new(first).is_dir()))
             .then_some(REMOTE)
     }
 }
@@ -77,7 +78,7 @@ impl std::fmt::Display for Location {
 }
 
 /// Whether the first component of a path is an IP address or `HOST:PORT`, or has a login.
-fn is_address(first: &str) -> bool {
+fn looks_remote(first: &str) -> bool {
     let (login, host) = first.rsplit_once('@').unwrap_or(("", first));
     let is_minute = |rest: &str| rest.bytes().take_while(u8::is_ascii_digit).count() == 2;
     // Such as restored-14:30.
@@ -86,10 +87,7 @@ fn is_address(first: &str) -> bool {
     });
     let has_port = host.split_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
     let has_login = login.contains(':') || (!login.is_empty() && host.ends_with(':'));
-    host == "localhost"
-        || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
-        || host.parse::<SocketAddr>().is_ok()
-        || ((has_port || has_login) && !is_time)
+    is_host_literal(host) || host.parse::<SocketAddr>().is_ok() || ((has_port || has_login) && !is_time)
 }
 
 /// Refuses a relative path that was probably meant as another place. The text may have a password, and isn't repeated.

@@ -21,7 +21,7 @@ use crate::fleet::explain;
 use crate::protocol::hex::hex;
 use crate::protocol::resp::encode_request;
 use crate::restore::Loader;
-use crate::scratch::{STALL, Scratch};
+use crate::scratch::{FAR_FUTURE, STALL, Scratch};
 use crate::store::Store;
 use crate::{Error, Screen, Work, blocking};
 
@@ -31,8 +31,6 @@ const LOGIN_TIMEOUT: Duration = Duration::from_secs(30);
 /// Limit for all requests before PSYNC, in bytes.
 const LONGEST_LOGIN: u64 = 4096;
 const POLL_PERIOD: Duration = Duration::from_millis(5);
-/// The latest expiry that a hash field can have.
-const FAR_FUTURE: &str = "70368744177663";
 
 /// The writes that follow one RDB file.
 #[derive(Clone)]
@@ -224,7 +222,6 @@ pub(super) fn send(commands: &mut Commands<impl BufRead>, output: &mut impl Writ
             let why = "CLUSTER FLUSHSLOT can't be replayed: restore an earlier point, or one after a later snapshot";
             return Err(Error::Failed(format!("at offset {}, {why}", commands.before())).into());
         }
-        // Redis 8 ignores HPERSIST for a field whose expiry has passed by now, even as a replica.
         if commands.is("HPERSIST") {
             let start = [b"HPEXPIREAT", commands.word(1), FAR_FUTURE.as_bytes()];
             let words: Vec<Bytes> =

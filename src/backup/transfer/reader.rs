@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::time::Instant;
 
-use self::room::{Pager, Room};
+use self::room::{Obstacle, Pager, Room};
 use self::usage::Usage;
 use crate::node::Node;
 use crate::peer::{Peer, is_denied, number, quoted};
@@ -113,8 +113,10 @@ pub(crate) struct Reader {
     idle_since: Option<u64>,
     pub(crate) room: Room,
     looked_at: Instant,
-    /// The last key that changed while it was read in pieces, and has no room for one reply.
-    pub(crate) too_large: Option<String>,
+    /// The last key that changed while it was read in pieces, and why one request must not read it.
+    pub(super) too_large: Option<(Bytes, Obstacle)>,
+    /// It is a scratch server, and none of its keys has a TTL.
+    has_only_lasting_keys: bool,
 }
 
 impl Reader {
@@ -122,6 +124,7 @@ impl Reader {
         let compresses_lists = peer.setting("list-compress-depth").await?.is_some_and(|depth| depth != "0");
         let touches_keys = peer.try_ask(&[b"CLIENT", b"NO-TOUCH", b"ON"]).await? != Reply::OK;
         let (mut room, mut usage, mut idle_since) = (Room::default(), None, None);
+        let mut has_only_lasting_keys = false;
         if is_live {
             let ignores = peer.setting("replica-ignore-maxmemory").await?;
             room.ignores_limit_as_replica = ignores.is_none_or(|ignores| ignores == "yes");
@@ -130,6 +133,7 @@ impl Reader {
             let node = Node::new(&peer.name.clone(), &peer.try_ask(&[b"INFO"]).await?);
             let (needed, uptime) = (Usage::of_policy(&node.info), node.details().uptime_seconds.unwrap_or(0));
             idle_since = needed.is_none().then(|| (millis(now()) / 1000).saturating_sub(uptime));
+            has_only_lasting_keys = node.has_only_lasting_keys();
             usage = needed.or(Some(Usage::Idle));
         }
         Ok(Self {
@@ -145,6 +149,7 @@ impl Reader {
             room,
             looked_at: Instant::now(),
             too_large: None,
+            has_only_lasting_keys,
         })
     }
 
@@ -172,6 +177,21 @@ impl Reader {
         ))
     }
 
+    /// The error for a key that no attempt has copied, if its size is the cause.
+    pub(super) fn refusal_of(&mut self, keys: &[Bytes]) -> Option<Error> {
+        let (key, obstacle) = self.too_large.take().filter(|(key, _)| keys.contains(key))?;
+        self.room.has_stopped = true;
+        let why = match obstacle {
+            Obstacle::Memory => "has too little memory below maxmemory to send it at once. Raise maxmemory,",
+            Obstacle::Time => "would keep its clients waiting while it sends it at once. Pause its writers,",
+        };
+        Some(Error::Failed(format!(
+            "the key {} keeps changing, and {} {why} name a replica in --node, or add --allow-evictions",
+            quoted(&key),
+            self.peer.name
+        )))
+    }
+
     /// The pages of a large value with `length` elements. Fails if its average element has no room.
     pub(super) fn pager(&mut self, key: &Key, length: u64) -> Result<Pager, Error> {
         let memory = if self.refuses_memory { 0 } else { key.memory };
@@ -190,8 +210,11 @@ impl Reader {
         let kinds = self.peer.ask_each([&[b"TYPE"], &[]], names).await?;
         let kinds: Vec<_> = kinds.iter().map(|kind| Kind::parse(kind.text()?)).collect();
         let sizes = self.sizes(names, &kinds).await?;
-        let (times, since) =
-            if self.is_live { (vec![Reply::Int(-1); names.len()], 0) } else { self.expiries(names).await? };
+        let (times, since) = if self.is_live || self.has_only_lasting_keys {
+            (vec![Reply::Int(-1); names.len()], 0)
+        } else {
+            self.expiries(names).await?
+        };
         let most_at_once = if self.is_live { self.room.request_bytes() } else { u64::MAX };
         let fears_elements = self.refuses_memory && self.room.has_limit();
         let keys = names.iter().zip(kinds).zip(sizes).zip(times).map(|(((name, kind), memory), time)| {

@@ -68,7 +68,9 @@ pub(crate) struct Writer {
     pub(crate) refuses_payloads: bool,
     /// The longest word of a request, in bytes. `u64::MAX` if it is unknown.
     pub(crate) longest_word: u64,
-    screen: Screen,
+    /// It has no clients, and its keys are replaced. So its old values don't matter.
+    pub(crate) is_scratch: bool,
+    pub(super) screen: Screen,
     abilities: Option<Abilities>,
     refuses_memory: bool,
     replicas: Replicas,
@@ -101,6 +103,7 @@ impl Writer {
             database: 0,
             refuses_payloads: false,
             longest_word,
+            is_scratch: false,
             screen: screen.clone(),
             abilities: None,
             refuses_memory: false,
@@ -137,7 +140,8 @@ impl Writer {
             }
             let replies = self.peer.replies(2 + COMMANDS.len()).await?;
             self.peer.ask(&[b"DISCARD"]).await?;
-            (found.has_field_ttls, found.has_xnack) = (!is_denied(&replies[0]), !is_denied(&replies[1]));
+            found.has_field_ttls = !is_denied(&replies[0]);
+            found.has_xnack = !is_denied(&replies[1]);
             found.refusal =
                 replies[2..].iter().find(|reply| is_denied(reply)).and_then(Reply::text).map(str::to_owned);
         }
@@ -146,6 +150,9 @@ impl Writer {
 
     /// What the server has under each name. Sizes are asked for only if keys are replaced.
     pub(crate) async fn present(&mut self, names: &[Bytes]) -> Result<Vec<Present>, Error> {
+        if self.is_scratch {
+            return Ok(vec![Present::No; names.len()]);
+        }
         if self.replace && !self.refuses_memory {
             // Measuring all elements would block the server.
             let sizes = self.peer.try_each([&[b"MEMORY", b"USAGE"], &[b"SAMPLES", b"64"]], names).await?;
@@ -235,6 +242,9 @@ impl Writer {
     }
 
     pub(super) fn refused(&self, key: &[u8], text: &str) -> Error {
+        if text.starts_with("OOM") {
+            self.trace.note_full();
+        }
         self.peer.refused(format!("the key {}", quoted(key)).as_bytes(), text)
     }
 

@@ -8,6 +8,7 @@
 mod config;
 mod files;
 mod hello;
+mod imports;
 mod info;
 mod nodes;
 mod replies;
@@ -17,6 +18,7 @@ mod world;
 
 pub use config::config;
 pub use hello::hello;
+pub use imports::imports;
 pub use info::info;
 pub use nodes::nodes;
 pub use replies::replies;
@@ -36,6 +38,7 @@ pub const ALL_TARGETS: &[(&str, Target)] = &[
     ("nodes", nodes),
     ("segments", segments),
     ("forward", crate::forward::fuzz),
+    ("imports", imports),
 ];
 
 /// The targets of the first release. It lacks the newer ones, because its length is part of its type.

@@ -1,10 +1,8 @@
 //! A restore into a running server foresees its refusals, accounts for each key, and says at each end what is left.
 
 use std::collections::BTreeMap;
-use std::io::{self, Read as _, Write as _};
-use std::net::{Shutdown, TcpListener, TcpStream};
-use std::sync::{Arc, Mutex};
-use std::thread;
+use std::path::Path;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use proptest::prelude::*;
@@ -13,91 +11,10 @@ use proptest::test_runner::Config;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use super::site::{Ended, NAME, Site, address, server};
-use crate::support::Node;
+use super::fault_proxy::{Fault, Proxy};
+use super::site::{NAME, Site, address, server};
 use crate::support::node::{REDIS, newest_valkey, redis_8_8};
-
-#[derive(Clone, Copy, Debug, PartialEq)]
-enum Fault {
-    Signal(Signal),
-    BrokenConnection,
-    RefusedWrites,
-}
-
-#[derive(Default)]
-struct Trigger {
-    /// The requests so far that have `word` in their start.
-    seen: usize,
-    word: &'static str,
-    /// After so many of them.
-    fault: Option<(usize, Fault)>,
-    pid: u32,
-}
-
-/// A port that leads to a server, and causes one fault.
-struct Proxy(u16, Arc<Mutex<Trigger>>);
-
-impl Proxy {
-    fn to(target: &Node) -> Self {
-        let (listener, target) = (TcpListener::bind("127.0.0.1:0").unwrap(), target.port());
-        let proxy = Self(listener.local_addr().unwrap().port(), Arc::default());
-        let trigger = proxy.1.clone();
-        thread::spawn(move || {
-            for client in listener.incoming().flatten() {
-                let trigger = trigger.clone();
-                thread::spawn(move || Self::serve(client, target, &trigger));
-            }
-        });
-        proxy
-    }
-
-    fn serve(mut client: TcpStream, target: u16, trigger: &Mutex<Trigger>) -> io::Result<()> {
-        let mut server = TcpStream::connect(("127.0.0.1", target))?;
-        let (mut from, mut to, mut chunk) = (server.try_clone()?, client.try_clone()?, vec![0; 1 << 20]);
-        from.set_nodelay(true).and_then(|()| to.set_nodelay(true))?;
-        thread::spawn(move || io::copy(&mut from, &mut to).and_then(|_| to.shutdown(Shutdown::Both)));
-        while let Ok(length @ 1..) = client.read(&mut chunk) {
-            let mut trigger = trigger.lock().unwrap();
-            trigger.seen +=
-                usize::from(String::from_utf8_lossy(&chunk[..length.min(100)]).contains(trigger.word));
-            let seen = trigger.seen;
-            match trigger.fault.take_if(|(after, _)| seen > *after).map(|(_, fault)| fault) {
-                Some(Fault::Signal(signal)) => {
-                    let pid = rustix::process::Pid::from_raw(trigger.pid as i32).unwrap();
-                    rustix::process::kill_process(pid, signal)?;
-                    thread::sleep(Duration::from_millis(50));
-                }
-                Some(Fault::BrokenConnection) => client.shutdown(Shutdown::Both)?,
-                Some(Fault::RefusedWrites) => {
-                    let mut own = crate::support::Client::connect("127.0.0.1", target)?;
-                    own.call(&["CONFIG", "SET", "min-replicas-to-write", "1"]);
-                }
-                None => {}
-            }
-            drop(trigger);
-            server.write_all(&chunk[..length])?;
-        }
-        server.shutdown(Shutdown::Both)
-    }
-
-    /// Runs a command with a fault, and ends that fault.
-    fn run(
-        &self,
-        (site, target): (&Site, &Node),
-        line: &str,
-        word: &'static str,
-        fault: (usize, Fault),
-    ) -> Ended {
-        let mut trigger = self.1.lock().unwrap();
-        let running = site.start(line);
-        *trigger = Trigger { seen: 0, word, fault: Some(fault), pid: running.process.pid() };
-        drop(trigger);
-        let ended = running.wait();
-        self.1.lock().unwrap().fault = None;
-        target.set("min-replicas-to-write", "0");
-        ended
-    }
-}
+use crate::support::{Node, Program, Sentinel, Spec, eventually};
 
 /// The digest of each key, by its database and name.
 type Content = BTreeMap<(u8, String), String>;
@@ -178,6 +95,42 @@ fn printed<'a>(text: &'a str, title: &str) -> Option<&'a str> {
     text.lines().skip_while(|line| !line.contains(title)).nth(1).map(str::trim)
 }
 
+/// The servers of one case.
+#[derive(Clone, Copy, Debug)]
+struct Layout {
+    source: &'static str,
+    target: &'static str,
+    /// The target has a replica and a daemon.
+    is_group: bool,
+}
+
+impl Layout {
+    /// The cases take turns, so that four of them cover all layouts.
+    fn next() -> Self {
+        static CASE: AtomicUsize = AtomicUsize::new(0);
+        let valkey = newest_valkey();
+        let all =
+            [(REDIS, REDIS, true), (valkey, REDIS, false), (REDIS, valkey, false), (REDIS, REDIS, false)];
+        let (source, target, is_group) = all[CASE.fetch_add(1, Ordering::Relaxed) % all.len()];
+        Self { source, target, is_group }
+    }
+
+    /// Returns the options that name the target, and the other processes of its group. They all use the proxy.
+    fn complete(self, proxy: &Proxy) -> (String, Option<(Sentinel, Node)>) {
+        if !self.is_group {
+            return (format!("--into-node 127.0.0.1:{}", proxy.0), None);
+        }
+        let replica = server(self.target, &[&format!("replicaof 127.0.0.1 {}", proxy.0)]);
+        eventually("the replica's link is up", || replica.follows(proxy.0));
+        let spec = Spec { quorum: 1, down_after: Duration::from_secs(600), ..Spec::default() };
+        let daemon = Sentinel::start(&spec.sentinel(&Program::subject(), proxy.0));
+        eventually("the daemon knows the replica", || {
+            daemon.call(&["SENTINEL", "REPLICAS", NAME]).items().len() == 1
+        });
+        (format!("--into-group {NAME} --at 127.0.0.1:{}", daemon.port()), Some((daemon, replica)))
+    }
+}
+
 fn check(
     keys: &[Key],
     (mode, selection): (&str, &str),
@@ -185,7 +138,12 @@ fn check(
     fault: (usize, Fault),
     finishes: bool,
 ) {
-    let (site, source, target) = (Site::new(), server(REDIS, &[]), server(REDIS, &[]));
+    let layout = Layout::next();
+    println!("{layout:?}");
+    let (mut site, source, target) = (Site::new(), server(layout.source, &[]), server(layout.target, &[]));
+    // The undo of a restore into a newer server looks for that program on the PATH.
+    let folder = Path::new(newest_valkey()).parent().unwrap().display();
+    site.variables.push(("PATH", format!("{}:{folder}", std::env::var("PATH").unwrap())));
     // Each selection needs a key.
     let keys = [keys, &[(3, "a", WRITES[0], (true, false))]].concat();
     let keys = || keys.iter().copied().enumerate();
@@ -197,8 +155,8 @@ fn check(
     let expired = keys().filter(|(_, key)| key.3.0 && key.2 == EXPIRED).count();
     let (before, proxy) = (content(&target), Proxy::to(&target));
     let (after, summary) = model([&content(&source), &before], expired, mode, selection);
-    let line =
-        format!("restore {NAME} --into-node 127.0.0.1:{} --server {REDIS} {mode} {selection}", proxy.0);
+    let (into, group) = layout.complete(&proxy);
+    let line = format!("restore {NAME} {into} --server {} {mode} {selection}", layout.source);
 
     let trial = site.run(&format!("{line} --dry-run --output json"));
     assert_eq!(content(&target), before);
@@ -212,7 +170,7 @@ fn check(
     }
     assert_eq!(trial.ok().json()["plan"]["summary"], summary);
 
-    let compared = proxy.1.lock().unwrap().seen;
+    let compared = proxy.seen();
     let line = format!("{line} --yes --output json");
     let ended = proxy.run((&site, &target), &line, "", (compared + fault.0, fault.1));
     println!("{ended:#?}");
@@ -222,7 +180,10 @@ fn check(
         let (end, numbers) = (&report["target"], &report["summary"]);
         (finish, undo) = (end["finish_command"].as_str(), end["undo_command"].as_str());
         match end["state"].as_str().unwrap() {
-            "restored" => assert_eq!((numbers, &content(&target)), (&summary, &after)),
+            "restored" => {
+                assert_eq!((numbers, &content(&target)), (&summary, &after));
+                group.iter().for_each(|(_, replica)| assert_eq!(content(replica), after));
+            }
             "unconfirmed" => assert_eq!(content(&target), after),
             "unchanged" => assert_eq!(content(&target), before),
             _ => assert!(numbers["written"].as_u64() <= summary["written"].as_u64()),
@@ -392,6 +353,19 @@ fn a_cache_says_what_it_has_evicted_and_how_that_comes_back() {
     }
     assert_eq!(cache.call(&["DBSIZE"]).text(), "8000");
 
+    // A run that fails counts them, too.
+    cache.call(&["FLUSHALL"]);
+    cache.set("maxmemory", "3mb");
+    cache.call(&["CONFIG", "RESETSTAT"]);
+    let proxy = Proxy::to(&cache);
+    let through =
+        format!("restore {NAME} --into-node 127.0.0.1:{} --server {REDIS} -y --output json", proxy.0);
+    // Each page of 500 keys is compared twice: before the copy, and in it.
+    let ended = proxy.run((&site, &cache), &through, "EXISTS", (17, Fault::RefusedWrites));
+    let report = ended.exits(1).says("keys are MISSING").json();
+    assert_eq!(report["target"]["state"], "partial");
+    assert_eq!(report["copied"]["evicted"].to_string(), cache.info("evicted_keys"));
+
     // The server itself needs more than this.
     cache.call(&["FLUSHALL"]);
     cache.set("maxmemory", "500kb");
@@ -404,9 +378,13 @@ fn the_summary_has_what_an_import_left_out_and_a_pipe_is_named() {
     let (site, node) = (Site::new(), server(REDIS, &[]));
     let set = |key| format!("*3\r\n$3\r\nSET\r\n$1\r\n{key}\r\n$1\r\n1\r\n");
     let expire = "*3\r\n$9\r\nPEXPIREAT\r\n$1\r\ne\r\n$1\r\n5\r\n";
-    site.write("z.aof", format!("{}{}{expire}\0\0\0{}", set("a"), set("e"), set("b")));
+    site.write("z.aof", format!("{}{}{expire}\0\0\0{}{}", set("a"), set("e"), set("b"), set("a")));
     let line = format!("restore {NAME} --into-node {} --server {REDIS} -y --drop-damaged", address(&node));
     let ended = site.run(&format!("{line} --file z.aof --undo")).ok().hides("only once");
     ended.says("Keys read: 3. Written: 1. Expired: 1").says("Dropped: 1").says("DISCARDS later writes");
+    let folder = format!("restore {NAME} --file z.aof --drop-damaged --into");
+    site.run(&format!("{folder} one")).ok().says("Keys read: 3. Written: 1.").says("before the damage: 1.");
+    let report = site.run(&format!("{folder} two --output json")).ok().json();
+    assert_eq!(report["summary"]["reasons"], json!({"expired_before": 1, "damaged": 1}));
     site.shell(&format!("$VEDETTE {line} --file <(cat z.aof)")).ok().says("give it the same input again");
 }

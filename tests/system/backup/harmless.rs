@@ -96,6 +96,30 @@ fn a_queue_in_use_is_scanned_without_a_hole_or_not_at_all() {
 }
 
 #[test]
+fn a_very_large_queue_in_use_is_read_at_once_only_on_request() {
+    let (site, node) = (Site::new(), server(REDIS, &[]));
+    repeat(&node, 400, "'RPUSH', 'queue', string.rep('q', 100000) .. i");
+    let turn = "redis.call('LMOVE', 'queue', 'queue', 'LEFT', 'RIGHT') redis.call('LSET', 'queue', 0, \
+                string.rep('q', 100000) .. redis.call('INCR', 'n'))";
+    scan_during(&site, &node, turn, "")
+        .exits(1)
+        .says("the key 'queue' keeps changing")
+        .says("clients waiting");
+    scan_during(&site, &node, turn, "--allow-evictions").ok().says("one request reads it");
+}
+
+#[test]
+fn the_report_of_a_scan_has_what_it_left_out_and_what_it_changed() {
+    let (site, node) = (Site::new(), server(REDIS, &[]));
+    node.call(&["SET", "key", "value"]);
+    let line = format!("{} --scan --server {REDIS} --output json", take(&node));
+    let scan = site.run(&line).ok().says("resets their idle times").json()["scans"][0].clone();
+    assert!(scan["functions_left_out"].is_null() && scan["has_reset_idle_times"] == true, "{scan}");
+    node.call(&["ACL", "SETUSER", "default", "-function"]);
+    assert!(site.run(&line).ok().json()["scans"][0]["functions_left_out"].to_string().contains("NOPERM"));
+}
+
+#[test]
 fn a_scan_of_a_cache_keeps_each_expiry() {
     let (site, cache) = (Site::new(), cache(REDIS));
     let expiries = [("1", "9007199254740993"), ("2", "9000000000001")];

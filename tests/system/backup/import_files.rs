@@ -97,6 +97,69 @@ fn the_append_only_files_of_a_cluster_load_after_slots_have_moved() {
 }
 
 #[test]
+fn a_hash_field_outlasts_an_expiry_that_was_removed_or_extended() {
+    // All times but the last have passed.
+    let lines = [
+        "HSET h kept 1 extended 1 gone 1",
+        "HPEXPIREAT h 5000 FIELDS 3 kept extended gone",
+        "HSETEX only PXAT 5000 FIELDS 1 kept 1",
+        "MULTI",
+        "hpersist h fields 1 kept",
+        "HPERSIST only FIELDS 1 kept",
+        "EXEC",
+        "HPEXPIREAT h 7258118400000 FIELDS 1 extended",
+    ];
+    let encoded = |line: &str| {
+        let words = String::from_iter(line.split(' ').map(|word| format!("${}\r\n{word}\r\n", word.len())));
+        format!("*{}\r\n{words}", line.split(' ').count())
+    };
+    for program in [newest_valkey()].into_iter().chain(has_conda().then(redis_8_8)) {
+        let site = Site::new();
+        site.write("a.aof", lines.map(encoded).concat());
+        site.run(&format!("restore {NAME} --file a.aof --into new --server {program}")).ok();
+        let new = site.serve("new", program, &[]);
+        let times = new.call(&["HPEXPIRETIME", "h", "FIELDS", "2", "kept", "extended"]).texts();
+        assert_eq!(times, ["-1", "7258118400000"], "{program}");
+        let exists =
+            [["h", "gone"], ["only", "kept"]].map(|[key, field]| new.call(&["HEXISTS", key, field]).text());
+        assert_eq!(exists, ["0", "1"], "{program}");
+    }
+}
+
+/// No released server reads this format, so a script stands for one: it loads the plain dump if it gets the packed one.
+#[test]
+fn a_dump_in_the_lz4_envelope_of_valkey_reaches_the_server_whole() {
+    let (site, program) = (Site::new(), newest_valkey());
+    site.shell("mkdir old").ok();
+    let old = site.serve("old", program, &[]);
+    old.call(&["DEBUG", "POPULATE", "20000"]);
+    old.call(&["SAVE"]);
+    let packed = site.path("packed").display().to_string();
+    let plain = site.path("old/dump.rdb").display().to_string();
+    site.write(
+        "newer",
+        format!(
+            "#!/bin/sh\ncmp -s /dev/stdin {packed} && exec {program} \"$@\" <{plain}\nexec {program} \"$@\"\n"
+        ),
+    );
+    let bytes = fs::read(&plain).unwrap();
+    // One frame without checksums, whose blocks are stored as they are.
+    let mut file = b"VCS\x01\x01\0\x01\x04\x22\x4d\x18\x60\x40\x82".to_vec();
+    for block in bytes.chunks(64 << 10) {
+        file.extend((block.len() as u32 | 1 << 31).to_le_bytes().iter().chain(block));
+    }
+    site.write("packed", [&file[..], &[0; 4]].concat());
+    site.write("cut", file);
+    site.shell("chmod +x newer; cat packed packed >twice").ok();
+    let take =
+        |file: &str, server: &str| site.run(&format!("backup take {NAME} --file {file} --server {server}"));
+    take("packed", "./newer").ok().says("Read 20,000 keys in 1 dump");
+    take("twice", "./newer").exits(1).says("also in an earlier dump");
+    take("cut", "./newer").exits(1).says("cut off");
+    take("packed", program).exits(1).says("--server names another program");
+}
+
+#[test]
 fn a_file_that_the_manifest_lacks_is_named_and_unusual_paths_work() {
     let site = Site::new();
     site.shell("mkdir a:b@c 10.0.0.3").ok();

@@ -9,6 +9,8 @@ mod copy;
 mod crossing;
 mod damage;
 mod data;
+mod dry_runs;
+mod fault_proxy;
 mod faults;
 mod format_1;
 mod harmless;

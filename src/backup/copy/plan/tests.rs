@@ -50,6 +50,10 @@ fn a_rollback_names_the_libraries_that_its_undo_cannot_bring_back() {
     assert!(!outcome(&facts, EXACT).unwrap().contains("undo"));
     facts.old_libraries.extend(with_libraries(&[], &[["a", "2", "f"], ["b", "1", "g"]]).old_libraries);
     assert!(outcome(&facts, EXACT).unwrap().ends_with("FUNCTION DUMP: a."));
+    for has_undo in [false, true] {
+        let plan = decide(&facts, &Goal { has_undo, has_functions: true, ..Goal::default() }).unwrap();
+        assert_eq!(plan.warnings.concat().ends_with("FUNCTION DUMP: a."), has_undo);
+    }
 }
 
 #[test]

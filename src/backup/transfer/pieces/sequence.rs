@@ -7,8 +7,8 @@ use crc_fast::{CrcAlgorithm, Digest};
 
 use super::{Kind, PIECE_BYTES, Pieces, write_elements};
 use crate::Error;
-use crate::peer::{bytes, quoted};
-use crate::transfer::reader::room::{FRAME_BYTES, Pager};
+use crate::peer::{bytes, number, quoted};
+use crate::transfer::reader::room::{FRAME_BYTES, Pager, is_slow};
 
 /// One reading of a value.
 struct Pass {
@@ -49,7 +49,7 @@ impl Pieces<'_> {
             return Ok(Some(first.length).filter(|length| *length > 0));
         }
         self.to.peer.ask(&[b"UNLINK", self.name]).await?;
-        self.copy_at_once(first.bytes.max(self.key.memory)).await
+        self.copy_at_once(&first).await
     }
 
     /// Reads the first `length` elements or bytes again.
@@ -64,12 +64,26 @@ impl Pieces<'_> {
     }
 
     /// Only one request gives a value that keeps changing. `None` makes the caller try again.
-    async fn copy_at_once(&mut self, size: u64) -> Result<Option<u64>, Error> {
+    async fn copy_at_once(&mut self, read: &Pass) -> Result<Option<u64>, Error> {
         let key = self.key;
         self.from.look().await?;
-        if !self.from.room.allows(size) {
-            self.from.too_large = Some(quoted(&key.name));
+        let Some(length) = self.from.ask(&[key.kind.length_command(), &key.name]).await? else {
             return Ok(None);
+        };
+        // The value may have grown since it was read.
+        let length = number(&length);
+        let size = read.bytes.div_ceil(read.length.max(1)).saturating_mul(length).max(key.memory);
+        let elements = if key.kind == Kind::List { length } else { 1 };
+        if let Some(obstacle) = self.from.room.obstacle(size, elements) {
+            self.from.too_large = Some((key.name.clone(), obstacle));
+            return Ok(None);
+        }
+        if is_slow(size, elements) {
+            self.to.screen.note(&format!(
+                "The key {} keeps changing, so one request reads it. The clients of {} wait meanwhile.",
+                quoted(&key.name),
+                self.from.peer.name
+            ));
         }
         if key.kind == Kind::List {
             return self.copy_collection(1, u32::MAX.into()).await;

@@ -18,6 +18,25 @@ const FEW_ELEMENTS: u64 = 4;
 /// The bytes that the protocol adds to an element.
 pub(crate) const FRAME_BYTES: u64 = 16;
 
+/// The most that one request for a whole value may cost a primary, in bytes. It copies so many in about 50 ms.
+const MOST_AT_ONCE: u64 = 32 << 20;
+/// An element takes a server as long as so many bytes.
+const ELEMENT_COST: u64 = 48;
+
+/// Why one request must not read a whole value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Obstacle {
+    /// The reply would make the server evict keys.
+    Memory,
+    /// The server's clients would wait too long.
+    Time,
+}
+
+/// Whether a server takes so long for a reply that its other clients notice.
+pub(crate) const fn is_slow(bytes: u64, elements: u64) -> bool {
+    bytes.saturating_add(elements.saturating_mul(ELEMENT_COST)) > MOST_AT_ONCE
+}
+
 /// The memory of a source. The default has no limit.
 #[derive(Debug, Default)]
 pub(crate) struct Room {
@@ -28,6 +47,7 @@ pub(crate) struct Room {
     free: Option<u64>,
     /// It would evict keys, and the user hasn't allowed that.
     is_at_risk: bool,
+    is_primary: bool,
     counter: Option<u64>,
     /// The keys that it has evicted since the first INFO.
     pub(crate) evicted: u64,
@@ -43,7 +63,9 @@ impl Room {
             // CONFIG RESETSTAT lowers it.
             self.evicted += self.counter.replace(counter).map_or(0, |last| counter.saturating_sub(last));
         }
-        let limit = node.memory_limit().filter(|_| node.is_primary() || !self.ignores_limit_as_replica);
+        self.is_primary = node.is_primary();
+        let limit =
+            if self.is_primary || !self.ignores_limit_as_replica { node.memory_limit() } else { None };
         let free = limit.zip(details.counted_bytes()).map(|(limit, used)| limit.saturating_sub(used));
         self.is_at_risk = !self.allows_evictions && details.evictable_bytes().is_some_and(|bytes| bytes > 0);
         self.free = free.map(|free| if self.is_at_risk { free } else { free.max(ASSUMED_FREE) });
@@ -75,9 +97,12 @@ impl Room {
         self.free.is_none_or(|free| bytes <= free / 2)
     }
 
-    /// Whether a reply of this size may be requested if no smaller one gives the value.
-    pub(crate) fn allows(&self, bytes: u64) -> bool {
-        !self.is_at_risk || self.fits(bytes)
+    /// Why a reply of this size must not be requested, even if no smaller one gives the value.
+    pub(crate) fn obstacle(&self, bytes: u64, elements: u64) -> Option<Obstacle> {
+        if self.is_at_risk && !self.fits(bytes) {
+            return Some(Obstacle::Memory);
+        }
+        (self.is_primary && !self.allows_evictions && is_slow(bytes, elements)).then_some(Obstacle::Time)
     }
 
     pub(super) const fn has_limit(&self) -> bool {
@@ -165,7 +190,20 @@ mod tests {
         {
             let mut room = Room { allows_evictions, ..Room::default() };
             room.note(&info(more)).unwrap();
-            assert_eq!((room.allows(FREE / 4), room.allows(FREE)), (true, expected), "{more}");
+            let allowed = [FREE / 4, FREE].map(|bytes| room.obstacle(bytes, 1).is_none());
+            assert_eq!(allowed, [true, expected], "{more}");
+        }
+    }
+
+    #[test]
+    fn a_slow_reply_needs_a_replica_or_the_consent_of_the_user() {
+        for (role, allows_evictions, expected) in
+            [("master", false, Some(Obstacle::Time)), ("master", true, None), ("slave", false, None)]
+        {
+            let mut room = Room { allows_evictions, ..Room::default() };
+            room.note(&info(&format!("maxmemory:0 role:{role}"))).unwrap();
+            assert_eq!([room.obstacle(40_000_000, 1), room.obstacle(0, 1_000_000)], [expected; 2], "{role}");
+            assert_eq!(room.obstacle(10_000_000, 100_000), None);
         }
     }
 

@@ -156,6 +156,13 @@ pub fn grouped(number: u64) -> String {
     out
 }
 
+/// A number with its noun: `1 key`, `1,200 keys`.
+#[doc(hidden)]
+#[must_use]
+pub fn counted(count: u64, thing: &str) -> String {
+    format!("{} {thing}{}", grouped(count), if count == 1 { "" } else { "s" })
+}
+
 /// A number of bytes: `412 B`, `1.2 KB`, `13.1 MB`.
 #[must_use]
 pub fn size(bytes: u64) -> String {

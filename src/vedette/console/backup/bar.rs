@@ -1,30 +1,39 @@
 //! The progress bar. It is shown on standard error, and only on a terminal.
 
 use std::io::Write as _;
-use std::sync::OnceLock;
+use std::sync::{Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
 
-use crate::backup::import::Account;
+use crate::backup::import::{Account, Scanned};
 use crate::backup::{Progress, Work};
 use crate::console::table::printable;
 
-pub(super) struct Bar(ProgressBar, OnceLock<Account>);
+pub(super) struct Bar {
+    bar: ProgressBar,
+    account: OnceLock<Account>,
+    scans: Mutex<Vec<Scanned>>,
+}
 
 impl Bar {
     pub(super) fn new() -> Self {
-        Self(ProgressBar::no_length(), OnceLock::new())
+        Self { bar: ProgressBar::no_length(), account: OnceLock::new(), scans: Mutex::default() }
     }
 
     /// What was read from the files in `--file`.
     pub(super) fn account(&self) -> Option<&Account> {
-        self.1.get()
+        self.account.get()
+    }
+
+    /// The last scan of each server.
+    pub(super) fn scans(&self) -> Vec<Scanned> {
+        self.scans.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Removes the bar until the next step begins.
     pub(super) fn clear(&self) {
-        self.0.finish_and_clear();
+        self.bar.finish_and_clear();
     }
 }
 
@@ -37,26 +46,32 @@ impl Progress for Bar {
             Work::Keys(length) => ("{msg} [{wide_bar}] {human_pos} keys", Some(length)),
         };
         if let Ok(style) = ProgressStyle::with_template(template) {
-            self.0.set_style(style.progress_chars("=> "));
+            self.bar.set_style(style.progress_chars("=> "));
         }
-        self.0.set_length(length.unwrap_or(0));
-        self.0.set_message(printable(title));
-        self.0.reset();
-        if !self.0.is_hidden() {
-            self.0.enable_steady_tick(Duration::from_millis(200));
+        self.bar.set_length(length.unwrap_or(0));
+        self.bar.set_message(printable(title));
+        self.bar.reset();
+        if !self.bar.is_hidden() {
+            self.bar.enable_steady_tick(Duration::from_millis(200));
         }
     }
 
     fn advance(&self, count: u64) {
-        self.0.inc(count);
+        self.bar.inc(count);
     }
 
     fn imported(&self, account: &Account) {
-        self.1.get_or_init(|| account.clone());
+        self.account.get_or_init(|| account.clone());
+    }
+
+    fn scanned(&self, scanned: Scanned) {
+        let mut scans = self.scans.lock().unwrap_or_else(PoisonError::into_inner);
+        scans.retain(|earlier| earlier.address != scanned.address);
+        scans.push(scanned);
     }
 
     fn note(&self, text: &str) {
         // If standard error is closed, nothing can be reported.
-        let _ = self.0.suspend(|| writeln!(std::io::stderr(), "{}", printable(text)));
+        let _ = self.bar.suspend(|| writeln!(std::io::stderr(), "{}", printable(text)));
     }
 }

@@ -34,7 +34,7 @@ pub(super) struct CopyArgs {
     #[arg(long, conflicts_with_all = ["into", "no_undo"])]
     undo: bool,
     /// Check the target and say what would change, but change nothing.
-    #[arg(long, conflicts_with = "into")]
+    #[arg(long)]
     pub(super) dry_run: bool,
 }
 

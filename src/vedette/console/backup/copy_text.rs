@@ -1,9 +1,8 @@
 //! What a restore into running servers says before and after the copy.
 
 use super::args::RestoreArgs;
-use super::counted;
 use crate::backup::copy::{Copied, Counts, Plan};
-use crate::types::explanation::grouped;
+use crate::types::explanation::{counted, grouped};
 
 pub(super) fn consequences(plan: &Plan, args: &RestoreArgs) -> String {
     let group = args.into_group.as_ref().map(|group| format!(" of '{group}'")).unwrap_or_default();

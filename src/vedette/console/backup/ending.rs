@@ -8,12 +8,12 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{sleep, timeout};
 
 use super::commands::variables;
-use super::counted;
 use super::session::signalled;
 use crate::backup::Screen;
 use crate::backup::copy::{State, Summary, Trace};
 use crate::console::Failure;
 use crate::console::table::Terminal;
+use crate::types::explanation::counted;
 
 /// With the clean-up after it, this is less than the 30 s that Kubernetes gives a Pod.
 const LAST_KEY: Duration = Duration::from_secs(15);
@@ -43,8 +43,7 @@ impl Ending {
         self.commands("If this command is killed, finish it with:").iter().for_each(|line| screen.note(line));
     }
 
-    /// `undo` is the snapshot from before the restore.
-    pub(super) fn note_evictions(&mut self, keys: u64, undo: Option<&str>) {
+    fn note_evictions(&mut self, keys: u64, undo: Option<&str>) {
         if keys == 0 {
             return;
         }
@@ -64,8 +63,11 @@ impl Ending {
         ));
     }
 
-    pub(super) fn conclude(&mut self, trace: &Trace) {
-        (self.state, self.missing_keys) = (trace.state(), trace.missing());
+    /// `undo` is the snapshot from before the restore.
+    pub(super) fn conclude(&mut self, trace: &Trace, undo: Option<&str>) {
+        self.state = trace.state();
+        self.missing_keys = trace.missing();
+        self.note_evictions(trace.evicted(), undo);
         self.finish_command.take_if(|_| self.state == State::Restored);
         self.undo_command.take_if(|_| self.state == State::Unchanged);
         self.excluded_command.take_if(|_| self.eviction.is_none());

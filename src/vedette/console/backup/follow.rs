@@ -227,7 +227,9 @@ async fn other_logins(
         sleep(STATE_PERIOD).await;
         if state.borrow().error.is_some()
             && let Ok(new) = read_logins(args)
-            && (new.0.login.passwords != old.0.login.passwords || new.1.passwords != old.1.passwords)
+            && (new.0.at != old.0.at
+                || new.0.login.passwords != old.0.login.passwords
+                || new.1.passwords != old.1.passwords)
         {
             return new;
         }

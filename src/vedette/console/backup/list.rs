@@ -6,7 +6,6 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::args::{ListArgs, PruneArgs};
-use super::counted;
 use crate::backup::catalog::{Catalog, Snapshot};
 use crate::backup::prune::Retention;
 use crate::backup::store::check_name;
@@ -16,7 +15,7 @@ use crate::backup::{self, Error};
 use crate::console::table::Terminal;
 use crate::console::{Exit, Failure, Output};
 use crate::types::backup::{Summary, Verdict};
-use crate::types::explanation::{grouped, short_span, size, span};
+use crate::types::explanation::{counted, grouped, short_span, size, span};
 use crate::types::restorable::Restorable;
 
 #[derive(Serialize)]
@@ -45,12 +44,7 @@ pub(super) async fn list(args: &ListArgs, terminal: &mut Terminal) -> Result<Exi
     let store = args.store.open(false)?;
     let names = match &args.name {
         Some(name) => vec![name.clone()],
-        None => store
-            .folders()
-            .await?
-            .into_iter()
-            .filter(|name| check_name(name).is_ok() && name != "lost+found")
-            .collect(),
+        None => super::prepare::stored_names(&store).await?,
     };
     let (mut groups, now) = (Vec::new(), backup::millis(backup::now()));
     let origin = args.store.origin()?;

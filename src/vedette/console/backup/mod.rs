@@ -12,6 +12,7 @@ mod find;
 mod follow;
 mod list;
 mod origin;
+mod prepare;
 mod rebuilt;
 mod restore;
 mod session;
@@ -21,8 +22,10 @@ mod times;
 mod undo;
 
 use self::args::BackupCommand;
-pub(super) use self::args::{BackupArgs, RestoreArgs};
+pub(crate) use self::args::{BackupArgs, RestoreArgs};
+pub(super) use self::prepare::{prepare, prepare_restore};
 pub(super) use self::restore::restore;
+use super::report::UNCHANGED;
 use super::table::Terminal;
 use super::{Exit, Failure};
 use crate::backup::{Error, scratch};
@@ -53,9 +56,4 @@ pub(super) async fn run(args: &BackupArgs, terminal: &mut Terminal) -> Result<Ex
             Err(Failure::Refused(scratch::run_server(*parent, command).to_string()))
         }
     }
-}
-
-/// `1 key`, `1,200 keys`.
-fn counted(count: u64, thing: &str) -> String {
-    format!("{} {thing}{}", crate::types::explanation::grouped(count), if count == 1 { "" } else { "s" })
 }

@@ -10,11 +10,13 @@ use super::copy_text::{consequences, details, summary};
 use super::ending::Ending;
 use super::session::{Reached, Session};
 use super::times::is_latest;
-use super::{counted, direct, undo};
+use super::{UNCHANGED, direct, undo};
 use crate::backup;
 use crate::backup::catalog::{Catalog, Snapshot, much_larger};
-use crate::backup::copy::{Breaks, Copied, Copier, Request};
+use crate::backup::copy::{Breaks, Copied, Copier, Request, Summary};
 use crate::backup::fleet::Nodes;
+use crate::backup::foresee::foresee;
+use crate::backup::format::Manifest;
 use crate::backup::restore::{Folder, Loader, Opened};
 use crate::backup::shards::{self, Choice};
 use crate::backup::stage::{Staged, stage};
@@ -24,13 +26,14 @@ use crate::console::confirm::confirmed;
 use crate::console::table::Terminal;
 use crate::console::{Exit, Failure, Output};
 use crate::types::backup::Operation;
-use crate::types::explanation::{grouped, size, span};
+use crate::types::explanation::{counted, grouped, size, span};
 
 pub(in crate::console) async fn restore(
     args: &RestoreArgs,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
     let mut session = Session::new(Operation::Restore, &args.name, &args.name, &args.common);
+    session.remarks.dry_run = args.copy.dry_run;
     session.ending = args.into.is_none().then(Ending::default);
     let work = async |session: &mut Session<'_>, terminal: &mut Terminal| {
         if args.source.node.is_some() && !args.live {
@@ -142,17 +145,66 @@ fn note_keys(args: &RestoreArgs, (keys, before): (u64, u64), session: &mut Sessi
     }
 }
 
+/// `None` for a dry run. The inner error is the name of a data file in the folder.
+fn open_folder(args: &RestoreArgs, path: &Path) -> Result<Result<Option<Folder>, String>, Failure> {
+    if args.copy.dry_run {
+        return Ok(Folder::inspect(path, args.shard.is_some())?.map_or(Ok(None), Err));
+    }
+    let opened = if args.shard.is_some() { Folder::open_for_shard(path) } else { Folder::open(path) };
+    Ok(match opened? {
+        Opened::Empty(folder) => Ok(Some(folder)),
+        Opened::HasData(file) => Err(file),
+    })
+}
+
+/// Returns words for the data, and their manifest. `None` if the source lacks the shard. Without a folder it only checks.
+async fn write_files(
+    args: &RestoreArgs,
+    loader: &Loader,
+    (choice, mut folder): (Choice, Option<Folder>),
+    session: &mut Session<'_>,
+) -> Result<Option<(String, Manifest)>, Failure> {
+    if let Some(source) = direct::source(args)? {
+        session.report.store.clear();
+        let cloned = if let Some(folder) = folder {
+            let cloned = shards::clone_files(loader, &source, choice, folder, &session.screen).await;
+            let cloned = cloned.inspect_err(|error| session.report.needed_memory = error.needed_memory())?;
+            session.report.snapshot = cloned.clone().map(|manifest| Snapshot::from(manifest).summary());
+            cloned.inspect(|one| direct::warn_if_scanned(one, &session.screen))
+        } else {
+            let whole = foresee(&source, &session.screen).await?;
+            let part = choice.part_of_source(&whole)?.map(|part| whole.parts().swap_remove(part));
+            session.remarks.sources.extend(part.as_ref().map(direct::sender));
+            part
+        };
+        return Ok(cloned.map(|one| (format!("the data of {}", direct::sender(&one)), one)));
+    }
+    let selected = select(args, loader, session).await?;
+    let (catalog, index) = (&selected.catalog, selected.index);
+    let whole = &catalog.snapshots[index].manifest;
+    let Some(part) = choice.part_of(whole, folder.as_mut())? else { return Ok(None) };
+    let stored = whole.parts().swap_remove(part);
+    let written = match folder {
+        Some(folder) => loader.write_files(catalog, (index, part), folder, &session.screen).await,
+        None => loader.check(&stored).await.map(|()| stored.clone()),
+    };
+    let written = written.inspect_err(|error| session.report.needed_memory = error.needed_memory());
+    let written = written.map_err(|error| selected.explain(error))?;
+    note_keys(args, (written.server.keys(), stored.server.keys()), session);
+    let shard = args.shard.map(|shard| format!("shard {shard} of ")).unwrap_or_default();
+    Ok(Some((shard + &selected.described(), written)))
+}
+
 async fn into_folder(args: &RestoreArgs, path: &Path, session: &mut Session<'_>) -> Result<(), Failure> {
     let place = path.display();
     let choice = Choice::new(args.shard, args.shards)?;
-    let opened = if args.shard.is_some() { Folder::open_for_shard(path) } else { Folder::open(path) };
-    let mut folder = match opened? {
-        Opened::Empty(folder) => folder,
-        Opened::HasData(file) if args.skip_if_data => {
+    let folder = match open_folder(args, path)? {
+        Ok(folder) => folder,
+        Err(file) if args.skip_if_data => {
             session.sentences.push(format!("Nothing was restored: {place} has data already ({file})."));
             return Ok(());
         }
-        Opened::HasData(file) => {
+        Err(file) => {
             return Err(Failure::Refused(format!(
                 "{place} has data already ({file}): stop its server and move the data away, or name another folder"
             )));
@@ -164,31 +216,7 @@ async fn into_folder(args: &RestoreArgs, path: &Path, session: &mut Session<'_>)
         session.sentences.push(format!("Nothing was restored: {store} has no backup of '{}'.", args.name));
         return Ok(());
     }
-    let restored = if let Some(source) = direct::source(args)? {
-        session.report.store.clear();
-        let cloned = shards::clone_files(&loader, &source, choice, folder, &session.screen).await;
-        let cloned = cloned.inspect_err(|error| session.report.needed_memory = error.needed_memory())?;
-        session.report.snapshot = cloned.clone().map(|manifest| Snapshot::from(manifest).summary());
-        cloned
-            .inspect(|one| direct::warn_if_scanned(one, &session.screen))
-            .map(|one| (format!("the data of {}", direct::sender(&one)), one))
-    } else {
-        let selected = select(args, &loader, session).await?;
-        let (catalog, index) = (&selected.catalog, selected.index);
-        let whole = &catalog.snapshots[index].manifest;
-        match choice.part_of(whole, &mut folder)? {
-            Some(part) => {
-                let written = loader.write_files(catalog, (index, part), folder, &session.screen).await;
-                let written =
-                    written.inspect_err(|error| session.report.needed_memory = error.needed_memory());
-                let written = written.map_err(|error| selected.explain(error))?;
-                note_keys(args, (written.server.keys(), whole.parts()[part].server.keys()), session);
-                let shard = args.shard.map(|shard| format!("shard {shard} of ")).unwrap_or_default();
-                Some((shard + &selected.described(), written))
-            }
-            None => None,
-        }
-    };
+    let restored = write_files(args, &loader, (choice, folder), session).await?;
     let Some((what, manifest)) = restored else {
         let shard = args.shard.unwrap_or_default();
         session.sentences.push(format!(
@@ -196,6 +224,13 @@ async fn into_folder(args: &RestoreArgs, path: &Path, session: &mut Session<'_>)
         ));
         return Ok(());
     };
+    if args.copy.dry_run {
+        let keys = counted(manifest.server.keys(), "key");
+        let before = if session.point.is_some() { " before the replay of the writes" } else { "" };
+        session.sentences.push(format!("A run would restore {what} into {place}: about {keys}{before}."));
+        session.sentences.push(UNCHANGED.to_owned());
+        return Ok(());
+    }
     let (server, needed) = (&manifest.server, manifest.server.databases_needed());
     let (directive, default, cluster) = match args.shard {
         Some(_) => ("cluster-databases", 1, " With 'cluster-enabled yes' it has the shard's slots."),
@@ -211,6 +246,9 @@ async fn into_folder(args: &RestoreArgs, path: &Path, session: &mut Session<'_>)
         size(manifest.rdb_bytes),
         server.program(),
     ));
+    let summary = Summary::of_file(server.keys(), session.imported());
+    session.sentences.push(summary.text());
+    session.summary = Some(summary);
     Ok(())
 }
 
@@ -237,6 +275,7 @@ async fn into_server(
         selection: args.copy.selection(),
         replace: args.copy.replace || args.copy.exact,
         is_exact: args.copy.exact,
+        has_undo: args.copy.has_undo(),
         needs_snapshot: args.copy.has_undo() && !args.import.scan,
         has_temporary_keys: false.into(),
         breaks: Breaks::default(),
@@ -294,7 +333,7 @@ async fn into_server(
     }
     if args.copy.dry_run {
         session.sentences.push(format!("A run would give this. {}", plan.summary.text()));
-        session.sentences.push("Nothing was changed, because of --dry-run.".to_owned());
+        session.sentences.push(UNCHANGED.to_owned());
         return Ok(());
     }
     if !args.yes {
@@ -334,12 +373,9 @@ async fn copy(
     let pinned = selected.staged.is_none().then_some(copier.options.as_str());
     ending.finish_command = line.map(|line| line.finishing(pinned, args.copy.has_undo()));
     let screen = session.screen.clone();
-    let ending = session.ending.insert(ending);
-    ending.announce(&screen);
+    session.ending.insert(ending).announce(&screen);
     let copied = session.copied.insert(Copied::default());
-    let result = copier.run(copied, &screen).await;
-    ending.note_evictions(copied.evicted, session.undo.as_deref());
-    result?;
+    copier.run(copied, &screen).await?;
     session.sentences.push(summary(copied, &plan, args));
     Ok(())
 }

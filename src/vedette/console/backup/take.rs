@@ -3,13 +3,15 @@
 use super::args::{Depth, TakeArgs, VerifyArgs};
 use super::session::Session;
 use super::times::is_latest;
-use super::{counted, direct};
+use super::{UNCHANGED, direct};
 use crate::backup::catalog::Catalog;
+use crate::backup::foresee::{assume, foresee};
 use crate::backup::format::{TAKE, Tags, Verification};
 use crate::backup::keys::Recipients;
 use crate::backup::prune::{Retention, prune};
 use crate::backup::restore::Loader;
 use crate::backup::source::Source;
+use crate::backup::store::Location;
 use crate::backup::stream::history::History;
 use crate::backup::stream::point::{Point, choose};
 use crate::backup::take::Labels;
@@ -17,7 +19,7 @@ use crate::backup::{self, verify};
 use crate::console::table::Terminal;
 use crate::console::{Exit, Failure};
 use crate::types::backup::{MOST_DELETED, Operation, Verdict};
-use crate::types::explanation::{grouped, size};
+use crate::types::explanation::{counted, grouped, size};
 
 pub(super) async fn take(args: &TakeArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let session =
@@ -27,8 +29,10 @@ pub(super) async fn take(args: &TakeArgs, terminal: &mut Terminal) -> Result<Exi
 
 async fn take_and_prune(args: &TakeArgs, session: &mut Session<'_>) -> Result<(), Failure> {
     let fleet = args.common.logins.fleet()?;
-    let is_of_group =
-        args.import.file.is_none() && args.source.reports_to(&fleet, &args.group, &args.common.logins).await;
+    session.remarks.dry_run = args.dry_run;
+    let is_of_group = !args.dry_run
+        && args.import.file.is_none()
+        && args.source.reports_to(&fleet, &args.group, &args.common.logins).await;
     session.fleet = is_of_group.then(|| fleet.clone());
     if args.keep.is_some() && args.verify == Depth::None {
         return Err(Failure::Usage(
@@ -42,6 +46,9 @@ async fn take_and_prune(args: &TakeArgs, session: &mut Session<'_>) -> Result<()
     let loader = (args.verify == Depth::Load).then(|| args.common.loader()).transpose()?;
     if let Some(loader) = &loader {
         loader.identities.check("the snapshot that --verify load opens", recipients.names())?;
+    }
+    if args.dry_run {
+        return dry_run(args, &source, session).await;
     }
     let mut catalog = session.catalog().await?;
     if reuse(args, &mut catalog, session).await? {
@@ -57,10 +64,7 @@ async fn take_and_prune(args: &TakeArgs, session: &mut Session<'_>) -> Result<()
         begun: &|_, _| (),
     };
     backup::take::take(&source, &mut catalog, &labels, &session.screen).await?;
-    if let Some(origin) = catalog.snapshots.last().and_then(|taken| taken.manifest.origin.clone()) {
-        catalog.narrow_to(&origin);
-        catalog.about_foreign().inspect(|warning| session.screen.note(warning));
-    }
+    narrow_to_newest(&mut catalog, session);
     let index = catalog.snapshots.len() - 1;
     session.describe(&catalog, index);
     let manifest = catalog.snapshots[index].manifest.clone();
@@ -110,6 +114,53 @@ async fn take_and_prune(args: &TakeArgs, session: &mut Session<'_>) -> Result<()
             .sentences
             .extend((deleted > 0).then(|| format!("Deleted {}.", counted(deleted, "older snapshot"))));
     }
+    Ok(())
+}
+
+/// Sets aside the snapshots of other origins than that of the new snapshot, and warns about them.
+fn narrow_to_newest(catalog: &mut Catalog, session: &Session<'_>) {
+    if let Some(origin) = catalog.snapshots.last().and_then(|taken| taken.manifest.origin.clone()) {
+        catalog.narrow_to(&origin);
+        catalog.about_foreign().inspect(|warning| session.screen.note(warning));
+    }
+}
+
+/// Says where the snapshot would come from, and what `--keep` would delete.
+async fn dry_run(args: &TakeArgs, source: &Source, session: &mut Session<'_>) -> Result<(), Failure> {
+    backup::store::check_name(&session.report.stored_as)?;
+    let is_new = matches!(args.common.store.location()?, Location::Folder(path) if !path.exists());
+    let mut catalog = if is_new && args.claim.is_empty() { None } else { Some(session.catalog().await?) };
+    if let Some(catalog) = &mut catalog {
+        if reuse(args, catalog, session).await? {
+            return Ok(());
+        }
+        args.claim.iter().try_for_each(|name| catalog.claim_snapshot(name))?;
+    }
+    let mut manifest = foresee(source, &session.screen).await?;
+    manifest.owner.clone_from(&args.owner);
+    session.remarks.sources = manifest.parts().iter().map(direct::sender).collect();
+    session.sentences.push(format!(
+        "A run would store a snapshot of '{}' from {} in {}: about {}.",
+        args.group,
+        session.remarks.sources.join(", "),
+        session.report.store,
+        counted(manifest.server.keys(), "key")
+    ));
+    if let Some(catalog) = &mut catalog {
+        let name = manifest.name.clone();
+        assume(source, manifest, catalog).await?;
+        narrow_to_newest(catalog, session);
+        if args.keep.is_some() {
+            catalog.snapshots.sort_by_key(|one| one.manifest.time);
+            let retention =
+                Retention { keep: args.keep, window: None, owner: args.owner.as_deref(), taken: Some(&name) };
+            let deleted = prune(catalog, retention, true).await?.deleted;
+            let count = counted(deleted.len() as u64, "older snapshot");
+            session.report.deleted = deleted.into_iter().rev().take(MOST_DELETED).collect();
+            session.sentences.push(format!("It would delete {count}."));
+        }
+    }
+    session.sentences.push(UNCHANGED.to_owned());
     Ok(())
 }
 
