@@ -31,6 +31,8 @@ cp deploy/vedette-backup@.{service,timer} /usr/lib/systemd/system
 # A timer has no program that could start.
 # shellcheck disable=SC2317
 (start() { :; } && run timer)
+grep -x VEDETTE_STORE=s3://backups/redis /etc/default/vedette-backup
+grep '^OPTIONS=--encrypt-to age1' /etc/default/vedette-backup
 test -L /etc/systemd/system/timers.target.wants/vedette-backup@mymaster.timer
 run max-age
 
