@@ -34,7 +34,7 @@ TEST_BUILD = test $(PACKAGES) --no-fail-fast
 export PROPTEST_RNG_SEED ?= 1
 REPEAT ?= 1
 FUZZ_SECONDS ?= 60
-FUZZ_TARGETS := requests replies info hello config nodes segments forward
+FUZZ_TARGETS := requests replies info hello config nodes segments forward imports
 
 # The tests' daemons and data nodes sync many small files. They use /dev/shm if it has 2 GB free, because a
 # slow disk would delay them.
@@ -56,6 +56,8 @@ dist: PROFILE := lto
 HOST = $(shell rustc -vV | sed -n 's/^host: //p')
 # Paths of the build machine would make each machine's program different.
 RELEASE_FLAGS = $(foreach folder,$(CURDIR)=vedette $(or $(CARGO_HOME),$(HOME)/.cargo)=cargo,--remap-path-prefix=$(folder))
+# `vedette version` prints it. Only main.rs reads it, and only the builds of releases set it.
+VEDETTE_COMMIT ?= $(shell git describe --always --dirty --abbrev=7 --exclude '*' 2>/dev/null)
 # For the Debian package: the program uses the machine's C library, with its security updates and NSS modules.
 DYNAMIC = $(TARGET)/$(PROFILE)/vedette
 # For `make static`: the program contains the C library and runs in any image.
@@ -203,7 +205,7 @@ conformance-plain conformance-tls:
 conformance-forward: build ## run Redis's own tests of commands through a forwarder; UNITS=all adds the slow ones
 	tests/conformance-forward $(UNITS)
 
-fuzz: ## fuzz the parsers of requests, replies, INFO, hellos, configurations, nodes.conf, segments and the forwarder, FUZZ_SECONDS for each
+fuzz: ## fuzz the parsers of requests, replies, INFO, hellos, configurations, nodes.conf, segments, the forwarder and imported files, FUZZ_SECONDS for each
 	FUZZ_SECONDS=$(FUZZ_SECONDS) tests/fuzz/run $(FUZZ_TARGETS)
 
 soak: ## run the tests many times over, about eight hours: docs/internals/simulation.md; PARTS="fleets" runs one part
@@ -239,13 +241,13 @@ bench-console: ## measure the page with 1,000 groups, and what it costs the daem
 	$(MEMORY) $(CARGO) $(call RUN,--root) bench --bench console
 
 static-build: ## build a static program; takes minutes
-	RUSTFLAGS="$(STATIC_FLAGS)" $(CARGO) build --locked --profile $(PROFILE) --bin vedette --target $(HOST)
+	VEDETTE_COMMIT="$(VEDETTE_COMMIT)" RUSTFLAGS="$(STATIC_FLAGS)" $(CARGO) build --locked --profile $(PROFILE) --bin vedette --target $(HOST)
 
 static: static-build ## also test it without shared libraries; needs root
 	tests/static $(STATIC)
 
 dynamic-build: ## build the dynamically linked program of `make install` and the Debian package; takes minutes
-	RUSTFLAGS="$(RELEASE_FLAGS)" $(CARGO) build --locked --profile $(PROFILE) --bin vedette
+	VEDETTE_COMMIT="$(VEDETTE_COMMIT)" RUSTFLAGS="$(RELEASE_FLAGS)" $(CARGO) build --locked --profile $(PROFILE) --bin vedette
 
 bench-static: static-build ## compare the CPU time per query of the static and the dynamic program
 	$(CARGO) $(RUN) bench --bench static -- $(STATIC)

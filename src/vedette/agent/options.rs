@@ -1,6 +1,7 @@
 //! Options that `vedette ready` and `vedette leave` share: how to reach the data node and the vedettes.
 
 use std::io;
+use std::net::Ipv6Addr;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -14,15 +15,19 @@ use crate::link::tls;
 
 /// Timeout for connecting and logging in, and for each reply.
 const TIMEOUT: Duration = Duration::from_secs(2);
+/// The port of a daemon, if its address has none.
+pub(crate) const DAEMON_PORT: u16 = 26379;
+/// The port of a data node, if its address has none.
+pub(crate) const NODE_PORT: u16 = 6379;
 
 /// Where the data node and the vedettes are, and how to log in there.
 #[derive(Args, Clone, Debug)]
 pub struct ConnOptions {
     /// Address of the vedettes, usually their Service.
-    #[arg(long = "at", visible_alias = "vedettes", value_name = "HOST:PORT", default_value = "vedette:26379", value_parser = address)]
+    #[arg(long = "at", visible_alias = "vedettes", value_name = "HOST:PORT", default_value = "vedette:26379", value_parser = daemon_address)]
     pub vedettes: (String, u16),
     /// Address of the data node.
-    #[arg(long, value_name = "HOST:PORT", default_value = "localhost:6379", value_parser = address)]
+    #[arg(long, value_name = "HOST:PORT", default_value = "localhost:6379", value_parser = node_address)]
     pub node: (String, u16),
     /// The data node's unixsocket, instead of its address. It needs no TLS, so a change of certificates can't
     /// break it.
@@ -95,6 +100,32 @@ pub(crate) fn address(text: &str) -> Result<(String, u16), &'static str> {
     let (host, port) = text.rsplit_once(':').unwrap_or_default();
     let port = port.parse().ok().filter(|_| !host.is_empty()).ok_or("expected HOST:PORT")?;
     Ok((host.replace(['[', ']'], ""), port))
+}
+
+/// Reads an address as a person writes it: `HOST:PORT`, a host that gets `port`, or a `redis://` URL without a login.
+pub(crate) fn host_and_port(text: &str, port: u16) -> Result<(String, u16), &'static str> {
+    let url = ["redis://", "valkey://"].iter().find_map(|scheme| text.strip_prefix(scheme));
+    let (text, port) = match url {
+        Some(rest) if !rest.contains('@') => (rest.trim_end_matches("/0").trim_end_matches('/'), NODE_PORT),
+        Some(_) | None => (text, port),
+    };
+    let host = text.trim_start_matches('[').trim_end_matches(']');
+    // `::1:6379` is also an IPv6 address, but its end is meant as the port.
+    let ends_with_port = address(text).is_ok_and(|(host, _)| host.parse::<Ipv6Addr>().is_ok());
+    let is_name = !text.bytes().all(|byte| byte.is_ascii_digit())
+        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
+    if is_name || (host.parse::<Ipv6Addr>().is_ok() && !ends_with_port) {
+        return Ok((host.to_owned(), port));
+    }
+    address(text)
+}
+
+pub(crate) fn daemon_address(text: &str) -> Result<(String, u16), &'static str> {
+    host_and_port(text, DAEMON_PORT)
+}
+
+pub(crate) fn node_address(text: &str) -> Result<(String, u16), &'static str> {
+    host_and_port(text, NODE_PORT)
 }
 
 /// Reads numbers with units, such as `1h30m` or `2 weeks`.

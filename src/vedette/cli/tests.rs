@@ -1,5 +1,16 @@
+use std::ffi::{OsStr, OsString};
+use std::path::PathBuf;
+
+use clap::CommandFactory as _;
+
+use super::directives::option_lines;
 use super::*;
-use crate::agent::BootCommand;
+use crate::agent::{BootArgs, BootCommand};
+use crate::config::Sources;
+use crate::console;
+use crate::protocol::identity::Identity;
+
+mod habits;
 
 fn run(args: &[&str]) -> Invocation {
     run_with(args, None)
@@ -100,12 +111,12 @@ fn the_program_name_selects_identity_and_commands() {
     assert!(printed(&["vedette", "boot", "exec"]).1);
     assert!(matches!(run(&["vedette", "leave", "mymaster"]), Invocation::Tool(Tool::Leave(_))));
     assert!(matches!(run(&["vedette", "ready", "mymaster"]), Invocation::Tool(Tool::Ready(_))));
-    for wrong in [&["--vedettes", "vedette"][..], &["--node", ":6379"], &["--within", "0"], &["another"]] {
+    for wrong in [&["--vedettes", "vedette:"][..], &["--node", ":6379"], &["--within", "0"], &["another"]] {
         assert!(printed(&[&["vedette", "leave", "mymaster"], wrong].concat()).1, "{wrong:?}");
     }
     assert!(printed(&["vedette", "leave"]).1);
     assert!(matches!(run(&["vedette", "status", "--at", "h:1"]), Invocation::Tool(Tool::Console(_))));
-    assert!(printed(&["vedette", "status", "--at", "h"]).1);
+    assert!(printed(&["vedette", "status", "--at", "h:"]).1);
     let status = |args: &[&str]| usage_status(&args.iter().map(OsString::from).collect::<Vec<_>>());
     assert_eq!((status(&["vedette", "status"]), status(&["vedette", "leave"])), (2, 1));
     assert_eq!(daemon(&["redis-sentinel", "demo"]).file, Some(PathBuf::from("demo")));
@@ -201,7 +212,7 @@ fn a_word_that_is_no_file_gets_the_nearest_command() {
     let (text, error) = printed(&["vedette", "stauts", "--all"]);
     assert!(error && text.contains("'vedette status'"), "{text}");
     assert!(printed(&["vedette", "help", "staus"]).0.contains("'vedette status'"));
-    assert!(printed(&["vedette", "version"]).0.contains("'vedette --version'"));
+    assert!(printed(&["vedette", "verison"]).0.contains("'vedette version'"));
     let (text, error) = printed(&["vedette", "xyz"]);
     assert!(error && text.contains("'vedette help'") && !text.contains("Did you mean"), "{text}");
     assert_eq!(usage_status(&["vedette", "stauts"].map(OsString::from)), 1);
@@ -219,7 +230,7 @@ fn a_word_that_is_no_file_gets_the_nearest_command() {
 
 #[test]
 fn a_password_file_alone_is_that_of_the_default_user() {
-    let tool = parse_tool(&["vedette", "doctor", "--node-pass-file", "file"].map(OsString::from)).unwrap();
-    let Some(Tool::Console(console::Command::Doctor(args))) = tool else { panic!("{tool:?}") };
+    let tool = run(&["vedette", "doctor", "--node-pass-file", "file"]);
+    let Invocation::Tool(Tool::Console(console::Command::Doctor(args))) = tool else { panic!("{tool:?}") };
     assert_eq!(args.node_user.as_deref(), Some("default"));
 }

@@ -8,9 +8,11 @@ use clap::builder::TypedValueParser;
 use clap::error::ErrorKind;
 use clap::{Arg, ArgMatches, Command};
 
-use crate::agent::options::address;
+pub(super) use crate::agent::options::DAEMON_PORT;
+use crate::agent::options::{NODE_PORT, address, host_and_port};
 use crate::backup::endpoint::Endpoint;
 use crate::link::login::Address;
+use crate::types::text::is_host_literal;
 
 /// The arguments that take a name or an address. Messages and reports repeat them, as they repeat each path.
 const REPEATED: [&str; 8] = ["group", "name", "into_group", "node", "to", "primary", "snapshot", "claim"];
@@ -47,9 +49,7 @@ pub(super) fn without_login(text: &str) -> String {
 /// Whether it is a URL that can have a password, or `USER:PASSWORD@HOST` with a port or an IP address.
 fn has_login(text: &str) -> bool {
     let is_address = |host: &str| {
-        host == "localhost"
-            || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
-            || host.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok())
+        is_host_literal(host) || host.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok())
     };
     text.split_once("://").is_some_and(|(_, rest)| rest.contains(['@', '?']))
         || host_after_login(text).is_some_and(is_address)
@@ -97,18 +97,60 @@ pub(crate) fn hide_logins(mut message: String, args: &[OsString]) -> String {
 }
 
 pub(super) fn data_node(text: &str) -> Result<Endpoint, String> {
+    server(text, NODE_PORT)
+}
+
+fn server(text: &str, port: u16) -> Result<Endpoint, String> {
     if text.contains("://") {
         return Endpoint::from_url(text);
     }
-    let plain = address(text).ok().filter(|_| !text.contains('@'));
-    Ok(plain.ok_or("expected HOST:PORT, or a URL such as redis://HOST:PORT")?.into())
+    let plain = host_and_port(text, port).ok().filter(|_| !text.contains('@'));
+    Ok(plain.ok_or("expected HOST:PORT, a host, or a URL such as redis://HOST:PORT")?.into())
 }
 
 pub(super) fn daemon(text: &str) -> Result<Address, String> {
-    let plain = Some(data_node(text)?).filter(Endpoint::is_plain);
+    let plain = Some(server(text, DAEMON_PORT)?).filter(Endpoint::is_plain);
     let why =
         "expected HOST:PORT; give a daemon's password in --sentinel-pass-file, and use --cacert for TLS";
     Ok(plain.ok_or(why)?.address)
+}
+
+/// Reads addresses of daemons that commas or blanks separate.
+pub(super) fn daemons(text: &str) -> Result<Vec<Address>, String> {
+    // A part of a password must not pass for a host.
+    if text.contains('@') {
+        return daemon(text).map(|one| vec![one]);
+    }
+    let parts = text.split([',', ' ', '\t', '\r', '\n']).filter(|part| !part.is_empty());
+    let all: Vec<Address> = parts.map(daemon).collect::<Result<_, _>>()?;
+    if all.is_empty() { Err("expected HOST:PORT".to_owned()) } else { Ok(all) }
+}
+
+/// The daemon on this machine.
+pub(super) fn default_daemon() -> Address {
+    ("127.0.0.1".to_owned(), DAEMON_PORT)
+}
+
+/// Whether two addresses are the same without asking a name server.
+pub(super) fn is_same(one: &Address, other: &Address) -> bool {
+    let host = |host: &str| match host.parse::<IpAddr>() {
+        Ok(ip) => ip.to_canonical().to_string(),
+        Err(_) if host == "localhost" => default_daemon().0,
+        Err(_) => host.to_ascii_lowercase(),
+    };
+    one.1 == other.1 && host(&one.0) == host(&other.0)
+}
+
+/// The member of a group that a user means by a URL, or by a host that only one of them has. Otherwise the text itself.
+pub(super) fn member<'a>(text: &'a str, members: impl Iterator<Item = &'a str>) -> &'a str {
+    let Ok(wanted) = host_and_port(text, 0) else { return text };
+    let is_meant = |member: &&str| {
+        address(member).is_ok_and(|(host, port)| host == wanted.0 && [0, port].contains(&wanted.1))
+    };
+    match members.filter(is_meant).collect::<Vec<_>>()[..] {
+        [only] => only,
+        _ => text,
+    }
 }
 
 #[cfg(test)]
@@ -123,5 +165,22 @@ mod tests {
             assert!(!format!("{} {}", without_login(text), daemon(text).unwrap_err()).contains("secret"));
         }
         assert_eq!(daemon("redis://h:1"), daemon("h:1"));
+        assert!(daemons("redis://:top,secret@h").is_err());
+    }
+
+    #[test]
+    fn a_list_of_daemons_needs_no_ports() {
+        let all = daemons("a:1, b,redis://c:3 ::1,[::2]:5").unwrap();
+        let shown: Vec<String> = all.iter().map(|(host, port)| format!("{host} {port}")).collect();
+        assert_eq!(shown, ["a 1", "b 26379", "c 3", "::1 26379", "::2 5"]);
+        for wrong in ["", ",", "26379", "a:", "a:b", "#", "a/b"] {
+            assert!(daemons(wrong).is_err(), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn a_host_names_a_member_only_if_it_has_one() {
+        let named = |text| member(text, ["a:1", "b:1", "b:2"].into_iter());
+        assert_eq!(["a", "redis://b:2", "b", "a:2"].map(named), ["a:1", "b:2", "b", "a:2"]);
     }
 }

@@ -5,14 +5,15 @@
 use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
+use serde_json::json;
 
 use super::args::ConnectArgs;
 use super::change_args::{AddArgs, RemoveArgs, SetArgs};
-use super::confirm::confirmed;
-use super::source::Source;
-use super::table::{Terminal, printable};
+use super::report::Report;
+use super::source::{Source, hint};
+use super::table::Terminal;
 use super::trial::{Trial, is_loopback, is_primary_usable};
-use super::{Exit, Failure};
+use super::{Exit, Failure, settings};
 use crate::agent::options::address;
 use crate::files::{self, LARGEST_SECRET};
 use crate::link::client::{Client, Error, Refusal};
@@ -35,12 +36,12 @@ struct Change<'a> {
     remedy: &'a str,
 }
 
-pub(super) async fn set(args: &SetArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
+pub(super) async fn set(args: &SetArgs, report: &mut Report) -> Result<Exit, Failure> {
     let name = args.name.to_ascii_lowercase();
     let value = if name == "auth-pass" && args.value == "-" {
         password(files::read_to_limit(std::io::stdin(), LARGEST_SECRET), "standard input")?
     } else {
-        args.value.clone()
+        settings::in_milliseconds(&name, &args.value).unwrap_or_else(|| args.value.clone())
     };
     let mut source = Source::new(&args.connect)?;
     let facts = source.explain_one(&args.group).await?.facts;
@@ -54,6 +55,8 @@ pub(super) async fn set(args: &SetArgs, terminal: &mut Terminal) -> Result<Exit,
         done: if is_shown { format!("{name} is {value}") } else { format!("{name} is set") },
         remedy: "Run this command again when they accept it.",
     };
+    report.set("name", &name);
+    report.set("value", value.parse::<i64>().ok().filter(|number| is_shown && number.to_string() == value));
     let is_once = check(&args.connect, &source.at, &change).await?;
     let daemons = if is_once {
         others(&facts).collect()
@@ -61,13 +64,18 @@ pub(super) async fn set(args: &SetArgs, terminal: &mut Terminal) -> Result<Exit,
         monitoring(&mut source, &facts, &args.connect).await?
     };
     let quorum = value.parse().ok().filter(|_| name == "quorum");
-    if !accepts_quorum(quorum.unwrap_or(0), daemons.len() + 1, args.yes, terminal)? {
+    if !accepts_quorum(quorum.unwrap_or(0), daemons.len() + 1, args.yes, report)? {
+        return Ok(Exit::Found);
+    }
+    if let Some(doubt) = settings::doubt(&name, &args.value)
+        && !accepts(&doubt, args.yes, report)?
+    {
         return Ok(Exit::Found);
     }
     if is_once {
         let change =
             Change { done: format!("{} in the group's Service, for all members", change.done), ..change };
-        return apply(&args.connect, &source.at, &BTreeSet::new(), &change, terminal).await;
+        return apply(&args.connect, &source.at, &BTreeSet::new(), &change, report).await;
     }
     // A genuine Sentinel doesn't name its user, and no daemon its password. Then only the result can be checked.
     if name == "auth-pass" && !source.is_genuine {
@@ -78,20 +86,20 @@ pub(super) async fn set(args: &SetArgs, terminal: &mut Terminal) -> Result<Exit,
             password: Some(&value),
             uses_tls: facts.access.tls.is_some(),
         };
-        trial.run(&args.connect, args.yes, terminal).await?;
+        trial.run(&args.connect, args.yes || !report.may_ask(), &mut report.terminal).await?;
     }
-    let exit = apply(&args.connect, &source.at, &daemons, &change, terminal).await?;
-    if name.starts_with("auth") {
-        report_result(&mut source, &args.group, terminal).await?;
+    let exit = apply(&args.connect, &source.at, &daemons, &change, report).await?;
+    if name.starts_with("auth") && !report.is_dry_run() {
+        report_result(&mut source, &args.group, &mut report.terminal).await?;
     }
     Ok(exit)
 }
 
-pub(super) async fn add(args: &AddArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
+pub(super) async fn add(args: &AddArgs, report: &mut Report) -> Result<Exit, Failure> {
     let read = |path: &std::path::PathBuf| {
         password(files::read_file_or_pipe(path, LARGEST_SECRET), &format!("'{}'", path.display()))
     };
-    let pass = args.auth_pass_file.as_ref().map(read).transpose()?;
+    let pass = args.connect.node_pass_file.as_ref().map(read).transpose()?;
     let mut source = Source::new(&args.connect)?;
     let known = source.explain(None).await?;
     let mut daemons: BTreeSet<String> = known.iter().flat_map(|one| others(&one.facts)).collect();
@@ -113,7 +121,7 @@ pub(super) async fn add(args: &AddArgs, terminal: &mut Terminal) -> Result<Exit,
     let mut commands = vec![vec!["SENTINEL", "MONITOR", &args.group, host, &port, &quorum_word]];
     if let Some(pass) = &pass {
         let mut login = vec!["SENTINEL", "SET", &args.group, "auth-pass", pass];
-        login.extend(args.auth_user.iter().flat_map(|user| ["auth-user", user]));
+        login.extend(args.connect.node_user.iter().flat_map(|user| ["auth-user", user]));
         commands.push(login);
     }
     let change = Change {
@@ -125,36 +133,42 @@ pub(super) async fn add(args: &AddArgs, terminal: &mut Terminal) -> Result<Exit,
         remedy: "Run this command again when they accept it.",
     };
     check(&args.connect, &source.at, &change).await?;
-    if !accepts_quorum(quorum, count, args.yes, terminal)? {
+    if !accepts_quorum(quorum, count, args.yes, report)? {
         return Ok(Exit::Found);
     }
     let primary = with_port(host, &port);
+    report.set("primary", &primary);
+    report.set("quorum", quorum);
     let access = known.first().map(|one| &one.facts.access);
     let trial = Trial {
         nodes: vec![&primary],
-        user: args.auth_user.as_deref(),
+        user: args.connect.node_user.as_deref(),
         password: pass.as_deref(),
-        uses_tls: access.map_or(args.connect.cacert.is_some(), |access| access.tls.is_some()),
+        uses_tls: access.map_or(!args.connect.tls_files().is_empty(), |access| access.tls.is_some()),
     };
     // The daemons may have a file with a password for all groups.
     if pass.is_some() || access.is_some_and(|access| !access.password_file) {
-        trial.run(&args.connect, args.yes, terminal).await?;
+        trial.run(&args.connect, args.yes || !report.may_ask(), &mut report.terminal).await?;
     }
-    let exit = apply(&args.connect, &source.at, &daemons, &change, terminal).await?;
+    let exit = apply(&args.connect, &source.at, &daemons, &change, report).await?;
+    if report.is_dry_run() {
+        return Ok(exit);
+    }
     let text = format!(
         "No settings are copied from other groups: down-after-milliseconds is {}. 'vedette set' changes them.",
         source.explain_one(&args.group).await?.facts.down_after_ms
     );
-    terminal.paragraph("", &text)?;
+    report.terminal.paragraph("", &text)?;
     if daemons.is_empty() {
-        terminal
+        report
+            .terminal
             .paragraph("", "This daemon knows no other one. If there are more, name each with --daemon.")?;
     }
-    report_result(&mut source, &args.group, terminal).await?;
+    report_result(&mut source, &args.group, &mut report.terminal).await?;
     Ok(exit)
 }
 
-pub(super) async fn remove(args: &RemoveArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
+pub(super) async fn remove(args: &RemoveArgs, report: &mut Report) -> Result<Exit, Failure> {
     let mut source = Source::new(&args.connect)?;
     let facts = source.explain_one(&args.group).await?.facts;
     let change = Change {
@@ -169,14 +183,13 @@ pub(super) async fn remove(args: &RemoveArgs, terminal: &mut Terminal) -> Result
     if !args.yes {
         let text =
             "Clients will no longer find the primary, and nothing replaces it. The data nodes keep running.";
-        terminal.paragraph("", text)?;
-        if !confirmed(&printable(&format!("Remove '{}'?", args.group)))? {
-            terminal.line("Nothing was changed.")?;
+        report.terminal.paragraph("", text)?;
+        if !report.confirms(args.yes, &format!("Remove '{}'?", args.group))? {
             return Ok(Exit::Found);
         }
     }
     let daemons = monitoring(&mut source, &facts, &args.connect).await?;
-    apply(&args.connect, &source.at, &daemons, &change, terminal).await
+    apply(&args.connect, &source.at, &daemons, &change, report).await
 }
 
 /// The addresses of the other daemons. One that is down for the first daemon may still answer this command.
@@ -205,7 +218,7 @@ async fn monitoring(
 
 /// Whether a daemon has a group with this name and primary. `None` if it can't be asked.
 async fn has_group(connect: &ConnectArgs, at: &str, facts: &Facts) -> Option<bool> {
-    let connect = ConnectArgs { at: Some(address(at).ok()?), ..connect.clone() };
+    let connect = connect.to(address(at).ok()?);
     let reply =
         connect.client().ok()?.ask(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", &facts.group]).await.ok()?;
     let Some([host, port]) = reply.elements() else { return Some(false) };
@@ -237,23 +250,20 @@ fn password(content: std::io::Result<Vec<u8>>, place: &str) -> Result<String, Fa
     String::from_utf8(first).map_err(|_| unreadable("it is not UTF-8".to_owned()))
 }
 
-fn accepts_quorum(
-    quorum: usize,
-    daemons: usize,
-    yes: bool,
-    terminal: &mut Terminal,
-) -> Result<bool, Failure> {
+fn accepts_quorum(quorum: usize, daemons: usize, yes: bool, report: &mut Report) -> Result<bool, Failure> {
     if quorum <= daemons {
         return Ok(true);
     }
     let text =
         format!("The quorum {quorum} is above the number of daemons, {daemons}: no failover can begin.");
-    terminal.paragraph("", &text)?;
-    let accepts = yes || confirmed("Use it nevertheless?")?;
-    if !accepts {
-        terminal.line("Nothing was changed.")?;
-    }
-    Ok(accepts)
+    accepts(&text, yes, report)
+}
+
+/// Warns of a value, and asks.
+fn accepts(warning: &str, yes: bool, report: &mut Report) -> Result<bool, Failure> {
+    report.set("warning", warning);
+    report.terminal.paragraph("", warning)?;
+    report.confirms(yes, "Use it nevertheless?")
 }
 
 /// Asks the first daemon whether the change would last. Returns whether that daemon makes it for all.
@@ -275,16 +285,24 @@ async fn apply(
     first: &str,
     others: &BTreeSet<String>,
     change: &Change<'_>,
-    terminal: &mut Terminal,
+    report: &mut Report,
 ) -> Result<Exit, Failure> {
-    if let Err(why) = send(connect, first, change).await {
+    let is_dry_run = report.is_dry_run();
+    let done = if is_dry_run { format!("without --dry-run, {}", change.done) } else { change.done.clone() };
+    if let Err(why) = send(connect, first, change, is_dry_run).await {
         let rest = if others.is_empty() { "" } else { ". The other daemons were not changed" };
         return Err(Failure::Refused(format!("{first}: {why}{rest}")));
     }
-    terminal.paragraph("", &format!("{first}: {}", change.done))?;
-    let results = join_all(others.iter().map(|at| send(connect, at, change))).await;
+    report.terminal.paragraph("", &format!("{first}: {done}"))?;
+    let results = join_all(others.iter().map(|at| send(connect, at, change, is_dry_run))).await;
+    let errors = others.iter().map(String::as_str).zip(results.iter().map(|result| result.as_ref().err()));
+    let rows = std::iter::once((first, None))
+        .chain(errors)
+        .map(|(at, error)| json!({"address": at, "error": error}));
+    report.set("daemons", rows.collect::<Vec<_>>());
+    let terminal = &mut report.terminal;
     for (at, result) in others.iter().zip(&results) {
-        let text = result.as_ref().map_or_else(|why| format!("NOT DONE, {why}"), |()| change.done.clone());
+        let text = result.as_ref().map_or_else(|why| format!("NOT DONE, {why}"), |()| done.clone());
         terminal.paragraph("", &format!("{at}: {text}"))?;
     }
     let failed = results.iter().filter(|result| result.is_err()).count();
@@ -297,17 +315,35 @@ async fn apply(
     Ok(Exit::Found)
 }
 
-/// Changes one daemon. The error is the reason why it may be unchanged.
-async fn send(connect: &ConnectArgs, at: &str, change: &Change<'_>) -> Result<(), String> {
-    let connect = ConnectArgs { at: Some(address(at)?), ..connect.clone() };
+/// Changes one daemon, or only asks it in a dry run. The error is the reason why it may be unchanged.
+async fn send(connect: &ConnectArgs, at: &str, change: &Change<'_>, is_dry_run: bool) -> Result<(), String> {
+    let connect = connect.to(address(at)?);
     let mut client = connect.patient_client().map_err(|error| error.to_string())?;
-    match execute(&mut client, change).await {
+    let result =
+        if is_dry_run { rehearse(&mut client, change).await } else { execute(&mut client, change).await };
+    match result {
         Err(Error::Refused(_, text))
             if change.subject == "remove" && Reply::NO_SUCH_GROUP.text() == Some(&text) =>
         {
             Ok(())
         }
         result => result.map_err(|error| change.reason(&error)),
+    }
+}
+
+/// Finds the refusals that can be known without the change.
+async fn rehearse(client: &mut Client, change: &Change<'_>) -> Result<(), Error> {
+    check_set(client, change).await?;
+    let known = client.ask(&["SENTINEL", "MASTER", change.group]).await;
+    let Some(words) = change.commands.first() else { return Ok(()) };
+    match (words.as_slice(), known) {
+        (["SENTINEL", "MONITOR", ..], Ok(_)) => {
+            let is_same = is_monitored(client, words).await;
+            if is_same { Ok(()) } else { Err(Error::other("it has another group of this name".to_owned())) }
+        }
+        (["SENTINEL", "MONITOR", ..], Err(Error::Refused(Refusal::Other, _))) => Ok(()),
+        (["SENTINEL", "SET", _, name, value], Ok(_)) => settings::check(name, value).map_err(Error::other),
+        (_, known) => known.map(drop),
     }
 }
 
@@ -342,7 +378,7 @@ impl Change<'_> {
             Error::Refused(_, text) => {
                 let text = text.trim_start_matches("ERR ").trim_end_matches('.');
                 let secret = self.secret.filter(|secret| !secret.is_empty());
-                secret.map_or_else(|| text.to_owned(), |secret| text.replace(secret, "******"))
+                secret.map_or_else(|| text.to_owned(), |secret| text.replace(secret, "******")) + &hint(error)
             }
         }
     }

@@ -1,11 +1,9 @@
 //! `vedette detach`: a running replica leaves its group, and keeps its data.
 
-use super::args::ConnectArgs;
-use super::confirm::confirmed;
 use super::node_args::NodeArgs;
 use super::promote::find;
+use super::report::Report;
 use super::source::Source;
-use super::table::{Terminal, printable};
 use super::{Exit, Failure};
 use crate::agent::options::address;
 use crate::protocol::resp::Reply;
@@ -16,10 +14,13 @@ const UNCHANGED: &str = "Nothing was changed";
 const UNFINISHED: &str =
     "While the node follows the primary, the daemons find it again. Then repeat this command";
 
-pub(super) async fn run(args: &NodeArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
+pub(super) async fn run(args: &NodeArgs, report: &mut Report) -> Result<Exit, Failure> {
     let mut first = Source::new(&args.connect)?;
     let facts = first.explain_one(&args.group).await?.facts;
-    let (node, at) = (find(&first, &facts, &args.node)?, &args.node);
+    let node = find(&first, &facts, &args.node)?;
+    let at = &node.address;
+    let args = &NodeArgs { node: at.clone(), ..args.clone() };
+    report.set("node", at);
     step(&mut first, args, "CHECK", UNCHANGED).await?;
     if node.down {
         let group = shell_word(&args.group);
@@ -33,11 +34,14 @@ pub(super) async fn run(args: &NodeArgs, terminal: &mut Terminal) -> Result<Exit
         args.group,
         facts.replicas.len().saturating_sub(1)
     );
-    terminal.paragraph("", &text)?;
-    if !args.yes && !confirmed(&printable(&format!("Detach {at}?")))? {
-        terminal.line("Nothing was changed.")?;
+    report.terminal.paragraph("", &text)?;
+    if !report.confirms(args.yes, &format!("Detach {at}?"))? {
         return Ok(Exit::Found);
     }
+    if report.is_dry_run() {
+        return Ok(Exit::Done);
+    }
+    let terminal = &mut report.terminal;
     // The first daemon refuses STOP if its FORGET is too old. So no other daemon has discovered the node again.
     for daemon in std::iter::once(&mut first).chain(&mut others) {
         step(daemon, args, "FORGET", UNFINISHED).await?;
@@ -62,7 +66,7 @@ async fn others(facts: &Facts, args: &NodeArgs) -> Result<Vec<Source>, Failure> 
     let mut all = Vec::new();
     for daemon in facts.daemons.iter().skip(1) {
         let at = address(&daemon.address).map_err(|error| Failure::Usage(error.to_owned()))?;
-        let mut other = Source::new(&ConnectArgs { at: Some(at), ..args.connect.clone() })?;
+        let mut other = Source::new(&args.connect.to(at))?;
         step(&mut other, args, "CHECK", "That daemon would take the node back, so nothing was changed")
             .await?;
         all.push(other);
@@ -75,7 +79,7 @@ async fn step(daemon: &mut Source, args: &NodeArgs, step: &str, state: &str) -> 
     let why = match daemon.ask(&["SENTINEL", "DETACH", &args.group, &args.node, step]).await {
         Ok(Ok(reply)) => return Ok(reply),
         Ok(Err(text)) if is_unknown_subcommand(&text) => {
-            format!("{} is a genuine Sentinel, or an older vedette", daemon.at)
+            format!("{} is a redis-sentinel, or an older vedette", daemon.at)
         }
         Ok(Err(text)) => format!("{} refuses: {text}", daemon.at),
         Err(failure) => failure.to_string(),

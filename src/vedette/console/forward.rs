@@ -5,25 +5,21 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use clap::{ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
+use clap::{Args, value_parser};
 
-use super::addresses::{daemon, without_login};
-use super::logins::LoginArgs;
+use super::connection::ConnectArgs;
+use super::group::{self, ONLY};
 use super::{Exit, Failure};
 use crate::agent::options::seconds;
 use crate::config::general::{AuthClients, Tls};
 use crate::forward::{self, Credentials, Place, Settings};
-use crate::link::login::Address;
 use crate::server::tls::configure;
 use crate::telemetry::{LogConfig, LogFormat, Telemetry};
 
 #[derive(Args, Clone, Debug)]
-#[command(mut_arg("at", |arg| arg.action(ArgAction::Append).value_delimiter(',').help(
-    "Address of a vedette, redis-sentinel or valkey-sentinel. Give it once for each daemon. [default: the environment \
-     variable VEDETTE_AT, or 127.0.0.1:26379]"
-)))]
 pub(crate) struct ForwardArgs {
-    /// The group.
+    /// The group. [default: the only one]
+    #[arg(default_value = ONLY, hide_default_value = true)]
     group: String,
     /// The address for the clients: IP:PORT, localhost:PORT, or the path of a Unix socket. May be given several times.
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:6379")]
@@ -65,49 +61,11 @@ pub(crate) struct ForwardArgs {
     /// Accept only clients with a certificate of these CAs.
     #[arg(long, value_name = "FILE", requires = "listen_cert")]
     listen_cacert: Option<PathBuf>,
-    // It must precede `logins`, which removes the values.
     #[command(flatten)]
-    daemons: Daemons,
-    #[command(flatten)]
-    logins: LoginArgs,
-}
-
-/// All values of `--at`. The released `ConnectArgs` has room for one.
-#[derive(Clone, Debug)]
-struct Daemons(Vec<Address>);
-
-impl FromArgMatches for Daemons {
-    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        Ok(Self(matches.get_many("at").into_iter().flatten().cloned().collect()))
-    }
-
-    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        Self::from_arg_matches(matches).map(|new| *self = new)
-    }
-}
-
-impl Args for Daemons {
-    fn augment_args(command: Command) -> Command {
-        command
-    }
-
-    fn augment_args_for_update(command: Command) -> Command {
-        command
-    }
+    logins: ConnectArgs,
 }
 
 impl ForwardArgs {
-    fn daemons(&self) -> Result<Vec<Address>, Failure> {
-        if !self.daemons.0.is_empty() {
-            return Ok(self.daemons.0.clone());
-        }
-        let text = std::env::var("VEDETTE_AT").unwrap_or_default();
-        let wrong = |error| Failure::Usage(format!("VEDETTE_AT is '{}': {error}", without_login(&text)));
-        let listed = text.split([',', ' ', '\r', '\n']).filter(|part| !part.is_empty()).map(daemon);
-        let listed: Vec<Address> = listed.collect::<Result<_, _>>().map_err(wrong)?;
-        Ok(if listed.is_empty() { vec![self.logins.connect.address()?] } else { listed })
-    }
-
     fn credentials(&self) -> Result<Credentials, Failure> {
         let tls = Tls {
             cert_file: self.listen_cert.clone(),
@@ -125,14 +83,22 @@ impl ForwardArgs {
     }
 }
 
-pub(super) async fn run(args: &ForwardArgs) -> Result<Exit, Failure> {
+pub(super) async fn run(mut args: ForwardArgs) -> Result<Exit, Failure> {
+    args.logins.settle()?;
+    // With a name, the forwarder starts also while no daemon answers.
+    if args.group == ONLY {
+        args.logins.choose().await?;
+        group::complete(&mut args.group, &args.logins).await?;
+    }
+    args.logins.drop_needless_user().await?;
+    args.logins.select_group(&args.group);
     let files = args.clone();
     let settings = Settings {
         group: args.group.clone(),
         listen: args.listen.clone(),
         reuses_port: args.reuse_port,
         stop_delay: Duration::from_secs(args.stop_delay),
-        daemons: args.daemons()?,
+        daemons: args.logins.addresses()?,
         admin: args.admin,
         confirm: args.confirm.then(|| Duration::from_secs(args.confirm_timeout)),
         least_replicas: args.confirm_replicas.unwrap_or(1),

@@ -1,43 +1,43 @@
-//! The commands about one data node. [`super::Command`] is released, so it can't get them as variants.
+//! The arguments of the commands about one data node.
 
 use clap::Args;
 
-use super::args::ConnectArgs;
-use super::forward::ForwardArgs;
+use super::Failure;
+use super::connection::ConnectArgs;
+use super::group::ONLY;
+use super::report::Mode;
 use crate::agent::options::seconds;
-
-/// The commands about one data node.
-#[derive(Clone, Debug, clap::Subcommand)]
-pub(crate) enum NodeCommand {
-    /// Decide that one node's data count: it becomes the primary, and the others copy it
-    ///
-    /// The node may be a replica, parked, restored, promoted by hand, or the primary itself. The command also works
-    /// during a pause and in strict mode. Writes that only the other nodes have are lost.
-    Promote(PromoteArgs),
-    /// Let a running replica leave its group, with its data
-    ///
-    /// All daemons forget the node, and it becomes a primary of its own. All daemons must be up.
-    Detach(NodeArgs),
-    /// Give clients without Sentinel support one address that leads to the primary
-    ///
-    /// Clients log in with their own passwords. In a planned switchover their connections stay open, and one reply is
-    /// slow. After a failover they are closed. No command runs twice. It runs until it is stopped.
-    Forward(Box<ForwardArgs>),
-}
 
 #[derive(Args, Clone, Debug)]
 pub(crate) struct NodeArgs {
-    /// The group.
+    /// The group. [default: the only one]
+    #[arg(default_value = ONLY, hide_default_value = true)]
     pub(super) group: String,
     /// The data node, as 'vedette status' shows it.
-    #[arg(value_name = "HOST:PORT")]
+    #[arg(value_name = "HOST[:PORT]", default_value = ONLY, hide_default_value = true)]
     pub(super) node: String,
     /// Don't ask for confirmation.
     #[arg(short, long)]
     pub(super) yes: bool,
-    /// Which daemon to ask.
+    #[command(flatten)]
+    pub(super) mode: Mode,
     #[command(flatten)]
     pub(super) connect: ConnectArgs,
+}
+
+impl NodeArgs {
+    /// clap fills the arguments from the left, so without a group the node stands a place too early.
+    pub(super) fn arranged(mut self) -> Result<Self, Failure> {
+        if self.node == ONLY {
+            if !self.group.contains([':', '.']) {
+                return Err(Failure::Usage(
+                    "expected [GROUP] HOST:PORT, and the data node is missing".to_owned(),
+                ));
+            }
+            std::mem::swap(&mut self.group, &mut self.node);
+        }
+        Ok(self)
+    }
 }
 
 #[derive(Args, Clone, Debug)]

@@ -1,11 +1,12 @@
-//! `vedette promote`: one node's data count, and the other nodes copy them.
+//! `vedette promote`: one node becomes the primary, and the other nodes copy its data.
 
 use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::confirm::confirmed;
+use super::addresses::member;
 use super::node_args::{NodeArgs, PromoteArgs};
+use super::report::Report;
 use super::source::Source;
 use super::table::{Terminal, printable};
 use super::{Exit, Failure, within};
@@ -17,16 +18,24 @@ use crate::types::text::with_port;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-pub(super) async fn run(args: &PromoteArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
-    let NodeArgs { group, node, yes, connect } = &args.target;
+pub(super) async fn run(args: &PromoteArgs, report: &mut Report) -> Result<Exit, Failure> {
+    let NodeArgs { group, node, yes, connect, .. } = &args.target;
     let mut source = Source::new(connect)?;
     let facts = source.explain_one(group).await?.facts;
-    find(&source, &facts, node)?;
-    preview(&mut source, &facts, node, terminal).await?;
-    if !yes && !confirmed(&printable(&format!("Promote {node}?")))? {
-        terminal.line("Nothing was changed.")?;
+    let node = &find(&source, &facts, node)?.address;
+    report.set("from", &facts.primary.address);
+    report.set("to", node);
+    let others =
+        nodes(&facts).filter(|other| other.address != *node && left_unchanged(&facts, other).is_none());
+    report.set("overwritten", others.map(|other| &other.address).collect::<Vec<_>>());
+    preview(&mut source, &facts, node, &mut report.terminal).await?;
+    if !report.confirms(*yes, &format!("Promote {node}?"))? {
         return Ok(Exit::Found);
     }
+    if report.is_dry_run() {
+        return Ok(Exit::Done);
+    }
+    let terminal = &mut report.terminal;
     if source.explain_one(group).await?.facts.epoch != facts.epoch {
         return Err(Failure::Refused(
             "the primary has changed since the preview: nothing was done".to_owned(),
@@ -82,10 +91,11 @@ fn nodes(facts: &Facts) -> impl Iterator<Item = &Node> {
 pub(super) fn find<'f>(source: &Source, facts: &'f Facts, address: &str) -> Result<&'f Node, Failure> {
     if source.is_genuine {
         return Err(Failure::Refused(format!(
-            "{} is a genuine Sentinel, and this command needs vedette",
+            "{} is a redis-sentinel, and this command needs vedette",
             source.at
         )));
     }
+    let address = member(address, nodes(facts).map(|node| node.address.as_str()));
     nodes(facts).find(|node| node.address == address).ok_or_else(|| {
         let known: Vec<&str> = nodes(facts).map(|node| node.address.as_str()).collect();
         Failure::Usage(format!("'{}' has no data node {address}. It has: {}", facts.group, known.join(", ")))

@@ -1,12 +1,26 @@
 //! One daemon as the source of all answers: a vedette, or a genuine Sentinel.
 
-use super::args::ConnectArgs;
+use super::connection::ConnectArgs;
 use super::{Failure, sentinel};
 use crate::link::client::{Client, Error, Refusal};
 use crate::protocol::resp::Reply;
 use crate::types::explanation::{Access, Explanation, GroupDetails};
 use crate::types::history::FailoverRecord;
 use crate::types::text::with_port;
+
+/// What the user can do about a daemon's error, in parentheses. Empty if nothing is known.
+pub(super) fn hint(error: &Error) -> String {
+    let hint = match error.refusal() {
+        Some(Refusal::NoLogin) => {
+            "the daemons' login is missing: give the password in --sentinel-pass-file, \
+                                   VEDETTE_SENTINEL_PASS or REDISCLI_AUTH; a file must not be empty"
+                .to_owned()
+        }
+        Some(Refusal::WrongLogin) => "the daemons' login: --sentinel-user, --sentinel-pass-file".to_owned(),
+        _ => error.hint("--sentinel-pass-file").unwrap_or_default(),
+    };
+    if hint.is_empty() { hint } else { format!(" ({hint})") }
+}
 
 pub(super) struct Source {
     client: Client,
@@ -22,11 +36,9 @@ impl Source {
     pub(super) fn new(connect: &ConnectArgs) -> Result<Self, Failure> {
         let (host, port) = connect.address()?;
         let client = connect.client()?;
-        let files = [("--cacert", &connect.cacert), ("--cert", &connect.cert), ("--key", &connect.key)];
-        let files = files
-            .into_iter()
-            .filter_map(|(option, path)| Some((option.to_owned(), path.as_ref()?.display().to_string())));
-        let tls = connect.cacert.as_ref().map(|_| files.collect());
+        let files = connect.tls_files().into_iter();
+        let files = files.map(|(option, path)| (option.to_owned(), path.display().to_string()));
+        let tls = client.tls.as_ref().map(|_| files.collect());
         let access = Access { daemon_password: !client.passwords.is_empty(), tls, ..Access::default() };
         Ok(Self { client, at: with_port(&host, port), is_genuine: false, access })
     }
@@ -35,8 +47,7 @@ impl Source {
     /// connection, the login or an ACL check.
     pub(super) async fn ask(&mut self, words: &[&str]) -> Result<Result<Reply, String>, Failure> {
         let answer = self.client.ask(words).await;
-        let hint = answer.as_ref().err().and_then(|error| error.hint("--sentinel-pass-file"));
-        let hint = hint.map(|hint| format!(" ({hint})")).unwrap_or_default();
+        let hint = answer.as_ref().err().map(hint).unwrap_or_default();
         match answer {
             Ok(reply) => Ok(Ok(reply)),
             Err(Error::Refused(kind, text)) if kind.is_about_login() || kind == Refusal::Tls => {

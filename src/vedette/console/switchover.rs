@@ -4,22 +4,28 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
+use super::addresses::member;
 use super::args::SwitchoverArgs;
-use super::confirm::confirmed;
+use super::report::Report;
 use super::source::Source;
 use super::table::Terminal;
-use super::{Exit, Failure, within};
+use super::{Exit, Failure, outlook, within};
 use crate::types::explanation::{Activity, Explanation, Facts, millis, shell_word, size};
 use crate::types::history::FailoverRecord;
 use crate::types::maintenance::{NO_WRITE_PAUSE, is_unknown_subcommand};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-pub(super) async fn run(args: &SwitchoverArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
+pub(super) async fn run(args: &SwitchoverArgs, report: &mut Report) -> Result<Exit, Failure> {
     let mut source = Source::new(&args.connect)?;
     let explanation = source.explain_one(&args.group).await?;
     let facts = &explanation.facts;
     let from = facts.primary.address.clone();
+    let replicas = || facts.replicas.iter().map(|replica| replica.node.address.as_str());
+    let args = &SwitchoverArgs {
+        to: args.to.as_deref().map(|to| member(to, replicas()).to_owned()),
+        ..args.clone()
+    };
     if let Some(to) = args.to.as_ref().filter(|_| source.is_genuine) {
         return Err(Failure::Refused(by_hand(
             facts,
@@ -31,6 +37,8 @@ pub(super) async fn run(args: &SwitchoverArgs, terminal: &mut Terminal) -> Resul
     // The daemon is asked for the replica that the prompt names, also if another one is the best by then.
     let best = facts.fit().next().filter(|_| !source.is_genuine).map(|best| best.node.address.as_str());
     let to = args.to.as_deref().or(best);
+    report.set("from", &from);
+    report.set("to", to);
     check(facts, to, args)?;
     let loss = if is_up { unheld_writes(&mut source, facts).await? } else { None };
     // A genuine Sentinel never holds back writes, and scripts rely on this command there. It gets only the warning.
@@ -39,15 +47,21 @@ pub(super) async fn run(args: &SwitchoverArgs, terminal: &mut Terminal) -> Resul
             "{why}, so the last writes would be lost. Nothing was changed. --accept-loss switches over nevertheless"
         )));
     }
-    announce(facts, to, loss.as_deref(), args, terminal)?;
+    report.set("may_lose_writes", loss.is_some() || args.accept_loss);
+    announce(facts, to, loss.as_deref(), args, &mut report.terminal)?;
+    let warning = outlook::before(facts, to);
+    report.set("warning", &warning);
+    warning.iter().try_for_each(|text| report.terminal.paragraph("", text))?;
     if source.is_genuine && !args.reason.is_empty() {
-        terminal.line("This Sentinel keeps no history: the reason is not recorded.")?;
+        report.terminal.line("This Sentinel keeps no history: the reason is not recorded.")?;
+    }
+    if !report.confirms(args.yes, "Switch over?")? {
+        return Ok(Exit::Found);
+    }
+    if report.is_dry_run() {
+        return Ok(Exit::Done);
     }
     if !args.yes {
-        if !confirmed("Switch over?")? {
-            terminal.line("Nothing was changed.")?;
-            return Ok(Exit::Found);
-        }
         let now = source.explain_one(&args.group).await?.facts;
         if now.primary.address != from || now.writes.has_primary() != is_up {
             return Err(Failure::Refused(
@@ -69,7 +83,16 @@ pub(super) async fn run(args: &SwitchoverArgs, terminal: &mut Terminal) -> Resul
         return Err(Failure::Refused(format!("the daemon refuses: {text}")));
     }
     let what = format!("the switchover of '{}'", args.group);
-    within(args.timeout, &what, follow(&mut source, &args.group, &from, to, before.as_ref(), terminal)).await
+    let following = follow(&mut source, &args.group, &from, to, before.as_ref(), report);
+    let mut done = within(args.timeout, &what, following).await?;
+    if is_up {
+        outlook::after(&mut source, &args.group).await?;
+    } else if let Some(warning) = warning {
+        // Replacing a primary that is down is a step forward, also if writes need one more.
+        done = format!("The primary was replaced. {warning}");
+    }
+    report.terminal.line(&done)?;
+    Ok(Exit::Done)
 }
 
 /// Rejects a switchover that can't succeed. The error suggests an alternative.
@@ -166,8 +189,8 @@ async fn follow(
     from: &str,
     to: Option<&str>,
     before: Option<&FailoverRecord>,
-    terminal: &mut Terminal,
-) -> Result<Exit, Failure> {
+    report: &mut Report,
+) -> Result<String, Failure> {
     let mut began = false;
     loop {
         // Read the history first, so that the explanation is at least as recent.
@@ -177,7 +200,7 @@ async fn follow(
         let runs = explanation.facts.activity.is_acting();
         if moved && !runs {
             check_result(to, &explanation.facts.primary.address)?;
-            return report(source, group, &explanation, terminal).await;
+            return conclude(source, group, &explanation, report).await;
         }
         let is_new = |record: &FailoverRecord| before.is_none_or(|before| before.epoch != record.epoch);
         let last = records.into_iter().flatten().find(|record| record.result.is_some() && is_new(record));
@@ -201,16 +224,20 @@ fn check_result(chosen: Option<&str>, primary: &str) -> Result<(), Failure> {
     }
 }
 
-async fn report(
+/// The line that reports the success.
+async fn conclude(
     source: &mut Source,
     group: &str,
     now: &Explanation,
-    terminal: &mut Terminal,
-) -> Result<Exit, Failure> {
+    report: &mut Report,
+) -> Result<String, Failure> {
     let last: Option<FailoverRecord> =
         source.failovers(Some(group)).await?.and_then(|all| all.into_iter().next());
     let primary = &now.facts.primary.address;
-    let text = match last.as_ref().and_then(|record| Some((record.took_us?, record.without_primary_us?))) {
+    report.set("to", primary);
+    report.set("took_us", last.as_ref().and_then(|record| record.took_us));
+    report.set("without_primary_us", last.as_ref().and_then(|record| record.without_primary_us));
+    Ok(match last.as_ref().and_then(|record| Some((record.took_us?, record.without_primary_us?))) {
         Some((took, without)) => {
             format!(
                 "Done after {}: {primary} is the primary. Writes waited {}.",
@@ -219,9 +246,7 @@ async fn report(
             )
         }
         None => format!("Done: {primary} is the primary."),
-    };
-    terminal.line(&text)?;
-    Ok(Exit::Done)
+    })
 }
 
 #[cfg(test)]

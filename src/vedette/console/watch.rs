@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
+use serde_json::json;
 use tokio::time::{Instant, timeout};
 
-use super::args::WatchArgs;
+use super::args::{Output, WatchArgs};
 use super::source::Source;
 use super::table::{Terminal, sentence};
 use super::{Exit, Failure};
 use crate::protocol::resp::Reply;
-use crate::types::explanation::{Activity, grouped};
+use crate::types::explanation::{Activity, counted, grouped};
 use crate::types::history::agreement;
 use crate::types::text::with_port;
 
@@ -36,12 +37,22 @@ pub(super) async fn run(args: &WatchArgs, terminal: &mut Terminal) -> Result<Exi
     let explanations = source.explain(args.group.as_deref()).await?;
     let mut events = args.connect.client()?;
     events.ask(&["PSUBSCRIBE", "*"]).await.map_err(|error| Failure::NoAnswer(error.to_string()))?;
-    if let Some(explanation) = explanations.first().filter(|_| args.group.is_some()) {
+    if args.output == Output::Json {
+        let groups: Vec<&str> = explanations.iter().map(|one| one.facts.group.as_str()).collect();
+        let start = json!({"time_ms": jiff::Timestamp::now().as_millisecond(), "event": "watching", "groups": groups});
+        terminal.line(&start.to_string())?;
+    } else if let Some(explanation) = explanations.first().filter(|_| args.group.is_some()) {
         terminal.explanation(explanation)?;
     } else {
-        terminal.line(&format!("Watching {} groups", explanations.len()))?;
+        terminal.line(&format!("Watching {}", counted(explanations.len() as u64, "group")))?;
     }
-    let mut watch = Watch { group: args.group.clone(), source, start: None, waits_for: String::new() };
+    let mut watch = Watch {
+        group: args.group.clone(),
+        output: args.output,
+        source,
+        start: None,
+        waits_for: String::new(),
+    };
     loop {
         match timeout(QUIET, events.receive()).await {
             Err(_) => watch.show_wait(terminal).await?,
@@ -64,6 +75,7 @@ pub(super) async fn run(args: &WatchArgs, terminal: &mut Terminal) -> Result<Exi
 
 struct Watch {
     group: Option<String>,
+    output: Output,
     source: Source,
     /// When the primary last replied, or when the switchover began.
     start: Option<Instant>,
@@ -91,7 +103,7 @@ impl Watch {
         if name == "+try-failover" {
             self.start.get_or_insert(at);
         }
-        self.line(at, &format!("{name:20}{}", about(name, &words, payload)), terminal)?;
+        self.line(at, (name, Some(payload)), &about(name, &words, payload), terminal)?;
         let ended = match name {
             "+switch-master" => Some(Exit::Done),
             name if name.starts_with("-failover-abort") => Some(Exit::Found),
@@ -109,7 +121,7 @@ impl Watch {
         let silent = facts.primary.last_reply.map_or(0, |last| facts.now.saturating_sub(last));
         let start = at.checked_sub(Duration::from_millis(silent)).unwrap_or(at);
         self.start = Some(start);
-        self.line(start, &format!("last reply of {}", facts.primary.address), terminal)
+        self.line(start, ("last-reply", None), &format!("last reply of {}", facts.primary.address), terminal)
     }
 
     /// What a failover that makes no progress waits for.
@@ -120,17 +132,33 @@ impl Watch {
         let key = format!("{:?}", std::mem::discriminant(&explanation.facts.activity));
         if explanation.facts.activity != Activity::Watching && key != self.waits_for {
             self.waits_for = key;
-            self.line(Instant::now(), &text, terminal)?;
+            self.line(Instant::now(), ("waiting", None), &text, terminal)?;
         }
         Ok(())
     }
 
-    fn line(&self, at: Instant, text: &str, terminal: &mut Terminal) -> Result<(), Failure> {
+    /// Only the events of the daemon have a payload.
+    fn line(
+        &self,
+        at: Instant,
+        (event, payload): (&str, Option<&str>),
+        text: &str,
+        terminal: &mut Terminal,
+    ) -> Result<(), Failure> {
         let ago = i64::try_from(at.elapsed().as_millis()).unwrap_or(0);
         let clock = jiff::Zoned::now().checked_sub(jiff::SignedDuration::from_millis(ago));
+        let micros =
+            |start| u64::try_from(at.saturating_duration_since(start).as_micros()).unwrap_or(u64::MAX);
+        let after = self.start.map(micros);
+        if self.output == Output::Json {
+            let time = clock.ok().map(|clock| clock.timestamp().as_millisecond());
+            let object =
+                json!({"time_ms": time, "after_us": after, "event": event, "payload": payload, "text": text});
+            return Ok(terminal.line(&object.to_string())?);
+        }
+        let text = if payload.is_some() { &format!("{event:20}{text}") } else { text };
         let clock = clock.map(|clock| clock.strftime("%H:%M:%S%.3f").to_string()).unwrap_or_default();
-        let after = self.start.map_or_else(String::new, |start| {
-            let micros = u64::try_from(at.saturating_duration_since(start).as_micros()).unwrap_or(u64::MAX);
+        let after = after.map_or_else(String::new, |micros| {
             format!("{}.{} ms", grouped(micros / 1000), micros % 1000 / 100)
         });
         terminal.line(&format!("{clock}  {after:>11}  {text}"))?;

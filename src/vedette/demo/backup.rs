@@ -106,8 +106,12 @@ fn daemon(session: &Session<'_>) -> String {
 fn vedette(store: &Path, words: &[&str]) -> Result<Command, Error> {
     let mut command = Command::new(std::env::current_exe().map_err(|source| Error::OwnPath { source })?);
     command.args(words).args([GROUP, "--store"]).arg(store);
-    // The demo's servers have no password.
-    command.env_remove("REDISCLI_AUTH");
+    // The demo's servers have no password and no TLS, whatever the user's fleet has.
+    let settings = std::env::vars_os().map(|(name, _)| name);
+    for name in settings.filter(|name| name.as_encoded_bytes().starts_with(b"VEDETTE")) {
+        command.env_remove(name);
+    }
+    command.env_remove("REDISCLI_AUTH").env("VEDETTE_CONFIG", "/dev/null");
     Ok(command)
 }
 

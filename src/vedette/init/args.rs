@@ -5,21 +5,19 @@ use std::net::{Ipv6Addr, SocketAddr};
 use clap::Args;
 
 use super::connect::Place;
-use crate::agent::options::address;
+use crate::agent::options::{DAEMON_PORT, NODE_PORT, node_address};
 use crate::types::settings::MAX_STRICT;
 
 pub(super) const DEFAULT_FILE: &str = "sentinel.conf";
-pub(super) const DEFAULT_PORT: u16 = 26379;
+pub(super) const DEFAULT_PORT: u16 = DAEMON_PORT;
 pub(super) const DEFAULT_ADMIN: &str = "127.0.0.1:9355";
-/// The port of a data node, if its address has none.
-const NODE_PORT: u16 = 6379;
 /// Limit for a group's name, in bytes. The history's table stores no longer one.
 const LONGEST_NAME: usize = 255;
 
 /// Arguments of `vedette init`.
 #[derive(Args, Clone, Debug)]
 pub struct InitArgs {
-    /// The primary, as HOST or HOST:PORT. A replica leads to its primary.
+    /// The primary, as HOST, HOST:PORT or redis://HOST:PORT. A replica leads to its primary.
     #[arg(value_parser = node)]
     pub(super) primary: Place,
     /// The name by which clients ask for the group. [default: the name that other daemons use, or mymaster]
@@ -61,16 +59,23 @@ pub struct InitArgs {
     pub(super) key: Option<String>,
 }
 
+impl InitArgs {
+    pub(crate) fn file(&self) -> &str {
+        &self.file
+    }
+}
+
 fn node(text: &str) -> Result<Place, String> {
     // clap would repeat the value in its error, and a URL can contain a password. `primary::find` refuses it.
-    if text.contains(['@', '/']) {
+    let plain = text.strip_prefix("redis://").or_else(|| text.strip_prefix("valkey://")).unwrap_or(text);
+    if plain.trim_end_matches('/').contains(['@', '/', '?']) {
         return Ok(Place { host: String::new(), port: 0 });
     }
     let host = text.trim_start_matches('[').trim_end_matches(']');
     let (host, port) = if host.parse::<Ipv6Addr>().is_ok() || !text.contains(':') {
         (host.to_owned(), NODE_PORT)
     } else {
-        address(text)?
+        node_address(text)?
     };
     if host.is_empty() || port == 0 {
         return Err("expected HOST or HOST:PORT, with a port from 1 to 65535".to_owned());
@@ -104,6 +109,7 @@ mod tests {
         for (text, expected) in [
             ("db", "db:6379"),
             ("db:7", "db:7"),
+            ("redis://db:7/", "db:7"),
             ("::1", "[::1]:6379"),
             ("[::1]", "[::1]:6379"),
             ("[::1]:7", "[::1]:7"),

@@ -51,7 +51,7 @@ fn option_row(option: &Arg) -> String {
             option
                 .get_default_values()
                 .iter()
-                .filter(|value| !value.is_empty())
+                .filter(|value| !value.is_empty() && !option.is_hide_default_value_set())
                 .map(|value| value.to_string_lossy()),
         );
         for (title, list) in [("Values", values), ("Default", default)] {
@@ -87,7 +87,8 @@ fn describe(page: &mut String, name: &str, command: &Command, common: &[String])
     if !rows.is_empty() {
         writeln!(page, "| argument | meaning |\n| --- | --- |\n{}", rows.concat()).unwrap();
     }
-    for inner in command.get_subcommands().filter(|inner| inner.get_name() != "help") {
+    for inner in command.get_subcommands().filter(|inner| inner.get_name() != "help" && !inner.is_hide_set())
+    {
         describe(page, &format!("{name} {}", inner.get_name()), inner, common);
     }
 }
@@ -97,7 +98,9 @@ fn the_options_are_those_of_the_command_line() {
     let (mut command, mut page) = (Cli::command(), String::new());
     command.build();
     let mut common = option_rows(command.find_subcommand("watch").unwrap());
-    common.retain(|row| row.starts_with("| `--") && !row.starts_with("| `--once"));
+    common.retain(|row| {
+        row.starts_with("| `--") && !row.starts_with("| `--once") && !row.starts_with("| `--output")
+    });
     describe(&mut page, "vedette", &command, &common);
     check("docs/reference/commands.md", "options", &page);
 }

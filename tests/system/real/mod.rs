@@ -8,6 +8,7 @@ mod backup_reports;
 mod backup_timer;
 mod cluster_console;
 mod cluster_pods;
+mod command_line;
 mod compose;
 pub(crate) mod console;
 mod decisions;

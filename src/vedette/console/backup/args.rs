@@ -20,7 +20,8 @@ use crate::backup::scratch::Program;
 use crate::backup::source::Source;
 use crate::backup::store::{Allowed, Location, Store};
 use crate::console::addresses::{Secretive, data_node};
-use crate::console::logins::LoginArgs;
+use crate::console::connection::{BackupSettings, ConnectArgs};
+use crate::console::group::ONLY;
 use crate::console::{Failure, Output};
 
 const DEFAULT_STORE: &str = "/var/lib/vedette/backups";
@@ -32,6 +33,12 @@ const LONGEST_TIMEOUT: Duration = Duration::from_hours(24);
 pub struct BackupArgs {
     #[command(subcommand)]
     pub(super) command: BackupCommand,
+}
+
+impl BackupArgs {
+    pub(in crate::console) const fn is_follower(&self) -> bool {
+        matches!(self.command, BackupCommand::Follow(_))
+    }
 }
 
 #[derive(Clone, Debug, Subcommand)]
@@ -53,7 +60,7 @@ pub(super) enum BackupCommand {
     /// List the snapshots in a store, and the time that can be restored
     ///
     /// Exit status: 1 if an object is known to be damaged, or --max-age isn't met.
-    List(ListArgs),
+    List(Box<ListArgs>),
     /// Read a snapshot back, and compare it with its checksum; with --load, let a server load it
     ///
     /// Without --snapshot it also reads the segments of a continuous backup, and --load replays the newest.
@@ -62,7 +69,7 @@ pub(super) enum BackupCommand {
     ///
     /// As many verified snapshots always stay, and so does the largest one while the group has less than half its keys.
     /// Snapshots that a continuous backup needs stay, too.
-    Prune(PruneArgs),
+    Prune(Box<PruneArgs>),
     /// Report the last state that a store had before an owner wrote into it
     #[command(hide = true)]
     Earlier {
@@ -83,7 +90,8 @@ pub(super) enum BackupCommand {
 
 #[derive(Args, Clone, Debug)]
 pub(super) struct TakeArgs {
-    /// The group.
+    /// The group. [default: the only one]
+    #[arg(default_value = ONLY, hide_default_value = true)]
     pub(super) group: String,
     /// The group's name in the store. [default: GROUP]
     #[arg(long = "as", value_name = "NAME")]
@@ -97,6 +105,9 @@ pub(super) struct TakeArgs {
     /// After the verification, delete all but this many snapshots.
     #[arg(long, value_name = "COUNT", value_parser = count)]
     pub(super) keep: Option<usize>,
+    /// Check the store and the source, and say what would be stored and deleted, but change nothing.
+    #[arg(long)]
+    pub(super) dry_run: bool,
     /// Declare that this snapshot of an earlier release, and the others from its server, are this group's. They can
     /// then be pruned. May be given several times.
     #[arg(long, value_name = "SNAPSHOT")]
@@ -107,7 +118,8 @@ pub(super) struct TakeArgs {
     /// If the newest snapshot with this label has another owner, verify that one and take none.
     #[arg(long, requires_all = ["label", "owner"])]
     pub(super) reuse: bool,
-    /// The group didn't begin with the data of earlier owners. A restore of the newest state then doesn't prefer its backup.
+    /// Record that this group started empty, although the store has backups of an earlier --owner. While the group's
+    /// backups have no keys, a restore of the newest state skips them. If they have keys, it asks you to choose.
     #[arg(long, requires = "owner")]
     pub(super) started_empty: bool,
     /// Mark the snapshot with this text. Only snapshots of the same owner are pruned.
@@ -141,11 +153,14 @@ pub(super) struct ListArgs {
     pub(super) max_age: Option<Duration>,
     #[command(flatten)]
     pub(super) store: StoreArgs,
+    #[command(flatten)]
+    pub(super) connect: ConnectArgs,
 }
 
 #[derive(Args, Clone, Debug)]
 pub(super) struct VerifyArgs {
-    /// The group's name in the store.
+    /// The group's name in the store. [default: the only one]
+    #[arg(default_value = ONLY, hide_default_value = true)]
     pub(super) name: String,
     /// Verify this snapshot instead of the newest.
     #[arg(long, value_name = "NAME")]
@@ -162,7 +177,8 @@ pub(super) struct VerifyArgs {
 
 #[derive(Args, Clone, Debug)]
 pub(super) struct PruneArgs {
-    /// The group's name in the store.
+    /// The group's name in the store. [default: the only one]
+    #[arg(default_value = ONLY, hide_default_value = true)]
     pub(super) name: String,
     /// The number of snapshots that stay. Damaged ones don't count.
     #[arg(long, value_name = "COUNT", value_parser = count, required_unless_present = "window")]
@@ -179,6 +195,8 @@ pub(super) struct PruneArgs {
     pub(super) dry_run: bool,
     #[command(flatten)]
     pub(super) store: StoreArgs,
+    #[command(flatten)]
+    pub(super) connect: ConnectArgs,
 }
 
 /// Arguments of `vedette restore`.
@@ -186,7 +204,8 @@ pub(super) struct PruneArgs {
 #[command(group(ArgGroup::new("where").required(true).args(["into", "into_group", "into_node"])))]
 #[command(group(ArgGroup::new("direct").arg("file").conflicts_with_all(["snapshot", "time", "before", "position"])))]
 pub struct RestoreArgs {
-    /// The group's name in the store.
+    /// The group's name in the store. [default: the only one]
+    #[arg(default_value = ONLY, hide_default_value = true)]
     pub(super) name: String,
     /// Restore this snapshot, or 'latest', instead of the newest state. With a point, replay from this snapshot.
     #[arg(long, value_name = "NAME")]
@@ -243,7 +262,8 @@ pub(super) struct ImportArgs {
     /// Read key by key into a scratch server, if the server refuses PSYNC. The result shows no single moment.
     #[arg(long, conflicts_with = "only_replicas")]
     pub(super) scan: bool,
-    /// Go on with the scan if the server evicts keys, as a full cache does. Evicted keys may be missing.
+    /// Go on with the scan if the server evicts keys, as a full cache does. Evicted keys may be missing. It also
+    /// allows one request for a very large list or string that keeps changing, which delays other clients.
     #[arg(long, requires = "scan")]
     allow_evictions: bool,
 }
@@ -277,7 +297,7 @@ pub(super) struct SourceArgs {
 #[derive(Args, Clone, Debug)]
 pub(super) struct StoreArgs {
     /// A folder, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX. Keys and endpoint come from the
-    /// variables AWS_*, GOOGLE_* or AZURE_*. [default: the environment variable VEDETTE_STORE, or
+    /// variables AWS_*, GOOGLE_* or AZURE_*. [default: the environment variable VEDETTE_STORE, the file in --config, or
     /// /var/lib/vedette/backups]
     #[arg(long, value_name = "STORE")]
     store: Option<String>,
@@ -292,8 +312,11 @@ pub(super) struct StoreArgs {
     #[arg(long)]
     instance_credentials: bool,
     /// Form of the output.
-    #[arg(long, value_enum, default_value_t)]
+    #[arg(short, long, value_enum, default_value_t)]
     pub(super) output: Output,
+    /// What the fleet's file says.
+    #[arg(skip)]
+    pub(super) file: BackupSettings,
 }
 
 /// The options of the commands that open snapshots.
@@ -303,7 +326,7 @@ pub(super) struct Common {
     pub(super) store: StoreArgs,
     /// File with the private key of age, as age-keygen writes it.
     #[arg(long, value_name = "FILE")]
-    identity: Option<PathBuf>,
+    pub(super) identity: Option<PathBuf>,
     /// The program of the scratch server. [default: redis-server or valkey-server]
     #[arg(long, value_name = "PROGRAM")]
     server: Option<PathBuf>,
@@ -311,7 +334,7 @@ pub(super) struct Common {
     #[arg(long, value_name = "FILE")]
     pub(super) report_file: Option<PathBuf>,
     #[command(flatten)]
-    pub(super) logins: LoginArgs,
+    pub(super) logins: ConnectArgs,
     /// Directives of the scratch server, such as --loadmodule FILE.
     #[arg(last = true, value_name = "DIRECTIVES")]
     directives: Vec<OsString>,
@@ -320,7 +343,8 @@ pub(super) struct Common {
 impl StoreArgs {
     pub(super) fn origin(&self) -> Result<Option<String>, crate::backup::Error> {
         let given = self.origin.clone().or_else(|| std::env::var("VEDETTE_BACKUP_ORIGIN").ok());
-        let given = given.as_deref().map(str::trim).filter(|name| !name.is_empty());
+        let given =
+            given.as_deref().map(str::trim).filter(|name| !name.is_empty()).or(self.file.origin.as_deref());
         let wrong = |why| crate::backup::Error::Usage(format!("VEDETTE_BACKUP_ORIGIN is wrong: {why}"));
         given.map(owner).transpose().map_err(wrong)
     }
@@ -330,11 +354,14 @@ impl StoreArgs {
             .store
             .clone()
             .or_else(|| std::env::var("VEDETTE_STORE").ok().filter(|text| !text.is_empty()));
-        Ok(Location::parse(given.as_deref().unwrap_or(DEFAULT_STORE))?)
+        Ok(Location::parse(given.as_deref().or(self.file.store.as_deref()).unwrap_or(DEFAULT_STORE))?)
     }
 
     pub(super) fn open(&self, create: bool) -> Result<Store, Failure> {
-        let allowed = Allowed { http: self.allow_http, instance_credentials: self.instance_credentials };
+        let allowed = Allowed {
+            http: self.allow_http || self.file.allows_http,
+            instance_credentials: self.instance_credentials || self.file.uses_instance_credentials,
+        };
         Ok(Store::open(&self.location()?, allowed, create)?)
     }
 }
@@ -352,7 +379,7 @@ impl Common {
 
 impl SourceArgs {
     /// The backup of another server must not be shown as that of the daemons' group.
-    pub(super) async fn reports_to(&self, fleet: &Fleet, group: &str, logins: &LoginArgs) -> bool {
+    pub(super) async fn reports_to(&self, fleet: &Fleet, group: &str, logins: &ConnectArgs) -> bool {
         match &self.node {
             Some(node) => logins.names_daemon() && fleet.has_node(group, &node.address).await,
             None => true,

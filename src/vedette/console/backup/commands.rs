@@ -27,10 +27,15 @@ pub(super) struct Line {
 }
 
 impl Line {
-    /// `None` unless the words are a program, `restore` and its arguments.
+    /// `None` unless the words are a program, `restore` and its arguments. Options may stand before `restore`.
     pub(super) fn parse(words: &[OsString]) -> Option<Self> {
         let mut command = RestoreArgs::augment_args(Command::new("restore"));
-        let given = command.try_get_matches_from_mut(words.get(1..)?).ok()?;
+        let given = (1..words.len()).filter(|index| words[*index] == "restore").find_map(|index| {
+            let (options, rest) = words[1..].split_at(index - 1);
+            let (before, after) =
+                rest.split_at(rest.iter().position(|word| word == "--").unwrap_or(rest.len()));
+            command.try_get_matches_from_mut([before, options, after].concat()).ok()
+        })?;
         let mut line = Self { start: vec![word(&words[0]), "restore".to_owned()], ..Self::default() };
         for argument in command.get_arguments() {
             let id = argument.get_id().as_str();

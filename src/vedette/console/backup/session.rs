@@ -9,7 +9,6 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use super::args::{Common, StoreArgs};
 use super::bar::Bar;
-use super::counted;
 use super::ending::{Ending, interrupted};
 use crate::backup::catalog::Catalog;
 use crate::backup::copy::{Copied, Plan, Request, Summary, Trace};
@@ -19,6 +18,7 @@ use crate::backup::{self, Screen};
 use crate::console::table::Terminal;
 use crate::console::{Exit, Failure, Output};
 use crate::types::backup::{LARGEST_REPORT, Operation, Report};
+use crate::types::explanation::counted;
 
 pub(super) struct Session<'a> {
     common: &'a Common,
@@ -27,6 +27,8 @@ pub(super) struct Session<'a> {
     pub(super) report: Report,
     pub(super) copied: Option<Copied>,
     pub(super) plan: Option<Plan>,
+    /// Of a restore into a folder.
+    pub(super) summary: Option<Summary>,
     /// The snapshot that undoes an exact restore.
     pub(super) undo: Option<String>,
     /// The copy that is cleaned up at the end, also after a signal.
@@ -35,7 +37,7 @@ pub(super) struct Session<'a> {
     /// Only for a restore into running servers.
     pub(super) ending: Option<Ending>,
     pub(super) point: Option<Reached>,
-    remarks: Remarks,
+    pub(super) remarks: Remarks,
     /// The daemons that get the report.
     pub(super) fleet: Option<Fleet>,
     /// What is printed at the end, also after a failure.
@@ -65,7 +67,14 @@ struct Printed<'a> {
 
 /// What `--output json` says about the source.
 #[derive(Default, Serialize)]
-struct Remarks {
+pub(super) struct Remarks {
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) dry_run: bool,
+    /// After a dry run, the servers or files that a snapshot would come from.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) sources: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    scans: Vec<backup::import::Scanned>,
     #[serde(skip_serializing_if = "Option::is_none")]
     origin: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -92,6 +101,7 @@ impl<'a> Session<'a> {
             report,
             copied: None,
             plan: None,
+            summary: None,
             undo: None,
             request: None,
             trace: Trace::default(),
@@ -107,7 +117,8 @@ impl<'a> Session<'a> {
     /// Reads what the store has of the group.
     pub(super) async fn catalog(&mut self) -> Result<Catalog, Failure> {
         backup::store::check_name(&self.report.stored_as)?;
-        let store = self.store.insert(self.common.store.open(self.report.command == Operation::Take)?);
+        let creates = self.report.command == Operation::Take && !self.remarks.dry_run;
+        let store = self.store.insert(self.common.store.open(creates)?);
         let mut catalog = Catalog::read(&store.folder(&self.report.stored_as)?).await?;
         // In a restore it names the source, and a snapshot of the target may have another origin.
         if self.report.command == Operation::Take {
@@ -155,13 +166,18 @@ impl<'a> Session<'a> {
         }
         self.bar.clear();
         if let Some(ending) = &mut self.ending {
-            ending.conclude(&self.trace);
+            ending.conclude(&self.trace, self.undo.as_deref());
+            if let Some(copied) = &mut self.copied {
+                copied.evicted = self.trace.evicted();
+            }
             outcome = outcome.map_err(|failure| ending.explain(failure));
             let deleted =
                 self.copied.map(|copied| copied.deleted).filter(|keys| *keys > 0 && outcome.is_err());
             self.sentences.extend(deleted.map(|keys| format!("Deleted at least {}.", counted(keys, "key"))));
         }
         let summary = self.plan.as_ref().zip(self.copied).map(|(plan, copied)| plan.account(&copied));
+        let summary = summary.or(self.summary.take());
+        self.remarks.scans = self.bar.scans();
         self.report.error = outcome.as_ref().err().map(ToString::to_string);
         self.remarks.imported = self.bar.account().cloned();
         self.report.ended_ms = backup::millis(backup::now());

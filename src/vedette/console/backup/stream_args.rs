@@ -12,14 +12,16 @@ use super::times::{is_latest, time};
 use crate::agent::options::duration;
 use crate::backup::stream::Position;
 use crate::backup::stream::point::Point;
-use crate::console::logins::LoginArgs;
+use crate::console::connection::ConnectArgs;
+use crate::console::group::ONLY;
 
 const LONGEST_INTERVAL: Duration = Duration::from_hours(1);
 const MOST_LISTED: usize = 100_000;
 
 #[derive(Args, Clone, Debug)]
 pub(super) struct FollowArgs {
-    /// The group.
+    /// The group. [default: the only one]
+    #[arg(default_value = ONLY, hide_default_value = true)]
     pub(super) group: String,
     /// The group's name in the store. [default: GROUP]
     #[arg(long = "as", value_name = "NAME")]
@@ -42,7 +44,8 @@ pub(super) struct FollowArgs {
     /// The shortest time between two snapshots of the follower. Each gap needs one. Without it, the time grows from 10s to 5m while gaps repeat.
     #[arg(long, value_name = "TIME", value_parser = positive)]
     pub(super) snapshot_pause: Option<Duration>,
-    /// The group didn't begin with the data of earlier owners. A restore of the newest state then doesn't prefer its backup.
+    /// Record that this group started empty, although the store has backups of an earlier --owner. While the group's
+    /// backups have no keys, a restore of the newest state skips them. If they have keys, it asks you to choose.
     #[arg(long, requires = "owner")]
     pub(super) started_empty: bool,
     /// Serve /metrics, /live and /status at this address.
@@ -53,18 +56,19 @@ pub(super) struct FollowArgs {
     #[command(flatten)]
     pub(super) store: StoreArgs,
     #[command(flatten)]
-    pub(super) logins: LoginArgs,
+    pub(super) logins: ConnectArgs,
 }
 
 #[derive(Args, Clone, Debug)]
 pub(super) struct FindArgs {
-    /// The group's name in the store.
+    /// The group's name in the store. [default: the only one]
+    #[arg(default_value = ONLY, hide_default_value = true)]
     pub(super) name: String,
     /// Only this command, as the primary has passed it on: a script appears as its writes.
     #[arg(long, value_name = "COMMAND", value_parser = command)]
     pub(super) command: Option<String>,
     /// Only writes to a key that matches this pattern, such as 'user:42*'. FLUSHALL, FLUSHDB and SWAPDB always match.
-    #[arg(long, value_name = "PATTERN")]
+    #[arg(long, visible_alias = "keys", value_name = "PATTERN")]
     pub(super) key: Option<OsString>,
     /// Only writes from this time on: 2027-01-04T14:00:00Z, or an age such as 2h.
     #[arg(long, value_name = "TIME", value_parser = time)]
@@ -78,6 +82,9 @@ pub(super) struct FindArgs {
     /// File with the private key of age, as age-keygen writes it.
     #[arg(long, value_name = "FILE")]
     pub(super) identity: Option<PathBuf>,
+    /// A fleet.conf that names the store. [default: as for the other commands]
+    #[arg(short, long, value_name = "FILE")]
+    pub(super) config: Option<PathBuf>,
     #[command(flatten)]
     pub(super) store: StoreArgs,
 }

@@ -40,23 +40,32 @@ struct Member {
 /// Asks all nodes. `refusal` is the error for a server that is not in cluster mode.
 async fn examine(connect: &ConnectArgs, refusal: Failure) -> Result<(Survey, Vec<Finding>), Failure> {
     let first = connect.address()?;
-    let survey = Survey::take(&connect.login()?, &first, TIMEOUT).await.map_err(|error| match error {
+    let login = connect.cluster_login()?;
+    let survey = Survey::take(&login, &first, TIMEOUT).await.map_err(|error| match error {
         Error::Refused(kind, text)
             if kind == Refusal::UnknownCommand || text.contains("support disabled") =>
         {
             refusal
         }
+        Error::Refused(kind, text) if kind.is_about_login() => Failure::NoAnswer(format!(
+            "{} refuses: {text} (the data nodes' login: --node-user, --node-pass-file)",
+            shown(&first)
+        )),
         Error::Refused(_, text) => Failure::NoAnswer(format!("{} refuses: {text}", shown(&first))),
         Error::Silent(error) => Failure::NoAnswer(format!("{} does not answer: {error}", shown(&first))),
     })?;
     let mut cli = "redis-cli".to_owned();
-    if let Some(user) = &connect.sentinel_user {
+    if let Some(user) = &login.user {
         cli += &format!(" --user {}", shell_word(user));
     }
-    for (option, path) in
-        [("--tls --cacert", &connect.cacert), ("--cert", &connect.cert), ("--key", &connect.key)]
-    {
-        cli.extend(path.as_ref().map(|path| format!(" {option} {}", shell_word(&path.to_string_lossy()))));
+    if login.tls.is_some() {
+        cli += " --tls";
+        cli.extend(
+            connect
+                .tls_files()
+                .iter()
+                .map(|(option, path)| format!(" {option} {}", shell_word(&path.to_string_lossy()))),
+        );
     }
     let findings = Checks::run(&survey, &shown(&first), &cli);
     Ok((survey, findings))
@@ -75,12 +84,7 @@ pub(super) async fn doctor(
     refusal: Failure,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
-    let mut connect = args.connect.clone();
-    if let Some(user) = &args.node_user {
-        connect.sentinel_user = Some(user.clone()).filter(|user| user != "default");
-        connect.sentinel_pass_file.clone_from(&args.node_pass_file);
-    }
-    let (survey, findings) = examine(&connect, refusal).await?;
+    let (survey, findings) = examine(&args.connect, refusal).await?;
     match args.output {
         Output::Json => terminal.json(&findings)?,
         Output::Text => {

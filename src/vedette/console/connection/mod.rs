@@ -1,0 +1,306 @@
+//! The options with which every command reaches a fleet. An option beats a variable, and a variable beats the file.
+//!
+//! [`ConnectArgs::settle`] reads the variables and the file, and [`ConnectArgs::choose`] finds a daemon that answers.
+
+mod daemon_file;
+mod file;
+mod fleet_conf;
+mod logins;
+mod paste;
+mod settings;
+
+use std::io::Write as _;
+use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::Duration;
+
+use clap::Args;
+
+use self::file::{FleetFile, Machine};
+pub(super) use self::paste::Paste;
+pub(super) use self::settings::BackupSettings;
+use self::settings::{Account, Password, Settings, Tls};
+use super::Failure;
+use super::addresses::{DAEMON_PORT, Secretive, daemons, default_daemon};
+use crate::agent::options::TlsWith;
+use crate::link::client::{Client, Refusal};
+use crate::link::login::{Address, Login};
+use crate::types::text::with_port;
+
+/// Timeout for connecting and logging in, and for each reply.
+pub(super) const TIMEOUT: Duration = Duration::from_secs(3);
+/// The same for a command that waits for other daemons, the disk or the Kubernetes API server.
+const LONG_TIMEOUT: Duration = Duration::from_secs(8);
+/// Most daemons that are tried.
+const MOST_TRIED: usize = 32;
+/// How often a command that runs until it is stopped checks its daemon.
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// The heading of these options in the help.
+const HEADING: &str = "Connection";
+
+/// Where the fleet is, and how to log in.
+#[derive(Args, Clone, Debug, Default)]
+pub(crate) struct ConnectArgs {
+    /// File with the defaults of these options: a fleet.conf, or a daemon's own file. [default: VEDETTE_CONFIG,
+    /// ~/.config/vedette/fleet.conf, /etc/vedette/fleet.conf, or the file of the daemon on this machine]
+    #[arg(short, long, value_name = "FILE", help_heading = HEADING)]
+    config: Option<PathBuf>,
+    /// Addresses of vedettes or Sentinels, separated by commas. The first that answers is asked. [default: VEDETTE_AT,
+    /// the file, or 127.0.0.1:26379]
+    #[arg(long, value_name = "HOST[:PORT]", value_parser = Secretive(listed), help_heading = HEADING)]
+    at: Vec<Listed>,
+    /// User on the daemons.
+    #[arg(long, value_name = "NAME", help_heading = HEADING)]
+    pub(super) sentinel_user: Option<String>,
+    /// File with the daemons' password. [default: VEDETTE_SENTINEL_PASS_FILE, VEDETTE_SENTINEL_PASS, REDISCLI_AUTH, or
+    /// the file]
+    #[arg(long, value_name = "FILE", help_heading = HEADING)]
+    pub(super) sentinel_pass_file: Option<PathBuf>,
+    /// User on the data nodes.
+    #[arg(long, value_name = "NAME", help_heading = HEADING)]
+    pub(super) node_user: Option<String>,
+    /// File with the data nodes' password. [default: VEDETTE_NODE_PASS_FILE, VEDETTE_NODE_PASS, REDISCLI_AUTH, or the
+    /// file]
+    #[arg(long, value_name = "FILE", help_heading = HEADING)]
+    pub(super) node_pass_file: Option<PathBuf>,
+    /// CA certificates that the servers' certificates are verified with. Turns TLS on.
+    #[arg(long, value_name = "FILE", help_heading = HEADING)]
+    pub(super) cacert: Option<PathBuf>,
+    /// Client certificate.
+    #[arg(long, value_name = "FILE", help_heading = HEADING)]
+    pub(super) cert: Option<PathBuf>,
+    /// Private key of the client certificate.
+    #[arg(long, value_name = "FILE", help_heading = HEADING)]
+    pub(super) key: Option<PathBuf>,
+    /// Where --cacert turns TLS on. [default: both]
+    #[arg(long, value_name = "SERVER", num_args = 0..=1, default_missing_value = "both", help_heading = HEADING)]
+    tls: Option<TlsWith>,
+    /// Accept only a certificate for the host name or address that is dialed. Use it if --cacert has a public CA.
+    #[arg(long, help_heading = HEADING)]
+    check_names: bool,
+    #[arg(skip)]
+    settled: Box<Settled>,
+}
+
+/// The value of one `--at`. It is split only after a URL's password has been refused, which may have a comma.
+#[derive(Clone, Debug)]
+struct Listed(Vec<Address>);
+
+fn listed(text: &str) -> Result<Listed, String> {
+    daemons(text).map(Listed)
+}
+
+/// What is known after the variables and the file are read.
+#[derive(Clone, Debug, Default)]
+struct Settled {
+    /// From the options and the variables.
+    given: Settings,
+    /// What is wrong with VEDETTE_AT. It is an error only for a command that asks a daemon.
+    wrong_at: Option<String>,
+    /// REDISCLI_AUTH, which serves both logins.
+    shared: Option<Password>,
+    file: Option<FleetFile>,
+    /// Why a default file, or its login, isn't used.
+    skipped: Arc<OnceLock<String>>,
+    skips_backups: bool,
+    /// The daemon that has answered.
+    chosen: Arc<Mutex<Option<Address>>>,
+    /// The group whose data nodes the command uses.
+    group: Option<String>,
+}
+
+impl ConnectArgs {
+    /// For a command that has only `--config`.
+    pub(super) fn of_file(config: Option<PathBuf>) -> Self {
+        Self { config, ..Self::default() }
+    }
+
+    /// For a command that has this one daemon in `--at`.
+    pub(super) fn of_daemon(at: Option<Address>) -> Self {
+        Self { at: at.into_iter().map(|one| Listed(vec![one])).collect(), ..Self::default() }
+    }
+
+    /// Reads the variables and the file.
+    pub(super) fn settle(&mut self) -> Result<(), Failure> {
+        let variable = |name: &str| std::env::var(name).ok().filter(|text| !text.is_empty());
+        let has_default_daemon = || {
+            TcpStream::connect_timeout(&SocketAddr::from((Ipv4Addr::LOCALHOST, DAEMON_PORT)), TIMEOUT).is_ok()
+        };
+        self.settle_on(&Machine::new(&variable, &has_default_daemon))
+    }
+
+    fn settle_on(&mut self, machine: &Machine<'_>) -> Result<(), Failure> {
+        let (options, variables) = (self.options(), Settings::of_variables(machine.variable)?);
+        let given = Settings {
+            at: options.at,
+            daemons: options.daemons.or(variables.daemons),
+            nodes: options.nodes.or(variables.nodes),
+            tls: options.tls.or(variables.tls),
+        };
+        let mut settled = Settled { given, ..Settled::default() };
+        if settled.given.at.is_empty() {
+            match settings::addresses(machine.variable) {
+                Ok(at) => settled.given.at = at,
+                Err(why) => settled.wrong_at = Some(why),
+            }
+        }
+        settled.shared =
+            (machine.variable)("REDISCLI_AUTH").map(|text| Password::Variable("REDISCLI_AUTH", text.into()));
+        match self.config.clone().or_else(|| (machine.variable)("VEDETTE_CONFIG").map(PathBuf::from)) {
+            Some(path) => settled.file = Some(FleetFile::named(&path)?),
+            None => {
+                let found = machine.find(&settled.given.at)?;
+                settled.file = found.file;
+                settled.skipped = Arc::new(found.skipped.map(OnceLock::from).unwrap_or_default());
+                settled.skips_backups = found.skips_backups;
+            }
+        }
+        *self.settled = settled;
+        self.tls_settings(self.settled.file.as_ref()).check()
+    }
+
+    /// What the command line says.
+    fn options(&self) -> Settings {
+        let account = |user: &Option<String>, file: &Option<PathBuf>| Account {
+            user: user.clone(),
+            password: file.clone().map(Password::File),
+        };
+        Settings {
+            at: self.at.iter().flat_map(|listed| listed.0.clone()).collect(),
+            daemons: account(&self.sentinel_user, &self.sentinel_pass_file),
+            nodes: account(&self.node_user, &self.node_pass_file),
+            tls: Tls {
+                cacert: self.cacert.clone(),
+                cert: self.cert.clone(),
+                key: self.key.clone(),
+                with: self.tls,
+                checks_names: self.check_names,
+            },
+        }
+    }
+
+    /// The daemons, in the order in which they are tried. Never empty.
+    pub(super) fn addresses(&self) -> Result<Vec<Address>, Failure> {
+        let Settled { given, wrong_at, file, .. } = &*self.settled;
+        if let Some(why) = wrong_at {
+            return Err(Failure::Usage(why.clone()));
+        }
+        let mut lists = std::iter::once(&given.at).chain(file.as_ref().map(|file| &file.settings.at));
+        Ok(lists.find(|list| !list.is_empty()).cloned().unwrap_or_else(|| vec![default_daemon()]))
+    }
+
+    /// The address of the daemon that is asked.
+    pub(super) fn address(&self) -> Result<Address, Failure> {
+        let chosen = self.settled.chosen.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        chosen.map_or_else(|| Ok(self.addresses()?.swap_remove(0)), Ok)
+    }
+
+    /// Whether the user has named a daemon. A daemon's file that is only found doesn't count.
+    pub(super) fn names_daemon(&self) -> bool {
+        let Settled { given, wrong_at, file, .. } = &*self.settled;
+        let names =
+            |file: &FleetFile| !file.settings.at.is_empty() && !(file.is_default && file.daemon.is_some());
+        !given.at.is_empty() || wrong_at.is_some() || file.as_ref().is_some_and(names)
+    }
+
+    /// The same logins at another daemon.
+    pub(super) fn to(&self, address: Address) -> Self {
+        let mut other = self.clone();
+        other.settled.chosen = Arc::new(Mutex::new(Some(address)));
+        other
+    }
+
+    /// Finds the first daemon that answers. Only PING is sent, so no change is ever sent to a second daemon.
+    pub(super) async fn choose(&mut self) -> Result<(), Failure> {
+        let all = self.addresses()?;
+        if all.len() > 1 {
+            self.choose_among(&all).await?;
+        }
+        self.drop_needless_user().await
+    }
+
+    async fn choose_among(&self, all: &[Address]) -> Result<(), Failure> {
+        let (login, mut silent) = (self.login()?, Vec::new());
+        for at in all.iter().take(MOST_TRIED) {
+            let name = with_port(&at.0, at.1);
+            let Some(why) = silence(&login, at).await else {
+                if !silent.is_empty() {
+                    // There is no other place to report a failed write.
+                    let _ = writeln!(
+                        std::io::stderr(),
+                        "vedette: asking {name}; no answer from {}",
+                        silent.join("; ")
+                    );
+                }
+                *self.settled.chosen.lock().unwrap_or_else(PoisonError::into_inner) = Some(at.clone());
+                return Ok(());
+            };
+            silent.push(format!("{name}: {why}"));
+        }
+        Err(Failure::NoAnswer(format!("no daemon answers at {}", silent.join("; "))))
+    }
+
+    /// Changes to another daemon whenever the chosen one doesn't answer. Never returns.
+    pub(super) async fn keep_choosing(&self) -> std::convert::Infallible {
+        let all = self.addresses().unwrap_or_default();
+        loop {
+            tokio::time::sleep(CHECK_INTERVAL).await;
+            if all.len() > 1
+                && let (Ok(login), Ok(at)) = (self.login(), self.address())
+                && silence(&login, &at).await.is_some()
+            {
+                // The command itself reports that no daemon answers.
+                let _ = self.choose_among(&all).await;
+            }
+        }
+    }
+
+    /// The settings for backups in the file. Says so if those of a default file don't apply.
+    pub(super) fn backups(&self) -> BackupSettings {
+        if let Some(why) = self.settled.skipped.get()
+            && self.settled.skips_backups
+        {
+            // There is no other place to report a failed write.
+            let _ = writeln!(std::io::stderr(), "vedette: {why}");
+        }
+        self.settled.file.as_ref().map(|file| file.backups.clone()).unwrap_or_default()
+    }
+
+    /// Adds to a failed login why a default file wasn't used.
+    pub(super) fn explain(&self, failure: Failure) -> Failure {
+        match (failure, self.settled.skipped.get()) {
+            (Failure::NoAnswer(text), Some(why)) => Failure::NoAnswer(format!("{text}. {why}")),
+            (failure, _) => failure,
+        }
+    }
+
+    /// A client of the daemon.
+    pub(super) fn client(&self) -> Result<Client, Failure> {
+        self.client_within(TIMEOUT)
+    }
+
+    /// A client for commands that take longer.
+    pub(super) fn patient_client(&self) -> Result<Client, Failure> {
+        self.client_within(LONG_TIMEOUT)
+    }
+
+    fn client_within(&self, limit: Duration) -> Result<Client, Failure> {
+        let at = self.address()?;
+        Ok(self.login()?.client_within(&at, limit).with_patient_lookup())
+    }
+}
+
+/// Why a daemon is of no use. One that refuses the login counts as an answer: the command then names the login.
+async fn silence(login: &Login, at: &Address) -> Option<String> {
+    let error = login.client_within(at, TIMEOUT).with_patient_lookup().ask(&["PING"]).await.err()?;
+    let is_silent = matches!(
+        error.refusal(),
+        None | Some(Refusal::Tls | Refusal::TooManyClients | Refusal::ProtectedMode)
+    );
+    let hint = error.hint("--sentinel-pass-file").map(|hint| format!(" ({hint})")).unwrap_or_default();
+    is_silent.then(|| format!("{error}{hint}"))
+}
+
+#[cfg(test)]
+mod tests;

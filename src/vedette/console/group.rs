@@ -1,0 +1,59 @@
+//! The only group is the default of each command that needs one.
+
+use super::connection::ConnectArgs;
+use super::source::Source;
+use super::{Failure, sentinel};
+
+/// The value of an argument GROUP that is left out. No command line can contain it, so an empty variable in a script
+/// doesn't select the only group.
+pub(super) const ONLY: &str = "\0";
+/// Most names that an error lists.
+const MOST_LISTED: usize = 10;
+
+/// Replaces [`ONLY`] by the name of the daemon's only group.
+pub(super) async fn complete(group: &mut String, connect: &ConnectArgs) -> Result<(), Failure> {
+    if group == ONLY {
+        let mut source = Source::new(connect)?;
+        *group = only(names(&mut source).await?, &source.at)?;
+    }
+    Ok(())
+}
+
+/// The groups that a daemon monitors.
+pub(super) async fn names(source: &mut Source) -> Result<Vec<String>, Failure> {
+    match source.ask(&["SENTINEL", "MASTERS"]).await? {
+        Ok(reply) => Ok(sentinel::names(&reply)),
+        Err(text) => Err(Failure::Usage(format!("name the group: {} lists none: {text}", source.at))),
+    }
+}
+
+/// `place` is a daemon or a store.
+pub(super) fn only(mut names: Vec<String>, place: &str) -> Result<String, Failure> {
+    names.sort();
+    let more = names.len().saturating_sub(MOST_LISTED);
+    let more = if more == 0 { String::new() } else { format!(" and {more} more") };
+    match &names[..] {
+        [name] => Ok(name.clone()),
+        [] => Err(Failure::Usage(format!("no group is named, and {place} has none"))),
+        all => Err(Failure::Usage(format!(
+            "name the group: {place} has {}{more}",
+            all[..all.len().min(MOST_LISTED)].join(", ")
+        ))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_single_group_is_the_default() {
+        let among = |names: &[&str]| {
+            only(names.iter().map(|&name| name.to_owned()).collect(), "h:1")
+                .map_err(|error| error.to_string())
+        };
+        assert_eq!(among(&["a"]).unwrap(), "a");
+        assert_eq!(among(&["b", "a"]).unwrap_err(), "name the group: h:1 has a, b");
+        assert!(among(&["a"; 12]).unwrap_err().ends_with("a and 2 more") && among(&[]).is_err());
+    }
+}

@@ -1,0 +1,96 @@
+//! What the commands that change something share: `--dry-run`, `--output json`, and the question before the change.
+
+use clap::{Args, ValueEnum};
+use serde::Serialize;
+use serde_json::{Map, Value};
+
+use super::confirm::confirmed;
+use super::table::{Terminal, printable};
+use super::{Exit, Failure};
+
+/// The last sentence of a dry run.
+pub(super) const UNCHANGED: &str = "Nothing was changed, because of --dry-run.";
+
+/// The form of the output.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub enum Output {
+    /// For people.
+    #[default]
+    Text,
+    /// For programs: the same values as the API.
+    Json,
+}
+
+/// The options of each command that changes something.
+#[derive(Args, Clone, Copy, Debug, Default)]
+pub(crate) struct Mode {
+    /// Check the change and say what it would do, but change nothing.
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Form of the output.
+    #[arg(short, long, value_enum, default_value_t)]
+    pub(crate) output: Output,
+}
+
+/// The output of one change. With `--output json` the sentences go to standard error, and standard output gets one
+/// object at the end, also after a failure.
+pub(super) struct Report {
+    pub(super) terminal: Terminal,
+    mode: Mode,
+    fields: Map<String, Value>,
+}
+
+impl Report {
+    pub(super) fn new(command: &str, mode: Mode) -> Self {
+        let terminal = match mode.output {
+            Output::Text => Terminal::standard(),
+            Output::Json => Terminal::standard_error(),
+        };
+        let mut report = Self { terminal, mode, fields: Map::new() };
+        report.set("command", command);
+        report.set("dry_run", mode.dry_run);
+        report
+    }
+
+    pub(super) const fn is_dry_run(&self) -> bool {
+        self.mode.dry_run
+    }
+
+    /// Whether a question could be answered. A program that reads JSON can't, and a dry run needs no answer.
+    pub(super) fn may_ask(&self) -> bool {
+        !self.mode.dry_run && self.mode.output == Output::Text
+    }
+
+    /// Sets a field of the JSON object.
+    pub(super) fn set(&mut self, name: &str, value: impl Serialize) {
+        self.fields.insert(name.to_owned(), serde_json::to_value(value).unwrap_or_default());
+    }
+
+    /// Whether the command goes on. Asks unless `yes`.
+    pub(super) fn confirms(&mut self, yes: bool, question: &str) -> Result<bool, Failure> {
+        if yes || self.mode.dry_run {
+            return Ok(true);
+        }
+        if !self.may_ask() {
+            return Err(Failure::Usage("with --output json no question is asked: add --yes".to_owned()));
+        }
+        let is_confirmed = confirmed(&printable(question))?;
+        if !is_confirmed {
+            self.terminal.line("Nothing was changed.")?;
+        }
+        Ok(is_confirmed)
+    }
+
+    pub(super) fn end(mut self, result: Result<Exit, Failure>) -> Result<Exit, Failure> {
+        if self.mode.dry_run && result.is_ok() {
+            self.terminal.line(UNCHANGED)?;
+        }
+        if self.mode.output == Output::Text {
+            return result;
+        }
+        self.set("ok", matches!(result, Ok(Exit::Done)));
+        self.set("error", result.as_ref().err().map(ToString::to_string));
+        let printed = Terminal::standard().json(&self.fields);
+        result.and_then(|exit| Ok(printed.map(|()| exit)?))
+    }
+}
