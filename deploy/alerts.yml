@@ -13,6 +13,15 @@ groups:
           summary: "The primary of {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.master_name }} has been down for a minute and was not replaced"
           runbook_url: docs/alerts.md#vedetteprimarydown
 
+      - alert: VedetteWritesRefused
+        expr: min by (namespace, master_name) (vedette_group_writable) == 0 unless min by (namespace, master_name) (redis_sentinel_master_status) == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The primary of {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.master_name }} is up, but clients can't write: 'vedette status' names the reason"
+          runbook_url: docs/alerts.md#vedettewritesrefused
+
       - alert: VedetteQuorumLost
         expr: min by (namespace, master_name) (redis_sentinel_master_ckquorum_status) == 0
         for: 1m
@@ -21,6 +30,25 @@ groups:
         annotations:
           summary: "Group {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.master_name }} can't fail over: SENTINEL CKQUORUM names the reason"
           runbook_url: docs/alerts.md#vedettequorumlost
+
+      - alert: VedetteCannotFailOver
+        expr: min by (namespace, master_name) (vedette_group_can_fail_over) == 0 unless max by (namespace, master_name) (vedette_group_paused) == 1 unless min by (namespace, master_name) (redis_sentinel_master_ckquorum_status) == 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Clients of {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.master_name }} couldn't write after the loss of the primary: 'vedette doctor' names the reason"
+          runbook_url: docs/alerts.md#vedettecannotfailover
+
+      # Whatever makes `vedette status` end with 1, unless another alert reports it.
+      - alert: VedetteNeedsAttention
+        expr: min by (namespace, master_name) (vedette_group_healthy) == 0 unless on (namespace, master_name) ALERTS{alertstate="firing", alertname=~"Vedette(PrimaryDown|WritesRefused|QuorumLost|CannotFailOver|Paused|NotProtected|Disagreement)"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "'vedette status' reports a problem in {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.master_name }}"
+          runbook_url: docs/alerts.md#vedetteneedsattention
 
       - alert: VedettePaused
         expr: max by (namespace, master_name) (vedette_group_paused) == 1
@@ -39,6 +67,15 @@ groups:
         annotations:
           summary: "Strict mode doesn't protect {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.master_name }}, or that is unknown: 'vedette explain' names the reason"
           runbook_url: docs/alerts.md#vedettenotprotected
+
+      - alert: VedetteDataNodeDown
+        expr: max by (namespace, master_name) (redis_sentinel_master_slaves - redis_sentinel_master_ok_slaves) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A data node of {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.master_name }} has been down for five minutes"
+          runbook_url: docs/alerts.md#vedettedatanodedown
 
       - alert: VedetteFewReplicas
         expr: min by (namespace, master_name) (redis_sentinel_master_ok_slaves) == 0
@@ -87,11 +124,11 @@ groups:
           runbook_url: docs/alerts.md#vedettetilt
 
       - alert: VedetteFailover
-        expr: sum by (namespace, reason) (increase(vedette_failovers_total{result=~"switched|switched_late"}[10m])) > 0
+        expr: time() - max by (namespace, master_name, reason) (max_over_time(vedette_group_failover_timestamp_seconds[10m]) > 0) < 600
         labels:
           severity: info
         annotations:
-          summary: "A primary{{ with $labels.namespace }} in the namespace {{ . }}{{ end }} was replaced within the last ten minutes ({{ $labels.reason }})"
+          summary: "The primary of {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.master_name }} was replaced within the last ten minutes ({{ $labels.reason }})"
           runbook_url: docs/alerts.md#vedettefailover
 
       - alert: VedetteFailoverFailed

@@ -103,8 +103,7 @@ async fn serve(config: Config, log: &Telemetry, host: &dyn Host) -> Result<u8, S
     for line in bound.notices() {
         log.line(Level::Notice, None, &line);
     }
-    let admin = config.own.admin.map(|addr| http::Bound::open(&addr.to_string()));
-    let admin = admin.transpose().map_err(StartError::new)?;
+    let admin = open_admin(&config, log)?;
     host.bound();
 
     let level = Rc::new(Cell::new(config.general.loglevel));
@@ -201,6 +200,25 @@ async fn serve(config: Config, log: &Telemetry, host: &dyn Host) -> Result<u8, S
     host.ready();
     let reload_links = || reload_links(&config.general, &driver);
     Ok(serve_until_shutdown(&driver, &secrets, signals, host, &reload_links).await)
+}
+
+/// Only the last address must work. Earlier versions ignored the other lines, so a file may have one that is out of date.
+fn open_admin(config: &Config, log: &Telemetry) -> Result<Option<http::Bound>, StartError> {
+    let Some(last) = config.own.admin else { return Ok(None) };
+    let mut bound = http::Bound::open(&last.to_string()).map_err(StartError::new)?;
+    for addr in config.own.fleet.admin.all.iter().filter(|addr| **addr != last) {
+        match bound.open_also(*addr) {
+            Ok(()) => {
+                log.line(Level::Notice, None, &format!("The admin port listens on {addr}, besides {last}"))
+            }
+            Err(error) => log.line(
+                Level::Warning,
+                None,
+                &format!("{error}. Correct or remove that 'vedette admin' line"),
+            ),
+        }
+    }
+    Ok(Some(bound))
 }
 
 /// Passes the events of the watches and the answers to calls to the engine.

@@ -21,6 +21,11 @@ tests:
       - {series: 'vedette_backup_restorable_timestamp_seconds{master_name="m",instance="1"}', values: '0+60x90'}
       - {series: 'vedette_backup_follower_start_timestamp_seconds{master_name="m",instance="1"}', values: '0x90'}
       - {series: 'vedette_group_paused{master_name="m",instance="1"}', values: '0x90'}
+      - {series: 'vedette_group_healthy{master_name="m",instance="1"}', values: '1x9 0 1x79'}
+      - {series: 'vedette_group_writable{master_name="m",instance="1"}', values: '1x9 0 1x79'}
+      - {series: 'vedette_group_can_fail_over{master_name="m",instance="1"}', values: '1x9 0 1x79'}
+      - {series: 'redis_sentinel_master_slaves{master_name="m",instance="1"}', values: '2x90'}
+      - {series: 'vedette_group_failover_timestamp_seconds{master_name="m",reason="down",instance="1"}', values: '0x10 610x80'}
       - {series: 'redis_sentinel_tilt{instance="1"}', values: '0x90'}
       - {series: 'vedette_failovers_total{reason="down",result="switched",instance="1"}', values: '0x10 1x80'}
       - {series: 'vedette_failovers_total{reason="down",result="not_elected",instance="1"}', values: '0x90'}
@@ -34,6 +39,7 @@ tests:
     promql_expr_test:
       - {eval_time: 9m, expr: &firing 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
       - {eval_time: 13m, expr: *firing, exp_samples: [{labels: '{alertname="VedetteFailover"}', value: 1}]}
+      - {eval_time: 13m, expr: 'count by (master_name, reason) (ALERTS{alertname="VedetteFailover"})', exp_samples: [{labels: '{master_name="m",reason="down"}', value: 1}]}
       - {eval_time: 85m, expr: *firing, exp_samples: []}
 
   - interval: 1m
@@ -43,6 +49,43 @@ tests:
     promql_expr_test:
       - {eval_time: 1m, expr: *firing, exp_samples: []}
       - {eval_time: 3m, expr: *firing, exp_samples: [{labels: '{alertname="VedettePrimaryDown"}', value: 1}]}
+
+  # A full primary.
+  - interval: 1m
+    input_series:
+      - {series: 'vedette_group_writable{master_name="m",instance="1"}', values: '0x9'}
+      - {series: 'vedette_group_healthy{master_name="m",instance="1"}', values: '0x9'}
+      - {series: 'redis_sentinel_master_status{master_name="m",instance="1"}', values: '1x9'}
+    promql_expr_test:
+      - {eval_time: 2m, expr: *firing, exp_samples: [{labels: '{alertname="VedetteWritesRefused"}', value: 1}]}
+      - {eval_time: 8m, expr: *firing, exp_samples: [{labels: '{alertname="VedetteWritesRefused"}', value: 1}]}
+
+  # The next primary would refuse writes.
+  - interval: 1m
+    input_series:
+      - {series: 'vedette_group_can_fail_over{master_name="m",instance="1"}', values: '0x9'}
+      - {series: 'vedette_group_healthy{master_name="m",instance="1"}', values: '0x9'}
+    promql_expr_test:
+      - {eval_time: 1m, expr: *firing, exp_samples: []}
+      - {eval_time: 8m, expr: *firing, exp_samples: [{labels: '{alertname="VedetteCannotFailOver"}', value: 1}]}
+
+  # Any other reason for the exit status 1.
+  - interval: 1m
+    input_series:
+      - {series: 'vedette_group_can_fail_over{master_name="m",instance="1"}', values: '1x9'}
+      - {series: 'vedette_group_writable{master_name="m",instance="1"}', values: '1x9'}
+      - {series: 'vedette_group_healthy{master_name="m",instance="1"}', values: '0x9'}
+    promql_expr_test:
+      - {eval_time: 4m, expr: *firing, exp_samples: []}
+      - {eval_time: 6m, expr: *firing, exp_samples: [{labels: '{alertname="VedetteNeedsAttention"}', value: 1}]}
+
+  # One of two replicas is down.
+  - interval: 1m
+    input_series:
+      - {series: 'redis_sentinel_master_slaves{master_name="m",instance="1"}', values: '2x9'}
+      - {series: 'redis_sentinel_master_ok_slaves{master_name="m",instance="1"}', values: '1x9'}
+    promql_expr_test:
+      - {eval_time: 6m, expr: *firing, exp_samples: [{labels: '{alertname="VedetteDataNodeDown"}', value: 1}]}
 
   - interval: 1m
     input_series:

@@ -47,7 +47,7 @@ fn engine() -> Engine {
 
 /// What a daemon with one group and its backups serves at `/metrics`.
 fn exposition() -> String {
-    let engine = engine();
+    let mut engine = engine();
     let metrics = Metrics::new(prometheus::Registry::new()).unwrap();
     let _cluster = metrics.cluster().unwrap();
     metrics.core.event("+sdown");
@@ -61,7 +61,10 @@ fn exposition() -> String {
         ready: true,
         history_waiting: 0,
     };
-    metrics.exposition().text(&snapshot, true).unwrap()
+    let verdicts = vedette::metrics::Verdicts::new().unwrap();
+    let names = engine.group_names();
+    engine.explain(&names, Time::ZERO).iter().for_each(|explanation| verdicts.add(explanation, &[]));
+    metrics.exposition().text(&snapshot, true).unwrap() + &verdicts.text().unwrap()
 }
 
 /// Gives each metric of backups a value.
@@ -244,7 +247,7 @@ fn figures(row: &str) -> Vec<&str> {
 #[test]
 fn the_readme_has_the_figures_of_the_benchmarks() {
     let (readme, benchmarks) = (read("README.md"), read("docs/internals/benchmarks.md"));
-    let (_, table) = readme.split_once(" ---: |\n").unwrap();
+    let (_, table) = readme.split_once(" ---: | --- |\n").unwrap();
     let rows: Vec<&str> = table.lines().take_while(|line| line.starts_with('|')).collect();
     let (matrix, rows) = rows.split_last().unwrap();
     let (_, section) = benchmarks.split_once("### The matrix of restarts").unwrap();
@@ -253,20 +256,17 @@ fn the_readme_has_the_figures_of_the_benchmarks() {
     });
     assert!(
         matrix
-            .contains(&format!("| {sentinel} (version 8.8) | not run | {default}; strict mode {strict} of"))
+            .contains(&format!("| {sentinel} | not run | {default}; strict mode {strict} of"))
     );
     let (forwarder, rows) = rows.split_last().unwrap();
     let (_, measured) = benchmarks.split_once("errors and warnings; items lost; done twice |").unwrap();
     let (shown, mut measured) = (figures(forwarder), measured.split('|').map(str::trim));
     assert_eq!([Some(shown[0]), Some(shown[2])], [measured.next(), measured.next()]);
-    assert_eq!(rows.len(), 5);
+    assert_eq!(rows.len(), 6);
     for row in rows {
         let shown = figures(row);
-        let is_measured = |line: &str| {
-            let measured = figures(line);
-            measured.len() == 3
-                && shown.iter().zip(measured).all(|(shown, measured)| measured.contains(*shown))
-        };
+        // Equal cells, so that the README leaves out no worst case.
+        let is_measured = |line: &str| figures(line) == shown;
         assert!(
             benchmarks.lines().any(is_measured),
             "docs/internals/benchmarks.md lacks the figures of this README row: {row}"

@@ -16,6 +16,10 @@ pub const CHECK: &str = "history";
 #[doc(hidden)]
 pub const PROMISES_VOID: &str = "The promises of strict mode were void: confirmed writes may be lost.";
 
+/// Begins the detail of the last phase if the new primary was known to refuse writes. The reason follows. The record is
+/// released, and can't get a field for it.
+const WRITES_REFUSED: &str = "the new primary refused writes: ";
+
 /// The result of a record that tells of discarded writes without a failover.
 #[doc(hidden)]
 pub const WRITES_DISCARDED: &str = "writes_discarded";
@@ -148,14 +152,36 @@ impl FailoverRecord {
             ..step.clone()
         };
         let own = self.steps.iter().filter(|step| step.phase <= StepName::Agree).map(before_claim);
-        Self {
+        let mut completed = Self {
             reason: leased.reason,
             promises_void: self.promises_void || leased.promises_void,
             leader: leased.leader.clone(),
             took_us: leased.took_us.map(|took| took.saturating_add(claimed_us)).max(self.took_us),
             steps: own.chain(leased.steps.iter().map(after_claim)).collect(),
             ..self.clone()
+        };
+        if let Some(why) = self.refusal() {
+            completed.note_refusal(why);
         }
+        completed
+    }
+
+    /// Records why the new primary refused writes.
+    #[doc(hidden)]
+    pub fn note_refusal(&mut self, why: &str) {
+        let detail = format!("{WRITES_REFUSED}{why}");
+        match self.steps.last_mut() {
+            Some(step) => step.detail = detail,
+            None => {
+                self.steps.push(FailoverStep { phase: StepName::Promote, at_us: 0, took_us: Some(0), detail })
+            }
+        }
+    }
+
+    /// Why the new primary refused writes, by the last reports before its promotion.
+    #[doc(hidden)]
+    pub fn refusal(&self) -> Option<&str> {
+        self.steps.last()?.detail.strip_prefix(WRITES_REFUSED)
     }
 
     /// What happened, in a line.
@@ -170,6 +196,9 @@ impl FailoverRecord {
         let to = self.to.as_deref().unwrap_or("another node");
         let time = self.without_primary_us.map_or_else(|| "an unknown time".to_owned(), millis);
         let result = self.result.as_deref().unwrap_or("it still runs").replace('_', " ");
+        if let Some(why) = self.refusal() {
+            return format!("{group}: {to} replaced {from}, but clients could not write after that: {why}.");
+        }
         match (self.is_switched(), self.reason) {
             (true, Reason::PrimaryDown) => {
                 format!("{group}: {to} replaced {from}, which was down. Clients could not write for {time}.")

@@ -6,8 +6,10 @@ mod strict;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use bytes::Bytes;
+
 use super::coordination::{Coordination, Plan};
-use super::monitor::{changes, password, reports, requests};
+use super::monitor::{changes, fleet_key, node_settings, password, reports, requests};
 use super::select::Candidate;
 use super::state::State;
 use super::state::addresses::Address;
@@ -19,8 +21,9 @@ use crate::protocol::copy::DataCopy;
 use crate::protocol::info::Info;
 use crate::protocol::role::Role;
 use crate::types::explanation::{
-    Access, Activity, Daemon, Explanation, Facts, KubernetesNames, NoVote, Node, Observations, Obstacle,
-    Preference, Refusal, Replica, Requested, Server, Uncounted, WriteRefusal, Writes,
+    Access, Activity, ConfigReplies, Daemon, Explanation, Facts, KubernetesNames, NoVote, Node, NodeRules,
+    Observations, Obstacle, Preference, Refusal, Replica, Requested, RulesReader, Server, Uncounted,
+    WriteRefusal, Writes,
 };
 use crate::types::ids::GroupId;
 use crate::types::input::Secret;
@@ -122,7 +125,26 @@ fn access(group: &Group, kubernetes: Option<KubernetesNames>, cx: &Context<'_>) 
         daemon_password: requests::auth(group, Kind::Peer, false, cx).is_some(),
         tls: cx.shared.node.tls_files.clone(),
         kubernetes,
+        nodes: node_rules(group, login.as_deref(), cx),
+        uses_fleet_key: cx.shared.node.has_fleet_key,
+        lacks_fleet_key: fleet_key::is_missing(cx.shared),
+        other_fleet_keys: fleet_key::others(cx),
     }
+}
+
+/// `login` is the daemon's AUTH command.
+fn node_rules(group: &Group, login: Option<&[Bytes]>, cx: &Context<'_>) -> Vec<NodeRules> {
+    let mut reader = RulesReader::new(match login {
+        Some([_, password]) => std::str::from_utf8(password).ok(),
+        Some(_) | None => None,
+    });
+    let (is_current, unread) = (node_settings::are_read(group), ConfigReplies::default());
+    let rules = |node: &Instance| {
+        let data = node.data()?;
+        let config = if is_current { &data.rules_poll.config } else { &unread };
+        reader.rules(shown(&node.address, cx), data.info_text.as_ref()?, config)
+    };
+    std::iter::once(&group.primary).chain(group.replicas.values()).filter_map(rules).collect()
 }
 
 /// What the data nodes have refused. A role that can't be changed comes first.

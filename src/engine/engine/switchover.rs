@@ -91,7 +91,7 @@ pub(crate) enum Gate {
     Closed,
     /// The next step is due. Clients are held no earlier, because the nodes can take seconds to be ready.
     Reached,
-    /// The forwarders are told.
+    /// The forwarders were asked to hold their clients' commands. The switchover waits for their replies.
     Waiting,
     Passed,
 }

@@ -12,12 +12,15 @@ mod kubernetes;
 pub mod nodes;
 mod own;
 mod process;
+mod verdicts;
 
 use prometheus::{Registry, TextEncoder};
 
 use self::backups::BackupMetrics;
 use self::follower::FollowerMetrics;
 pub use self::kubernetes::ClusterMetrics;
+#[doc(hidden)]
+pub use self::verdicts::Verdicts;
 use crate::types::view::View;
 pub use own::{CoreMetrics, LinkMetrics, LinkState, LoopMetrics, StoreMetrics};
 

@@ -12,6 +12,7 @@ mod leave;
 pub(crate) mod options;
 mod ready;
 pub(crate) mod rights;
+pub(crate) mod settings;
 
 use std::io;
 

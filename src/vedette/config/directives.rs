@@ -23,7 +23,7 @@ const MAX_EMPTY_WAIT: u64 = 365 * 24 * 3_600_000;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Directives {
     /// `admin`: the address for `/metrics`, `/live`, `/ready`, `/state` and the web page. `None`: they are not
-    /// served.
+    /// served. Of several lines, this is the last one.
     pub admin: Option<SocketAddr>,
     /// `admin-host`: names by which browsers may reach the web page, besides IP addresses and localhost.
     pub admin_hosts: Vec<String>,
@@ -112,9 +112,10 @@ impl Directives {
         }
         match (name, words.as_slice()) {
             ("admin", [addr]) => {
-                self.admin = Some(
-                    addr.parse().map_err(|_| format!("vedette admin needs ADDRESS:PORT, not '{addr}'"))?,
-                );
+                let addr =
+                    addr.parse().map_err(|_| format!("vedette admin needs ADDRESS:PORT, not '{addr}'"))?;
+                self.fleet.admin.add(addr)?;
+                self.admin = Some(addr);
             }
             ("admin-host", [name]) => self.admin_hosts.push((*name).to_owned()),
             ("admin-token-file", [path]) if !path.is_empty() => self.admin_tokens = Some(PathBuf::from(path)),

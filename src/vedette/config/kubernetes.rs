@@ -58,6 +58,8 @@ pub struct FleetLines {
     pub(crate) group_key_file: Option<PathBuf>,
     /// `marks` and `strict-wait`, with any coordination. The released types around this one can't grow.
     pub(crate) durability: BTreeMap<GroupName, Durability>,
+    /// All `admin` lines, here for the same reason.
+    pub(crate) admin: super::admin::AdminAddresses,
 }
 
 /// A line is missing, or lines contradict each other.

@@ -97,6 +97,7 @@ struct Reader<'a> {
     users: Vec<UserLine>,
     renamed: Vec<(String, String)>,
     own: Directives,
+    lines_before_options: usize,
     /// The last line of each `vedette` directive: its number and text.
     own_lines: BTreeMap<String, (usize, String)>,
     queue: Vec<Queued>,
@@ -141,6 +142,7 @@ impl<'a> Reader<'a> {
             users: Vec::new(),
             renamed: Vec::new(),
             own: Directives::default(),
+            lines_before_options: 0,
             own_lines: BTreeMap::new(),
             queue: Vec::new(),
             notes: Vec::new(),
@@ -175,6 +177,7 @@ impl<'a> Reader<'a> {
             text.extend_from_slice(&decode(&more).map_err(failed)?);
             self.stdin = more;
         }
+        self.lines_before_options = text.split(|byte| *byte == b'\n').count();
         if !sources.options.is_empty() {
             text.push(b'\n');
             text.extend_from_slice(&sources.options);
@@ -377,6 +380,9 @@ impl<'a> Reader<'a> {
             }
             ("vedette", [name, words @ ..]) => {
                 let name = name.to_ascii_lowercase();
+                if name == "admin" {
+                    self.own.fleet.admin.begin_line(depth == 0 && line.number > self.lines_before_options);
+                }
                 self.own.set(&name, words).map_err(|message| line.refuse(message))?;
                 self.own_lines.insert(name, (line.number, line.shown()));
             }

@@ -3,6 +3,7 @@
 //! [`grammar`] splits a text into lines and words. [`load()`] creates a [`Config`] from it. [`rewrite`]
 //! merges the present state into the text of the file. [`store`] writes it to the disk.
 
+mod admin;
 pub mod directives;
 pub mod general;
 pub(crate) mod include;

@@ -6,21 +6,28 @@ use super::Failure;
 use super::args::ConnectArgs;
 use super::source::Source;
 use crate::agent::options::address;
-use crate::types::explanation::{Activity, Checkup, Explanation, Facts, Finding, Severity};
+use crate::types::explanation::{Activity, Checkup, Explanation, Facts, Finding, Severity, shell_word};
 
 /// Limit for the number of other daemons to query.
 const MOST_DAEMONS: usize = 32;
 
 /// Compares the view of one daemon with those of the others. Adds what it finds.
-pub(super) async fn compare(own: &mut [Explanation], connect: &ConnectArgs) -> Result<(), Failure> {
+pub(super) async fn compare(own: &mut [Explanation], connect: &ConnectArgs) -> Result<Compared, Failure> {
+    let mut compared = Compared::default();
     let others = own.iter().flat_map(|explanation| explanation.facts.daemons.iter().skip(1));
     let others: BTreeSet<String> =
         others.filter(|daemon| !daemon.down).map(|daemon| daemon.address.clone()).collect();
     for at in others.iter().take(MOST_DAEMONS) {
         let place = address(at).map_err(|error| Failure::Usage(format!("'{at}': {error}")))?;
-        let mut source = Source::new(&ConnectArgs { at: Some(place), ..connect.clone() })?;
+        let mut source = Source::new(&connect.to(place))?;
         // Its address may be valid only inside of the cluster. Then its view is not checked.
-        let found = source.explain(None).await.unwrap_or_default();
+        let answer = source.explain(None).await;
+        let has_answered = answer.is_ok();
+        let found = answer.unwrap_or_default();
+        if !has_answered {
+            compared.silent.push(at.clone());
+        }
+        compared.theirs.extend(found.iter().map(|one| one.facts.clone()));
         let views: BTreeMap<&str, &Explanation> =
             found.iter().map(|one| (one.facts.group.as_str(), one)).collect();
         for explanation in own.iter_mut() {
@@ -30,11 +37,59 @@ pub(super) async fn compare(own: &mut [Explanation], connect: &ConnectArgs) -> R
             let facts = &explanation.facts;
             match views.get(facts.group.as_str()) {
                 Some(other) => add(&mut explanation.checkup, check(facts, other, at)),
+                None if has_answered => {
+                    let found = lacks_group(facts, at);
+                    // It says more than the daemon's own finding about the missing hellos.
+                    explanation.checkup.findings.retain(|known| known.check != found.check);
+                    add(&mut explanation.checkup, [Some(found)]);
+                }
                 None => explanation.checkup.not_checked += 1,
             }
         }
     }
-    Ok(())
+    Ok(compared)
+}
+
+/// What the other daemons have answered.
+#[derive(Default)]
+pub(super) struct Compared {
+    /// The daemons that couldn't be asked.
+    pub(super) silent: Vec<String>,
+    /// The groups of the others.
+    theirs: Vec<Facts>,
+}
+
+impl Compared {
+    /// The groups for which other daemons count on the one that was asked first. `own` has all groups of that one.
+    pub(super) fn missing_groups(&self, own: &[Explanation]) -> Vec<Finding> {
+        let known: BTreeSet<&str> = own.iter().map(|one| one.facts.group.as_str()).collect();
+        let addresses: BTreeSet<&str> = own
+            .iter()
+            .filter_map(|one| one.facts.daemons.first())
+            .map(|daemon| daemon.address.as_str())
+            .collect();
+        let mut missing = BTreeMap::new();
+        for facts in self.theirs.iter().filter(|facts| !known.contains(facts.group.as_str())) {
+            if let Some(daemon) =
+                facts.daemons.iter().find(|daemon| addresses.contains(daemon.address.as_str()))
+            {
+                missing.insert(&facts.group, lacks_group(facts, &daemon.address));
+            }
+        }
+        missing.into_values().collect()
+    }
+}
+
+/// The daemon at `at` was probably set up again. The others still count it for the majority of this group.
+fn lacks_group(facts: &Facts, at: &str) -> Finding {
+    let group = &facts.group;
+    let why = format!("The daemon {at} runs, but doesn't monitor {group}. The others count on its vote.");
+    let remedy = format!(
+        "Run 'vedette add {} {}', with the options for the login at its data nodes.",
+        shell_word(group),
+        facts.primary.address
+    );
+    finding(facts, "votes", Severity::Advice, "A daemon lacks this group", why, &remedy)
 }
 
 /// Adds the results of some checks: one for each, `None` if it found nothing.

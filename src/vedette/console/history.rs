@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use super::args::{ConnectArgs, HistoryArgs, Output};
+use super::args::{HistoryArgs, Output};
 use super::source::Source;
 use super::table::{Terminal, date, day};
 use super::{Exit, Failure};
@@ -97,7 +97,7 @@ async fn ask_leaders(records: &mut [FailoverRecord], explanations: &[Explanation
 
 /// The failovers of the daemon at this address, each with that address. `None` if it doesn't answer.
 async fn records_of<'a>(at: &'a str, args: &HistoryArgs) -> Option<Vec<(&'a str, FailoverRecord)>> {
-    let connect = ConnectArgs { at: Some(address(at).ok()?), ..args.connect.clone() };
+    let connect = args.connect.to(address(at).ok()?);
     let mut source = Source::new(&connect).ok()?;
     let answer = tokio::time::timeout(LEADER_TIMEOUT, source.history(args.group.as_deref())).await;
     Some(answer.ok()?.ok()??.into_iter().map(|record| (at, record)).collect())
@@ -116,6 +116,9 @@ pub(super) fn summary(record: &FailoverRecord) -> String {
     match (&record.result, record.without_primary_us) {
         (None, _) if record.epoch == 0 => "waits".to_owned(),
         (None, _) => "runs".to_owned(),
+        (Some(_), _) if record.refusal().is_some() => {
+            format!("{:6}  no writes after it", day(record.started_at))
+        }
         (Some(_), Some(without)) if without < 1_000_000 => {
             format!("{:6}  {}", day(record.started_at), millis(without))
         }
@@ -174,6 +177,9 @@ fn list(records: &[FailoverRecord], with_group: bool, terminal: &mut Terminal) -
     terminal.columns(&rows, &[4])?;
     for record in records.iter().filter(|record| record.promises_void) {
         terminal.paragraph("", &format!("{}, epoch {}: {PROMISES_VOID}", record.group, record.epoch))?;
+    }
+    for record in records.iter().filter(|record| record.refusal().is_some()) {
+        terminal.paragraph("", &format!("Epoch {}, {}", record.epoch, record.summary()))?;
     }
     for (record, discarded) in records.iter().filter_map(|record| Some((record, record.discarded.as_ref()?)))
     {

@@ -1,11 +1,13 @@
 //! Checks that need a login at the data nodes: `vedette doctor --node-user`. They only read.
 
-use super::args::{ConnectArgs, DoctorArgs};
+use super::Failure;
+use super::args::{DoctorArgs, TIMEOUT};
 use super::daemons::add;
 use crate::agent::options::address;
+use crate::agent::settings::read_config;
 use crate::link::client::Client;
 use crate::protocol::resp::Reply;
-use crate::types::explanation::{Explanation, Facts, Finding, Severity};
+use crate::types::explanation::{ConfigReplies, Explanation, Facts, Finding, RulesReader, Severity};
 
 /// Number of checks for each data node.
 const CHECKS: usize = 3;
@@ -22,30 +24,56 @@ const NEEDED: [&[&str]; 9] = [
     &["info"],
 ];
 
-/// Checks the data nodes of a group.
-pub(super) async fn check(explanation: &mut Explanation, args: &DoctorArgs) {
-    let nodes: Vec<String> = explanation.facts.nodes_up().iter().map(|node| node.address.clone()).collect();
-    for at in nodes {
-        let results = match (&args.node_user, address(&at)) {
-            (Some(user), Ok(place)) => {
-                let connect = ConnectArgs {
-                    at: Some(place),
-                    sentinel_user: Some(user.clone()).filter(|user| user != "default"),
-                    sentinel_pass_file: args.node_pass_file.clone(),
-                    ..args.connect.clone()
-                };
-                match connect.client() {
-                    Ok(mut client) => ask(&mut client, &explanation.facts, &at).await,
-                    Err(_) => None,
-                }
+/// Checks the data nodes of a group. Returns what it couldn't check.
+pub(super) async fn check(explanation: &mut Explanation, args: &DoctorArgs) -> Result<Vec<String>, Failure> {
+    let login = args.connect.group_login(&explanation.facts.group)?;
+    let (mut reports, mut results, mut skipped) = (Vec::new(), Vec::new(), Vec::new());
+    for at in explanation.facts.nodes_up().iter().map(|node| &node.address) {
+        let mut found = None;
+        if let (Some(login), Ok(place)) = (&login, address(at)) {
+            let mut client = login.client_within(&place, TIMEOUT).with_patient_lookup();
+            found = ask(&mut client, &explanation.facts, at).await;
+            if found.is_some() {
+                reports.extend(Report::read(&mut client, at).await);
             }
-            (None, _) | (_, Err(_)) => None,
-        };
-        match results {
-            Some(results) => add(&mut explanation.checkup, results),
-            None => explanation.checkup.not_checked += CHECKS,
+        }
+        match found {
+            Some(found) => results.extend(found),
+            None => skipped.push(format!("the settings of {at}")),
         }
     }
+    check_promotion(explanation, &reports);
+    add(&mut explanation.checkup, results);
+    explanation.checkup.not_checked += CHECKS * skipped.len();
+    Ok(skipped)
+}
+
+/// What a node has shown about its writes and its login as a replica.
+struct Report {
+    address: String,
+    info: String,
+    config: ConfigReplies,
+    /// The default user's password, if this command has logged in with it.
+    password: Option<String>,
+}
+
+impl Report {
+    async fn read(client: &mut Client, at: &str) -> Option<Self> {
+        let info = client.ask(&["INFO"]).await.ok()?.text()?.to_owned();
+        let config = read_config(client).await?;
+        let password = client.passwords.first().map(|bytes| String::from_utf8_lossy(bytes).into_owned());
+        let password = if client.user.is_none() { password } else { None };
+        Some(Self { address: at.to_owned(), info, config, password })
+    }
+}
+
+/// Repeats the daemon's checks with these reports. The daemon may lack the right to read them.
+fn check_promotion(explanation: &mut Explanation, reports: &[Report]) {
+    let Some(first) = reports.first() else { return };
+    let mut reader = RulesReader::new(first.password.as_deref());
+    let rules =
+        reports.iter().filter_map(|one| reader.rules(one.address.clone(), one.info.as_bytes(), &one.config));
+    explanation.check_with(rules.collect(), first.password.is_some());
 }
 
 /// `None` if the node can't be asked.

@@ -1,12 +1,14 @@
 //! `vedette status`: the answers for all groups, or everything about one.
 
+use std::collections::BTreeMap;
+
 use super::args::{Output, StatusArgs};
 use super::source::Source;
 use super::table::{Terminal, sentence};
 use super::{Exit, Failure, history};
 use crate::types::explanation::{
-    BackupStatus, Explanation, Fleet, GroupDetails, Obstacle, Row, Status, rfc3339, shell_word, short_span,
-    size,
+    BackupStatus, Explanation, Facts, Fleet, GroupDetails, Obstacle, Row, Status, rfc3339, shell_word,
+    short_span, size,
 };
 use crate::types::history::{CHECK as HISTORY_CHECK, FailoverRecord};
 
@@ -40,10 +42,7 @@ pub(super) async fn run(args: &StatusArgs, terminal: &mut Terminal) -> Result<Ex
 }
 
 pub(super) const fn exit(status: Status) -> Exit {
-    match status {
-        Status::Ok | Status::Advice | Status::NewPrimary => Exit::Done,
-        Status::NoPrimary | Status::FailingOver | Status::AtRisk | Status::Unknown => Exit::Found,
-    }
+    if status.needs_attention() { Exit::Found } else { Exit::Done }
 }
 
 fn all(
@@ -54,21 +53,23 @@ fn all(
 ) -> Result<(), Failure> {
     let now = explanations.first().map_or(0, |explanation| explanation.facts.now);
     let mut rows: Vec<Row> = explanations.iter().map(Explanation::row).collect();
-    rows.sort_by(|a, b| (place(a.status), &a.group).cmp(&(place(b.status), &b.group)));
+    rows.sort_by_key(|row| (!row.status.needs_attention(), row.group.clone()));
+    let ready: BTreeMap<&str, usize> =
+        explanations.iter().map(|one| (one.facts.group.as_str(), ready(&one.facts))).collect();
     let fleet = Fleet::new(&rows);
     terminal.answers([&fleet.can_write, &fleet.doing, &fleet.advice], now)?;
     if rows.is_empty() {
         return Ok(());
     }
-    let urgent = rows.iter().filter(|row| place(row.status) == 0).count();
+    let urgent = rows.iter().filter(|row| row.status.needs_attention()).count();
     let shown = if whole { rows.len() } else { urgent.max(LISTED) };
     let head = ["  GROUP", "PRIMARY", "FOR", "REPLICAS", "LAST FAILOVER"].map(str::to_owned).to_vec();
     let mut findings = explanations.iter().flat_map(|explanation| &explanation.checkup.findings);
     let is_complete = findings.all(|finding| finding.check != HISTORY_CHECK);
     let line = |row: &Row| {
-        let mark = if place(row.status) == 0 { "!" } else { " " };
+        let mark = if row.status.needs_attention() { "!" } else { " " };
         let age = row.since.filter(|_| row.writable).map(|since| short_span(now.saturating_sub(since)));
-        let fit = row.nodes.iter().filter(|node| **node == crate::types::explanation::NodeMark::Fit).count();
+        let fit = ready.get(row.group.as_str()).unwrap_or(&0);
         let last = match records {
             None => "?".to_owned(),
             Some(records) => {
@@ -98,12 +99,9 @@ fn all(
     Ok(())
 }
 
-/// Groups that need attention come first, all others by name.
-const fn place(status: Status) -> u8 {
-    match status {
-        Status::NoPrimary | Status::FailingOver | Status::AtRisk | Status::Unknown => 0,
-        Status::NewPrimary | Status::Advice | Status::Ok => 1,
-    }
+/// The replicas that can be promoted. While the primary works, they must also have a link to it.
+fn ready(facts: &Facts) -> usize {
+    facts.fit().filter(|replica| replica.linked || !facts.writes.has_primary()).count()
 }
 
 fn one(details: &GroupDetails, terminal: &mut Terminal) -> Result<(), Failure> {
@@ -123,8 +121,11 @@ fn one(details: &GroupDetails, terminal: &mut Terminal) -> Result<(), Failure> {
         String::new(),
     ]];
     for (index, replica) in facts.replicas.iter().enumerate() {
-        let behind =
-            replica.behind.map_or_else(|| "?".to_owned(), |behind| format!("{} behind", size(behind)));
+        let behind = match replica.behind {
+            _ if facts.writes.has_primary() && (!replica.linked || replica.node.down) => "no link".to_owned(),
+            Some(behind) => format!("{} behind", size(behind)),
+            None => "?".to_owned(),
+        };
         let remark = match &replica.obstacle {
             _ if facts.is_parked(&replica.node.address) => "parked",
             None if facts.strict_refusal().is_some() => "",

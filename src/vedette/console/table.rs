@@ -2,6 +2,7 @@
 
 use std::io::{self, IsTerminal as _, Write};
 
+use super::connection::Paste;
 use crate::types::explanation::{Answer, Explanation, Moment, Text, Tone};
 
 /// The widest line.
@@ -16,13 +17,24 @@ const NO_BREAK: char = '\u{a0}';
 pub(super) struct Terminal {
     out: Box<dyn Write>,
     color: bool,
+    /// Completes the commands of remedies.
+    pub(super) paste: Paste,
 }
 
 impl Terminal {
     /// Standard output. Colours only on a terminal, and not if `NO_COLOR` is set.
     pub(super) fn standard() -> Self {
         let plain = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
-        Self { color: !plain && io::stdout().is_terminal(), out: Box::new(io::stdout()) }
+        Self {
+            color: !plain && io::stdout().is_terminal(),
+            out: Box::new(io::stdout()),
+            paste: Paste::default(),
+        }
+    }
+
+    /// Standard error, for the sentences of a command whose standard output has JSON.
+    pub(super) fn standard_error() -> Self {
+        Self { color: false, out: Box::new(io::stderr()), paste: Paste::default() }
     }
 
     /// Writes a line.
@@ -56,7 +68,7 @@ impl Terminal {
 
     /// Writes the commands of a remedy, one a line. A long one continues on the next line, as a shell reads it.
     pub(super) fn commands(&mut self, indent: usize, text: &str) -> io::Result<()> {
-        for command in text.lines() {
+        for command in self.paste.complete(text).lines() {
             // A quoted word is never broken.
             let mut quote = None;
             let mark = |letter: char| {
@@ -225,7 +237,7 @@ pub(super) mod tests {
 
     impl Paper {
         pub(in crate::console) fn terminal(&self) -> Terminal {
-            Terminal { out: Box::new(self.clone()), color: false }
+            Terminal { out: Box::new(self.clone()), color: false, paste: Paste::default() }
         }
 
         pub(in crate::console) fn text(&self) -> String {

@@ -44,7 +44,7 @@ impl Trial<'_> {
         let login = Login {
             user: self.user.map(str::to_owned),
             passwords: password.map(|text| Bytes::from(text.to_owned())).into_iter().collect(),
-            tls: connect.login()?.tls.filter(|_| self.uses_tls),
+            tls: connect.node_tls()?.tls.filter(|_| self.uses_tls),
         };
         let is_near = is_loopback(&connect.address()?.0);
         let results = join_all(self.nodes.iter().map(|at| self.try_node(&login, at, is_near))).await;

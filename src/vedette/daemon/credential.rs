@@ -17,8 +17,8 @@ const KEY_KEPT: &str = "has a byte order mark, blanks or a carriage return aroun
 
 /// The contents of a credential file. It has no `Debug`, because it must not be logged.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub(super) struct Credential {
-    pub(super) value: Option<String>,
+pub(crate) struct Credential {
+    pub(crate) value: Option<String>,
     /// The password for a data node that refuses `value`.
     pub(super) former: Option<String>,
     /// The first line with its byte order mark, if that differs from `value`. A server whose password a script took
@@ -29,7 +29,7 @@ pub(super) struct Credential {
 }
 
 impl Credential {
-    pub(super) fn parse(bytes: &[u8], target: &Secret) -> io::Result<Self> {
+    pub(crate) fn parse(bytes: &[u8], target: &Secret) -> io::Result<Self> {
         let decoded = text::decode_string(bytes)?;
         let mut lines = secret::lines(&decoded);
         // If the file has nothing else, a line of blanks is the password.

@@ -18,6 +18,7 @@ pub(crate) mod secrets;
 mod store;
 mod timer;
 
+pub(crate) use self::credential::Credential;
 pub(crate) use self::driver::handle::PER_TURN;
 pub use self::driver::{Driver, Parts};
 pub use self::ports::{Api, Journal, Saver, Saving};

@@ -3,6 +3,8 @@
 //! A daemon that leads sees every phase. The others see that the primary is down, for which daemon they voted,
 //! and the new primary.
 
+mod refusals;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
@@ -33,6 +35,7 @@ struct Running {
     is_late: bool,
     /// Ids and addresses of the daemons.
     daemons: Vec<(String, String)>,
+    refusals: BTreeMap<String, String>,
 }
 
 /// The failovers that this process has seen.
@@ -224,6 +227,7 @@ impl Recorder {
             running.enter(StepName::Detect, began_at);
             if let Some(facts) = facts {
                 running.close(now, format!("down-after-milliseconds is {}", facts.down_after_ms));
+                running.refusals = refusals::of(&facts);
                 running.daemons =
                     facts.daemons.into_iter().map(|daemon| (daemon.id, daemon.address)).collect();
             }
@@ -290,6 +294,7 @@ impl Recorder {
             is_down: false,
             is_late: false,
             daemons: Vec::new(),
+            refusals: BTreeMap::new(),
         };
         self.running.insert(name.to_owned(), running);
     }
@@ -325,6 +330,11 @@ impl Recorder {
         let mut record = running.record;
         record.result = Some(result.to_owned());
         record.took_us = (record.reason != Reason::Unknown).then(|| micros(now.since(running.began_at)));
+        if let Some(why) = record.to.as_ref().and_then(|to| running.refusals.get(to))
+            && record.is_switched()
+        {
+            record.note_refusal(why);
+        }
         if result != "switched" && record.reason == Reason::PrimaryDown && running.is_down {
             let early = |step: &&FailoverStep| step.phase <= StepName::Agree;
             let steps = record.steps.iter().filter(early).cloned().collect();
@@ -349,6 +359,7 @@ impl Recorder {
                 is_down: true,
                 is_late: running.is_late,
                 daemons,
+                refusals: running.refusals,
             };
             self.running.insert(name.to_owned(), next);
         }
@@ -433,6 +444,7 @@ impl Running {
 
     /// Adds what the daemons and data nodes have reported when `chosen` is to be promoted.
     fn add_reports(&mut self, facts: &Facts, chosen: &str) {
+        self.refusals = refusals::of(facts);
         let replicas = || facts.replicas.iter();
         let began_at = self.began_at.as_millis();
         self.record.behind =

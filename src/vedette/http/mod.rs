@@ -35,6 +35,8 @@ const WAITING: usize = 32;
 #[derive(Debug)]
 pub struct Bound {
     port: Port,
+    /// The addresses of further `vedette admin` lines.
+    further: Vec<Port>,
     /// Addresses from which tokens are accepted, besides loopback.
     token_sources: Vec<IpAddr>,
 }
@@ -51,6 +53,8 @@ enum Query {
     Names(oneshot::Sender<Vec<String>>),
     /// The explanations of the groups with these names.
     Explain(Vec<String>, oneshot::Sender<Vec<Explanation>>),
+    /// The same, each with the failovers that this daemon has led.
+    Verdicts(Vec<String>, oneshot::Sender<Vec<(Explanation, Vec<Arc<FailoverRecord>>)>>),
     /// The explanation of one group, with its backups.
     Details(String, oneshot::Sender<Option<GroupDetails>>),
     /// The groups with an event since the last query of this kind.
@@ -76,7 +80,13 @@ impl Bound {
     /// # Errors
     /// The system refuses it.
     pub fn open(addr: &str) -> Result<Self, Error> {
-        Ok(Self { port: Port::open(addr)?, token_sources: Vec::new() })
+        Ok(Self { port: Port::open(addr)?, further: Vec::new(), token_sources: Vec::new() })
+    }
+
+    /// Opens a further address.
+    pub(crate) fn open_also(&mut self, addr: SocketAddr) -> Result<(), Error> {
+        self.further.push(Port::open(&addr.to_string())?);
+        Ok(())
     }
 
     /// Also accepts tokens from these addresses.
@@ -105,8 +115,13 @@ impl Bound {
         let (ask, mut asked) = mpsc::channel(WAITING);
         let (hub, mut access) = (Hub::new(driver.events()), Access::new(hosts, tokens));
         access.token_sources.clone_from(&self.token_sources);
-        let state = routes::State::new(ask, driver.metrics().exposition(), hub, access);
-        self.port.serve(routes::router(state))?;
+        let ports: Vec<Port> = std::iter::once(self.port).chain(self.further).collect();
+        // A client on this host that connects to one of these addresses also sends from it.
+        access.token_sources.extend(ports.iter().map(|port| port.addr().ip().to_canonical()));
+        let router = routes::router(routes::State::new(ask, driver.metrics().exposition(), hub, access));
+        for port in ports {
+            port.serve(router.clone())?;
+        }
         let driver = Rc::downgrade(driver);
         tokio::task::spawn_local(async move {
             while let Some(query) = asked.recv().await {
@@ -118,6 +133,13 @@ impl Bound {
                     Query::Snapshot(answer) => drop(answer.send(Box::new(driver.snapshot()))),
                     Query::Names(answer) => drop(answer.send(driver.group_names())),
                     Query::Explain(groups, answer) => drop(answer.send(driver.explain(&groups))),
+                    Query::Verdicts(groups, answer) => {
+                        let with_failovers = |one: Explanation| {
+                            let led = driver.led_failovers(&one.facts.group);
+                            (one, led)
+                        };
+                        drop(answer.send(driver.explain(&groups).into_iter().map(with_failovers).collect()));
+                    }
                     Query::Details(group, answer) => {
                         drop(answer.send(driver.explain(&[group]).pop().map(|one| driver.details(one))));
                     }

@@ -14,6 +14,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use super::api::{self, Access, Hub};
 use super::{Exposition, Query, Snapshot, roles, ui};
 use crate::daemon::PER_TURN;
+use crate::metrics::{Error, Verdicts};
 use crate::types::explanation::ProtectionState;
 
 /// Timeout for a reply of the event loop.
@@ -91,16 +92,18 @@ impl State {
         Ok((self.ask(Query::Snapshot).await?, permit))
     }
 
-    /// Finds out which strict groups are protected. It asks for a few at a time, so that the event loop isn't delayed.
-    async fn add_protection(&self, snapshot: &mut Snapshot) -> Result<(), Refusal> {
-        let mut strict: Vec<_> = snapshot.view.groups.iter_mut().filter(|group| group.strict > 0).collect();
-        for some in strict.chunks_mut(PER_TURN) {
+    /// Adds what only the explanations of the groups say. It asks for a few at a time, so that the event loop isn't delayed.
+    async fn add_verdicts(&self, snapshot: &mut Snapshot, verdicts: &Verdicts) -> Result<(), Refusal> {
+        for some in snapshot.view.groups.chunks_mut(PER_TURN) {
             let names = some.iter().map(|group| group.name.clone()).collect();
-            let explanations = self.ask(|answer| Query::Explain(names, answer)).await?;
+            let explained = self.ask(|answer| Query::Verdicts(names, answer)).await?;
             for group in some {
-                let own = explanations.iter().find(|one| one.facts.group == group.name);
-                let state = own.and_then(|one| one.protection.as_ref()).map(|protection| protection.state);
+                let Some((own, led)) = explained.iter().find(|(one, _)| one.facts.group == group.name) else {
+                    continue;
+                };
+                let state = own.protection.as_ref().map(|protection| protection.state);
                 group.is_protected = state == Some(ProtectionState::Protected);
+                verdicts.add(own, led);
             }
         }
         Ok(())
@@ -155,15 +158,20 @@ async fn metrics(Shared(state): Shared<State>, RawQuery(query): RawQuery) -> Res
     let has = |option| query.as_ref().is_some_and(|query| query.split('&').any(|pair| pair == option));
     let (all_names, all_nodes) = (has("names=all"), has("nodes=all"));
     let (mut snapshot, permit) = state.snapshot().await?;
-    state.add_protection(&mut snapshot).await?;
-    Ok(match state.exposition.text(&snapshot, all_names) {
+    let failure = |error: Error| (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")).into_response();
+    let verdicts = match Verdicts::new() {
+        Ok(verdicts) => verdicts,
+        Err(error) => return Ok(failure(error)),
+    };
+    state.add_verdicts(&mut snapshot, &verdicts).await?;
+    Ok(match state.exposition.text(&snapshot, all_names).and_then(|text| Ok(text + &verdicts.text()?)) {
         Ok(mut text) => {
             if all_nodes {
                 text.push_str(&Exposition::of_nodes(&snapshot));
             }
             long(prometheus::TEXT_FORMAT, text.into_bytes(), permit)
         }
-        Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")).into_response(),
+        Err(error) => failure(error),
     })
 }
 

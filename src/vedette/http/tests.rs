@@ -48,6 +48,7 @@ impl Port {
             Query::Ready(answer) => answer.send(ready).unwrap(),
             Query::Snapshot(answer) => answer.send(Box::new(snapshot(ready))).unwrap(),
             Query::Explain(_, answer) => answer.send(Vec::new()).unwrap(),
+            Query::Verdicts(_, answer) => answer.send(Vec::new()).unwrap(),
             Query::Names(answer) | Query::Changed(answer) => answer.send(Vec::new()).unwrap(),
             Query::Details(_, answer) => answer.send(None).unwrap(),
             Query::History(_, answer) => answer.send(Vec::new()).unwrap(),

@@ -17,6 +17,7 @@ use crate::protocol::resp::Reply;
 use crate::protocol::signature;
 use crate::types::explanation::Explanation;
 use crate::types::settings::MAX_STRICT;
+use crate::types::text::with_port;
 
 /// How long to wait for hellos. Each daemon sends one every two seconds.
 const LISTEN_FOR: Duration = Duration::from_secs(5);
@@ -168,6 +169,8 @@ async fn copy_settings(
         let found = reply.field(name).and_then(|text| text.parse().ok());
         *value = found.ok_or_else(|| Error(format!("{daemon} doesn't report its {name}")))?;
     }
+    let groups = client.ask(&["SENTINEL", "MASTERS"]).await;
+    notes.extend(groups.ok().and_then(|reply| other_groups(&reply, &fleet.name, daemon)));
     let explained = client.ask(&["SENTINEL", "EXPLAIN", &fleet.name]).await;
     if let Some(theirs) = explained.as_ref().ok().and_then(strict_of) {
         fleet.strict = strict.unwrap_or(theirs);
@@ -192,6 +195,27 @@ async fn copy_settings(
         ));
     }
     Ok(())
+}
+
+/// A note about the other groups in a daemon's reply to SENTINEL MASTERS. Their logins are unknown here.
+fn other_groups(reply: &Reply, own: &str, daemon: &Place) -> Option<String> {
+    const MOST_NAMED: usize = 10;
+    let describe = |row: &Reply| {
+        let name = row.field("name").filter(|name| *name != own)?;
+        Some(format!("'{name}' at {}", with_port(row.field("ip")?, row.field("port")?)))
+    };
+    let mut others: Vec<String> = reply.elements()?.iter().filter_map(describe).collect();
+    if others.len() > MOST_NAMED {
+        let more = others.split_off(MOST_NAMED).len();
+        others.push(format!("and {more} more"));
+    }
+    (!others.is_empty()).then(|| {
+        format!(
+            "The new daemon lacks groups that {daemon} monitors: {}. Their failovers may need its vote. When it runs, \
+             add each by 'vedette add NAME HOST:PORT'.",
+            others.join(", ")
+        )
+    })
 }
 
 /// The setting `strict` in a reply to SENTINEL EXPLAIN.

@@ -5,6 +5,7 @@ mod args;
 mod connect;
 mod daemons;
 mod file;
+mod owner;
 mod primary;
 mod report;
 mod settings;
@@ -32,14 +33,32 @@ struct Survey {
 /// # Errors
 /// The file exists, a port is in use, or the servers are no group that a daemon can monitor. Nothing is written then.
 pub fn run(args: &InitArgs) -> Result<String, Error> {
+    let (connector, survey) = examine(args)?;
+    let tokens = file::write(args, &survey, &connector)?;
+    Ok(printable(&report::text(args, &survey, &tokens)))
+}
+
+/// For `--dry-run`: makes all checks of [`run`], and writes nothing.
+pub(crate) fn check(args: &InitArgs) -> Result<String, Error> {
+    let (_, Survey { primary, fleet, .. }) = examine(args)?;
+    Ok(printable(&format!(
+        "'{}' would monitor the group '{}': the primary {}, with {}.\nNothing was changed, because of --dry-run.\n",
+        args.file,
+        fleet.name,
+        primary.node.place,
+        crate::types::explanation::counted(primary.replicas.len() as u64, "replica")
+    )))
+}
+
+fn examine(args: &InitArgs) -> Result<(Connector, Survey), Error> {
     file::check_absent(&args.file)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| Error(format!("failed to start: {error}")))?;
     let connector = Connector::new(args)?;
+    owner::check_fleet_key(args)?;
     let survey = runtime.block_on(survey(args, &connector))?;
     file::check_ports(args)?;
-    let tokens = file::write(args, &survey, &connector)?;
-    Ok(printable(&report::text(args, &survey, &tokens)))
+    Ok((connector, survey))
 }
 
 async fn survey(args: &InitArgs, connector: &Connector) -> Result<Survey, Error> {

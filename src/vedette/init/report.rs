@@ -8,7 +8,7 @@ use super::args::{DEFAULT_ADMIN, DEFAULT_FILE, DEFAULT_PORT};
 use super::connect::Place;
 use super::settings::{MAX_LAG, Setting};
 use super::{InitArgs, Survey};
-use crate::types::explanation::shell_word;
+use crate::types::explanation::{counted, shell_word};
 
 /// The widest line of text. A command stays on one line.
 const WIDTH: usize = 80;
@@ -47,10 +47,6 @@ fn path(file: &str) -> String {
     shell_word(&if file.starts_with(['/', '.']) { file.to_owned() } else { format!("./{file}") })
 }
 
-fn count(number: usize, thing: &str) -> String {
-    format!("{number} {thing}{}", if number == 1 { "" } else { "s" })
-}
-
 impl Report<'_> {
     fn paragraph(&mut self, text: &str) {
         if !self.text.is_empty() {
@@ -86,7 +82,7 @@ impl Report<'_> {
 
     fn findings(&mut self) {
         let Survey { primary, fleet, .. } = self.survey;
-        let replicas = count(primary.node.replicas().len(), "replica");
+        let replicas = counted(primary.node.replicas().len() as u64, "replica");
         let (file, name, at) = (&self.args.file, &fleet.name, &primary.node.place);
         self.paragraph(&format!(
             "Wrote '{file}' for the group '{name}'. Its primary is {at}, with {replicas}."
@@ -123,7 +119,7 @@ impl Report<'_> {
         if self.survey.primary.node.place.is_local() {
             self.paragraph(&format!(
                 "Start {} on this machine, each in a terminal:",
-                count(more, "more daemon")
+                counted(more as u64, "more daemon")
             ));
             for step in (1..).take(more) {
                 let port = port.wrapping_add(step);
@@ -135,7 +131,7 @@ impl Report<'_> {
         }
         let needs_variable = self.has_password() && self.args.pass_file.is_none();
         let with = if needs_variable { ", with the password in REDISCLI_AUTH" } else { "" };
-        self.paragraph(&format!("Run this on {}{with}:", count(more, "more machine")));
+        self.paragraph(&format!("Run this on {}{with}:", counted(more as u64, "more machine")));
         // An address of this machine doesn't exist on the others.
         let is_portable = admin.ip().is_loopback() || admin.ip().is_unspecified();
         let admin = if is_portable { *admin } else { SocketAddr::from(([127, 0, 0, 1], admin.port())) };
@@ -183,7 +179,7 @@ impl Report<'_> {
             self.paragraph(&format!(
                 "Attach {}. Put the address of each in place of HOST and PORT. A server loses its own data when it \
                  becomes a replica:",
-                count(more, if more == needed { "replica" } else { "more replica" })
+                counted(more as u64, if more == needed { "replica" } else { "more replica" })
             ));
             let client = self.client("HOST", "PORT");
             let password = self.has_password().then_some(Setting::ReplicationPassword);
@@ -206,7 +202,8 @@ impl Report<'_> {
             (Setting::Persistence, " Without appendonly a restart loses the node's data."),
             (
                 Setting::WriteGuard,
-                " With min-replicas-to-write a primary that has no replica refuses writes, which a failover would lose.",
+                " With min-replicas-to-write a primary that has no replica refuses writes, which a failover would lose. \
+                 After a failover, writes then need a second replica.",
             ),
             (Setting::MaxLag, " A strict failover waits for min-replicas-max-lag."),
             (

@@ -3,7 +3,9 @@
 use super::connect::{Connector, Node, Place};
 use super::primary::Primary;
 use crate::agent::rights;
+use crate::agent::settings::read_config;
 use crate::link::Login;
+use crate::types::explanation::{Duty, Outlook, RulesReader};
 
 /// `min-replicas-max-lag` in strict mode, in seconds. A failover waits this long, and 2.5 seconds more.
 pub(super) const MAX_LAG: u32 = 2;
@@ -38,6 +40,8 @@ pub(super) type Missing = Vec<Lack>;
 /// Adds a note for each node that can't be checked, or that has a problem that no command solves.
 pub(super) async fn check(primary: &mut Primary, strict: u32, connector: &Connector) -> Missing {
     let mut missing = Vec::new();
+    let outlook = outlook(primary, connector).await;
+    primary.notes.extend(outlook);
     for node in std::iter::once(&mut primary.node).chain(&mut primary.replicas) {
         let place = node.place.clone();
         let has_file = node.details().config_file.is_some();
@@ -62,6 +66,34 @@ pub(super) async fn check(primary: &mut Primary, strict: u32, connector: &Connec
         }
     }
     missing
+}
+
+/// A note if clients couldn't write after a failover with the present settings, or if that is unknown.
+async fn outlook(primary: &mut Primary, connector: &Connector) -> Option<String> {
+    let mut reader = RulesReader::new(None);
+    let mut replicas = Vec::new();
+    for node in &mut primary.replicas {
+        let config = read_config(&mut node.client).await.unwrap_or_default();
+        let rules = reader.rules(node.place.to_string(), node.info_text().as_bytes(), &config)?;
+        let duty = if node.info().link_up { Duty::LinkedReplica } else { Duty::UnlinkedReplica };
+        replicas.push((rules, duty, node.info().priority));
+    }
+    let needs_login =
+        connector.uses_tls() || primary.replicas.iter().any(|node| !node.client.passwords.is_empty());
+    let best =
+        replicas.iter().filter_map(|(.., priority)| *priority).filter(|priority| *priority > 0).min()?;
+    let outlooks = replicas.iter().filter(|(.., priority)| *priority == Some(best)).map(|(next, ..)| {
+        let others = replicas.iter().filter(|(other, ..)| other.address != next.address);
+        let others: Vec<_> = others.map(|(rules, duty, _)| (rules.clone(), *duty)).collect();
+        Outlook::after_promotion(next, &others, needs_login)
+    });
+    match Outlook::worst(outlooks)? {
+        Outlook::Accepts => None,
+        Outlook::Unknown(why) => {
+            Some(format!("It is unknown whether clients could write after a failover: {}.", why.text()))
+        }
+        Outlook::Refuses(why) => Some(format!("Clients couldn't write after a failover: {}.", why.text())),
+    }
 }
 
 async fn lacks(node: &mut Node, strict: u32, connector: &Connector) -> Option<Vec<Setting>> {

@@ -1,6 +1,8 @@
 //! Incidents as a person meets them: the answers must be true, and each remedy must work as it is pasted into a shell.
 
 mod answers;
+mod fleet;
+mod outlook;
 mod remedies;
 
 use std::path::Path;

@@ -9,6 +9,8 @@ daemon 26381 vedette
 ready
 run 'vedette status'
 grep 'promoted first' "$printed"
+run 'vedette doctor'
+grep '0 fail' "$printed"
 
 # There is no terminal that could answer the question.
 vedette() { command vedette "$@" --yes; }

@@ -87,7 +87,7 @@ fn other_programs_read_the_file_of_a_pause_and_prevent_the_next_one() {
         assert!(group.sentinels[2].conf_text().contains("# vedette-pause mymaster "));
         group.sentinels[2].replace_by(program);
         let other =
-            format!("127.0.0.1:{}: it is a genuine Sentinel, or an older vedette", group.sentinels[2].port());
+            format!("127.0.0.1:{}: it is a redis-sentinel, or an older vedette", group.sentinels[2].port());
         // The reply to a request on a new connection shows that the first daemon has reconnected.
         eventually("the daemons are connected", || {
             !run(&group.sentinels[0], &["resume", NAME], 0).contains("Not confirmed")

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::node_rules::NodeRules;
+
 /// How the data nodes and the daemons are reached. It contains no secret.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
@@ -27,6 +29,18 @@ pub struct Access {
     /// Absent unless the daemons are coordinated by Kubernetes Leases.
     #[doc(hidden)]
     pub kubernetes: Option<KubernetesNames>,
+    /// What each data node that has replied requires for writes and for replication.
+    #[doc(hidden)]
+    pub nodes: Vec<NodeRules>,
+    /// Whether the daemon has the setting `vedette fleet-key-file`.
+    #[doc(hidden)]
+    pub uses_fleet_key: bool,
+    /// Whether it has that setting, and has read no key.
+    #[doc(hidden)]
+    pub lacks_fleet_key: bool,
+    /// The daemons whose recent hellos have another fleet key, as `host:port`. No key also counts as another one.
+    #[doc(hidden)]
+    pub other_fleet_keys: Vec<String>,
 }
 
 /// The names of a group's objects on Kubernetes.

@@ -4,7 +4,9 @@ use serde::{Deserialize, Serialize};
 
 use super::facts::{Activity, Facts, Obstacle, Writes};
 use super::findings::Finding;
+use super::next_primary::Promotion;
 use super::outage::Outage;
+use super::outlook::Outlook;
 use super::remedies::Remedy;
 use super::replication::missing_member;
 use super::text::Text;
@@ -84,11 +86,9 @@ pub(super) fn writes(facts: &Facts) -> Answer {
 /// Whether the node that this daemon has as the primary takes writes.
 fn own_view(facts: &Facts) -> Answer {
     let at = &facts.primary.address;
-    let good = facts
-        .primary
-        .server
-        .good_replicas
-        .filter(|good| *good < facts.replicas.len() && !facts.is_settling() && !facts.writes_with(*good));
+    let good = facts.primary.server.good_replicas.filter(|good| {
+        *good < facts.replicas.len() && !facts.is_settling() && facts.needed_replicas().is_none()
+    });
     if let (Writes::Yes { .. }, Some(good)) = (&facts.writes, good) {
         let why = format!("unless min-replicas-to-write is above {good}, the number of replicas in sync");
         let title = Text::new(format!("Probably, to {at}"));
@@ -308,7 +308,11 @@ fn watching(facts: &Facts) -> Answer {
     let (fit, replicas) = (facts.fit().count(), facts.replicas.len());
     let (up, known) = (facts.daemons_up(), facts.daemons.len());
     let detail = Text::new(format!("{fit} of {replicas} replicas are fit, {up} of {known} daemons are up."));
-    if let Some(loss) = facts.loss_by_failover().filter(|_| facts.could_fail_over()) {
+    if let Some((title, why)) = hindered_writes(facts) {
+        let line = Text::new(format!("{title}: {why}")).continued();
+        return answer(Tone::Plain, Text::new(title), Text::new(format!("{why}.")), line);
+    }
+    if let Some(loss) = facts.loss_by_failover().filter(|_| facts.could_promote()) {
         return both(Tone::Warning, Text::new(format!("Watching; a failover would lose {loss}")), detail);
     }
     // A replica that has not synchronized yet is still being checked.
@@ -320,7 +324,7 @@ fn watching(facts: &Facts) -> Answer {
             Text::new("watching; a failover would work"),
         );
     }
-    if facts.is_settling() || facts.could_fail_over() {
+    if facts.is_settling() || facts.could_promote() {
         return answer(
             Tone::Plain,
             Text::new("Watching; checking the replicas"),
@@ -334,6 +338,8 @@ fn watching(facts: &Facts) -> Answer {
         TOO_FEW_COUNT
     } else if facts.all_fit_refuse() {
         "the replicas refuse SLAVEOF"
+    } else if !facts.has_quorum() && facts.key_problem().is_some() {
+        "the daemons have no common fleet key"
     } else if up < facts.votes_needed() {
         "too few daemons are up"
     } else if !facts.has_quorum() {
@@ -349,6 +355,20 @@ fn watching(facts: &Facts) -> Answer {
         detail,
         Text::new(format!("watching; {effect}: {why}")),
     )
+}
+
+/// A title and the reason, if a replica would be promoted and is not known to accept writes then.
+fn hindered_writes(facts: &Facts) -> Option<(&'static str, String)> {
+    if !facts.could_promote() || facts.is_settling() {
+        return None;
+    }
+    match facts.worst_outlook(Promotion::Failover)? {
+        Outlook::Refuses(why) => Some(("Watching; a failover would end without writes", why.text())),
+        Outlook::Unknown(why) if facts.loss_by_failover().is_none() => {
+            Some(("Watching; writes after a failover are uncertain", why.text()))
+        }
+        Outlook::Unknown(_) | Outlook::Accepts => None,
+    }
 }
 
 /// What follows from a finding that prevents this daemon's failovers.
@@ -378,7 +398,7 @@ pub(super) fn advice(facts: &Facts, remedies: &[Remedy], findings: &[Finding]) -
     if let Some(fatal) = findings.iter().find(|finding| finding.severity == Severity::Fails) {
         let effect = if fatal.is_disagreement() {
             "clients may write to different nodes"
-        } else if fatal.is_about_promises() {
+        } else if fatal.is_about_promises() || fatal.check == super::next_primary::WRITES {
             fatal.why.trim_end_matches('.')
         } else {
             failure(facts)

@@ -110,12 +110,24 @@ impl Facts {
             return String::new();
         }
         let changes = nodes.iter().map(|node| self.cli(&node.address, words));
+        chain(self.node_login().into_iter().chain(changes).chain(self.saves(nodes)))
+    }
+
+    /// Lets a node log in to a primary with the password of the data nodes. It is in no argument.
+    pub(super) fn set_masterauth(&self, node: &Node) -> String {
+        let set = self.cli(&node.address, &["-x", "config", "set", "masterauth"]);
+        let set = format!("printf %s \"$REDISCLI_AUTH\" | {set}");
+        chain(self.node_login().into_iter().chain([set]).chain(self.saves(&[node])))
+    }
+
+    /// The commands that save the settings of these nodes.
+    fn saves(&self, nodes: &[&Node]) -> Vec<String> {
         let with_file = nodes.iter().filter(|node| node.server.config_file.as_deref() != Some(""));
         // CONFIG REWRITE would save the node's role, and the node would no longer start parked.
-        let saves = with_file
-            .filter(|_| self.strict.is_none())
-            .map(|node| self.cli(&node.address, &["config", "rewrite"]));
-        chain(self.node_login().into_iter().chain(changes).chain(saves))
+        if self.strict.is_some() {
+            return Vec::new();
+        }
+        with_file.map(|node| self.cli(&node.address, &["config", "rewrite"])).collect()
     }
 
     /// The remedy that sets a directive on these data nodes: a sentence, and the command.

@@ -449,11 +449,12 @@ impl Facts {
         self.fit().next().is_some() && self.fit().all(refuses)
     }
 
-    /// Whether a failover would work now.
-    #[must_use]
-    pub fn could_fail_over(&self) -> bool {
+    /// Whether the daemons would promote a replica if the primary were lost now.
+    #[doc(hidden)]
+    pub fn could_promote(&self) -> bool {
         let voters = self.voters().filter(|daemon| daemon.other_primary.is_none());
         self.problems.is_empty()
+            && !self.access.lacks_fleet_key
             && self.paused.is_none()
             && self.strict_refusal().is_none()
             && voters.count() >= self.votes_needed()

@@ -12,7 +12,7 @@ use super::outage::Outage;
 use super::remedies::remedies;
 use super::text::span;
 use super::verdict::{Found, Severity, Verdict, advice, advice_with};
-use super::{addresses, servers};
+use super::{addresses, fleet_key, next_primary, servers};
 
 /// A member that has not replied for this time is taken to be gone.
 pub const STALE_AFTER: Duration = Duration::from_secs(3600);
@@ -78,6 +78,9 @@ const CHECKS: &[(&str, Check)] = &[
     ("replicas", replicas),
     ("quorum", quorum),
     (Finding::AGREEMENT, agreement),
+    (next_primary::WRITES, next_primary::writes),
+    (next_primary::LOGIN, next_primary::login),
+    ("votes", fleet_key::votes),
     ("replication", super::replication::replication),
     ("stale-daemons", stale_daemons),
     ("spare-daemon", spare_daemon),
@@ -119,6 +122,25 @@ pub(super) fn check(facts: &Facts) -> Checkup {
         checkup.add(facts, name, check(facts));
     }
     checkup
+}
+
+impl Facts {
+    /// The names of the checks that lack the data for an answer.
+    #[doc(hidden)]
+    pub fn skipped_checks(&self) -> Vec<&'static str> {
+        let skipped = CHECKS.iter().filter(|(_, check)| matches!(check(self), Verdict::NotChecked));
+        skipped.map(|(name, _)| *name).collect()
+    }
+}
+
+/// Replaces the results of the checks for the facts `before` by those for the facts `after`.
+pub(super) fn check_again(checkup: &mut Checkup, before: &Facts, after: &Facts) {
+    let (old, new) = (check(before), check(after));
+    checkup.findings.retain(|finding| old.findings.iter().all(|stale| stale.check != finding.check));
+    checkup.findings.splice(..0, new.findings);
+    checkup.findings.sort_by_key(|finding| finding.severity);
+    checkup.passed = (checkup.passed + new.passed).saturating_sub(old.passed);
+    checkup.not_checked = (checkup.not_checked + new.not_checked).saturating_sub(old.not_checked);
 }
 
 fn replicas(facts: &Facts) -> Verdict {
@@ -185,17 +207,24 @@ fn quorum(facts: &Facts) -> Verdict {
         return Verdict::Passed;
     }
     let missing = facts.missing_daemons();
-    let (remedy, short) = if facts.api_problem().is_some() || facts.daemons_up() >= facts.votes_needed() {
+    let (remedy, short) = if let Some((what, _)) = facts.key_problem() {
+        (format!("{what}."), what)
+    } else if facts.api_problem().is_some() || facts.daemons_up() >= facts.votes_needed() {
         let repair = facts
             .without_vote()
             .filter(|_| facts.problems.is_empty())
             .map(|(what, _)| (format!("{what}."), what));
         repair.unwrap_or_else(|| ("Repair this first.".to_owned(), format!("Repair {}", facts.group)))
     } else if facts.votes_needed() > facts.daemons.len() {
-        (
-            format!("Start more daemons, or lower the quorum of {}.", facts.group),
-            "Start more daemons".to_owned(),
-        )
+        let remedy = if facts.access.uses_fleet_key {
+            "Start more daemons. If they run, check that each can read the key in 'vedette fleet-key-file'."
+                .to_owned()
+        } else if facts.daemons.len() < 3 {
+            "Start more daemons. If they run, check that they reach the data nodes and each other.".to_owned()
+        } else {
+            format!("Start more daemons, or lower the quorum of {}.", facts.group)
+        };
+        (remedy, "Start more daemons".to_owned())
     } else {
         (
             format!(

@@ -75,6 +75,17 @@ pub enum Status {
     Unknown,
 }
 
+impl Status {
+    /// Whether `vedette status` ends with 1 for the group. The metric `vedette_group_healthy` is 0 then.
+    #[doc(hidden)]
+    pub const fn needs_attention(self) -> bool {
+        match self {
+            Self::NoPrimary | Self::FailingOver | Self::AtRisk | Self::Unknown => true,
+            Self::NewPrimary | Self::Advice | Self::Ok => false,
+        }
+    }
+}
+
 /// The answers for all groups together.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
@@ -157,7 +168,10 @@ fn doing(rows: &[Row]) -> Answer {
     let able = rows.iter().filter(|row| row.could_fail_over).count();
     let losing = rows.iter().filter(|row| row.could_fail_over && row.loses_writes).count();
     let losing = if losing == 0 { String::new() } else { format!(", {losing} with a loss of writes") };
-    let able = format!("{able} of {} could fail over now{losing}", groups(rows.len()));
+    // No check has failed for these.
+    let unknown = rows.iter().filter(|row| !row.could_fail_over && !row.status.needs_attention()).count();
+    let unknown = if unknown == 0 { String::new() } else { format!("; unknown for {unknown}") };
+    let able = format!("{able} of {} could fail over now{losing}{unknown}", groups(rows.len()));
     if running + waiting == 0 {
         let detail = Text::new(format!("{able}."));
         let line = Text::new(format!("watching; {able}"));

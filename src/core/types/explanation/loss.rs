@@ -3,6 +3,8 @@
 use serde::Serialize;
 
 use super::facts::{Facts, Replica};
+use super::next_primary::Promotion;
+use super::outlook::Outlook;
 use super::text::size;
 
 /// What is lost besides the primary.
@@ -98,6 +100,8 @@ impl Facts {
             .strict
             .as_ref()
             .map(|strict| strict.counting.iter().filter(|at| !lost.takes_node(at)).count());
+        let mut left = self.clone();
+        left.replicas.retain(|replica| !lost.takes_node(&replica.node.address));
         let lost = format!("If {name} and the primary are lost");
         if remaining < needed {
             return Aftermath { promoted: None, text: format!("{lost}, nothing is promoted. {daemons}") };
@@ -125,6 +129,11 @@ impl Facts {
         let behind = next
             .behind
             .map_or_else(String::new, |behind| format!(" It is {} behind the primary.", size(behind)));
-        Aftermath { text: format!("{lost}, {at} is promoted.{behind} {daemons}"), promoted: Some(at) }
+        let writes = match left.outlook(&next.node, Promotion::Failover) {
+            Outlook::Accepts => String::new(),
+            Outlook::Unknown(why) => format!(" It may refuse writes: {}.", why.text()),
+            Outlook::Refuses(why) => format!(" It refuses writes: {}.", why.text()),
+        };
+        Aftermath { text: format!("{lost}, {at} is promoted.{behind}{writes} {daemons}"), promoted: Some(at) }
     }
 }

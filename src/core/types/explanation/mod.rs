@@ -12,12 +12,16 @@ mod discarded;
 mod facts;
 mod findings;
 mod fleet;
+mod fleet_key;
 #[cfg(feature = "daemon")]
 mod follower;
 mod loss;
+mod next_primary;
+mod node_rules;
 mod numbers;
 mod observations;
 mod outage;
+mod outlook;
 mod pause;
 mod protection;
 mod refusal;
@@ -56,7 +60,13 @@ pub use self::fleet::{Fleet, NodeMark, Row, Status};
 pub use self::follower::{FollowerStatus, time as rfc3339};
 pub use self::loss::{Aftermath, Lost};
 #[doc(hidden)]
+pub use self::next_primary::Promotion;
+#[doc(hidden)]
+pub use self::node_rules::{ConfigReplies, NodeRules, ReplicationLogin, RulesReader};
+#[doc(hidden)]
 pub use self::observations::Observations;
+#[doc(hidden)]
+pub use self::outlook::{Cause, Duty, Hindrance, Outlook, Stray, StrayReason};
 pub use self::protection::Protection;
 #[cfg(feature = "daemon")]
 #[doc(hidden)]
@@ -67,6 +77,8 @@ pub use self::remedies::Remedy;
 pub use self::strict_facts::StrictFacts;
 #[doc(hidden)]
 pub use self::strict_facts::{NodeSettings, OtherSetting, UncountedNode};
+#[doc(hidden)]
+pub use self::text::counted;
 pub use self::text::{Moment, Part, Text, grouped, millis, short_span, size, span};
 pub use self::verdict::Severity;
 #[doc(hidden)]
@@ -120,7 +132,7 @@ impl Explanation {
     /// Explains what is known.
     #[must_use]
     pub fn new(facts: Facts) -> Self {
-        let facts = pause::without_waiting(facts);
+        let facts = next_primary::with_known_refusal(pause::without_waiting(facts));
         let mut checkup = findings::check(&facts);
         let protection = protection::check(&facts, &mut checkup);
         checkup.findings.sort_by_key(|finding| finding.severity);
@@ -156,6 +168,20 @@ impl Explanation {
         observations.check(&self.facts, &mut self.checkup);
         self.update_answers();
         self
+    }
+
+    /// Checks the group again, with the rules that a command has read from the data nodes.
+    #[doc(hidden)]
+    pub fn check_with(&mut self, nodes: Vec<NodeRules>, needs_password: bool) {
+        let before = self.facts.clone();
+        let access = &mut self.facts.access;
+        access.node_password |= needs_password;
+        access.nodes.retain(|known| nodes.iter().all(|node| node.address != known.address));
+        // The daemon has numbered the passwords in its own way.
+        access.nodes.iter_mut().for_each(|known| known.login = None);
+        access.nodes.extend(nodes);
+        findings::check_again(&mut self.checkup, &before, &self.facts);
+        self.update_answers();
     }
 
     /// Adds a loss that happened at `at`. `what` has no full stop.

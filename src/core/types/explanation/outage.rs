@@ -96,7 +96,9 @@ impl Facts {
 
     /// Whether enough daemons are up for a failover, and nothing keeps them from coordinating it.
     pub(super) fn has_quorum(&self) -> bool {
-        self.voters().count() >= self.votes_needed() && self.problems.is_empty()
+        self.voters().count() >= self.votes_needed()
+            && self.problems.is_empty()
+            && !self.access.lacks_fleet_key
     }
 
     /// Whether only a daemon that refuses its vote can collect enough votes: its own, and those of the voters.
@@ -165,7 +167,7 @@ impl Facts {
         }
         match self.missing_daemons() {
             missing if missing.is_empty() => {
-                format!("{needed} daemons must agree, but only {known} are known")
+                format!("{needed} daemons must agree, but this one knows only {known}, itself included")
             }
             missing => {
                 format!("{up} of {known} daemons are up; {needed} are needed. No reply from {missing}")
@@ -175,9 +177,16 @@ impl Facts {
 
     /// What to do about the daemons that are up and don't vote, and why. Both without a full stop.
     pub(super) fn without_vote(&self) -> Option<(String, String)> {
+        if let Some(problem) = self.key_problem() {
+            return Some(problem);
+        }
         let reason = self.daemons.iter().find_map(|daemon| daemon.cannot_vote)?;
         let all = addresses(self.daemons.iter().filter(|daemon| daemon.cannot_vote == Some(reason)));
         Some(match reason {
+            NoVote::NoHello if self.access.uses_fleet_key => (
+                format!("Let {all} read the fleet key, or monitor {} again by vedette add", self.group),
+                format!("No hello about this group comes from {all}"),
+            ),
             NoVote::NoHello => (
                 format!("Let {all} monitor {} again, by vedette add", self.group),
                 format!("No hello about this group comes from {all}"),

@@ -4,6 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use super::facts::{Facts, Node, Replica};
 use super::findings::{Checkup, Finding};
+use super::next_primary::Promotion;
+use super::outlook::{Cause, Hindrance, Outlook};
 use super::strict_facts::{NodeSettings, StrictFacts};
 use super::verdict::{Found, Severity, Verdict};
 
@@ -115,7 +117,7 @@ fn daemons(facts: &Facts, strict: &StrictFacts) -> Option<Gap> {
     if let Some(other) = strict.daemons.iter().find(|other| other.lacks_strict) {
         let at = &other.address;
         let because =
-            format!("the daemon {at} has no strict mode: it is a genuine Sentinel, or an older vedette");
+            format!("the daemon {at} has no strict mode: it is a redis-sentinel, or an older vedette");
         let remedy = format!("Replace {at} by this version of vedette, or remove it from the group.");
         return Some(gap(because, &format!("Replace the daemon {at}"), in_words(remedy)));
     }
@@ -271,7 +273,12 @@ fn writes(facts: &Facts, strict: &StrictFacts) -> Option<Gap> {
     }
     let (left, least) = (strict.counting.len().saturating_sub(1) as u64, u64::from(strict.replicas));
     let wrong = |node: &NodeSettings| {
-        node.min_replicas.filter(|value| *value > left && strict.counting.contains(&node.address))
+        let mut counting = facts.replicas.iter().filter(|one| strict.counting.contains(&one.node.address));
+        let next = counting.find(|one| one.node.address == node.address)?;
+        match facts.outlook(&next.node, Promotion::Failover) {
+            Outlook::Refuses(Hindrance { cause: Cause::Replicas { needed, stray: None, .. }, .. }) => needed,
+            Outlook::Refuses(_) | Outlook::Unknown(_) | Outlook::Accepts => None,
+        }
     };
     let effect = format!("as the next primary it would refuse all writes, with only {left} in sync");
     let found = directive(facts, strict, ("min-replicas-to-write", least), wrong, &effect)?;

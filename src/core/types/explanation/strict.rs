@@ -29,12 +29,4 @@ impl Facts {
         let uncounted = strict.uncounted.iter().find(|one| one.node == *at).map(|one| one.why.as_str());
         uncounted.or_else(|| strict.outside.contains(at).then_some("is not in the record of strict mode"))
     }
-
-    /// Whether the primary is known to need at most this many replicas for a write.
-    pub(super) fn writes_with(&self, replicas: usize) -> bool {
-        let mut settings = self.strict.iter().flat_map(|strict| &strict.settings);
-        let needed =
-            settings.find(|node| node.address == self.primary.address).and_then(|node| node.min_replicas);
-        needed.is_some_and(|needed| needed <= replicas as u64)
-    }
 }

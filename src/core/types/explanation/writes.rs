@@ -46,7 +46,6 @@ pub enum Writes {
 
 impl Writes {
     /// Whether the primary works, even if it refuses writes. Its role can then be moved without a loss.
-    #[cfg(feature = "daemon")]
     #[doc(hidden)]
     pub const fn has_primary(&self) -> bool {
         matches!(self, Self::Yes { .. } | Self::Refused { .. })
@@ -100,7 +99,8 @@ impl WriteRefusal {
         match self {
             Self::Memory { limit } => format!("{at} has reached its maxmemory of {} (OOM)", size(*limit)),
             Self::Replicas { good } => {
-                format!("{at} has {good} replicas in sync, fewer than min-replicas-to-write (NOREPLICAS)")
+                let noun = if *good == 1 { "replica" } else { "replicas" };
+                format!("{at} has {good} {noun} in sync, fewer than min-replicas-to-write (NOREPLICAS)")
             }
             Self::Endpoint { service, pod } => {
                 format!(

@@ -263,7 +263,7 @@ fn missed_by(round: &Round, has_missed: impl Fn(&Asked) -> bool) -> Vec<Missed> 
         None if asked.was_sent => "it did not reply".to_owned(),
         None => "there is no connection to it".to_owned(),
         Some(Some(text)) if is_unknown_subcommand(text) => {
-            "it is a genuine Sentinel, or an older vedette".to_owned()
+            "it is a redis-sentinel, or an older vedette".to_owned()
         }
         Some(Some(text)) => format!("it refuses: {}", printable(text)),
         Some(None) => "its reply is unexpected".to_owned(),
@@ -273,7 +273,11 @@ fn missed_by(round: &Round, has_missed: impl Fn(&Asked) -> bool) -> Vec<Missed> 
 }
 
 fn listed(missed: &[Missed]) -> String {
-    missed.iter().map(|one| format!("{}: {}", one.address, one.why)).collect::<Vec<_>>().join("; ")
+    missed
+        .iter()
+        .map(|one| format!("{}: {}", one.address, one.why.trim_end_matches('.')))
+        .collect::<Vec<_>>()
+        .join("; ")
 }
 
 fn printable(text: &str) -> String {

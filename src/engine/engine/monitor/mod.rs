@@ -9,12 +9,14 @@ pub(crate) mod changes;
 mod connecting;
 pub(crate) mod fast_down;
 pub(crate) mod fencing;
+pub(crate) mod fleet_key;
 pub(crate) mod former;
 pub(crate) mod holdings;
 pub(crate) mod info;
 pub(crate) mod lineage;
 pub(crate) mod losses;
 pub(crate) mod marks;
+pub(crate) mod node_settings;
 pub(crate) mod opinions;
 pub(crate) mod password;
 pub(crate) mod pause;
@@ -114,6 +116,7 @@ fn send_periodic(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>) {
         requests::ask_role(group, which, cx);
     }
     write_rules::poll(group, which, cx);
+    node_settings::poll(group, which, cx);
     let Some(instance) = group.get(which).filter(|_| group.duties.publish_hellos) else { return };
     let turn = turn_after(instance.published_at, cx.shared.periods.publish_period());
     let at = match instance.hello_wanted_at {

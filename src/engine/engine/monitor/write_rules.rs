@@ -1,4 +1,4 @@
-//! Reads the settings of a data node that strict mode relies on. Groups in the default mode are never asked.
+//! Reads the settings of a data node that strict mode relies on. It also takes the replies for `node_settings.rs`.
 
 use std::time::Duration;
 
@@ -6,8 +6,9 @@ use crate::engine::state::context::{Context, words};
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef};
 use crate::engine::state::links::Tag;
-use crate::engine::state::strict::{RulesPart, WriteRules};
+use crate::engine::state::strict::{RulesPart, RulesPoll, WriteRules};
 use crate::protocol::resp::Reply;
+use crate::types::explanation::ConfigReplies;
 use crate::types::text::cut;
 
 /// How often a node is asked. A new connection is asked at once, because it may lead to a new process.
@@ -34,7 +35,7 @@ pub(super) fn poll(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>)
     for (pattern, part) in [
         ("repl-backlog-ttl", RulesPart::Backlog),
         ("appendfsync", RulesPart::Fsync),
-        ("min-*", RulesPart::Writes),
+        (ConfigReplies::WRITES, RulesPart::Writes),
     ] {
         cx.send(link, words([group.renamed("CONFIG"), "GET", pattern]), Tag::Rules(part));
     }
@@ -47,6 +48,12 @@ pub(super) fn poll(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>)
 pub(crate) fn on_reply(group: &mut Group, which: &InstanceRef, part: RulesPart, reply: &Reply) {
     let Some(data) = group.get_mut(which).and_then(Instance::data_mut) else { return };
     let number = |names: &[&str]| names.iter().find_map(|name| reply.field(name)?.parse::<u64>().ok());
+    if matches!(part, RulesPart::Writes | RulesPart::Outlook) {
+        note_config(&mut data.rules_poll, reply);
+    }
+    if part == RulesPart::Outlook {
+        return;
+    }
     if part == RulesPart::Backlog {
         data.rules_poll.backlog_ttl = number(&["repl-backlog-ttl"]);
         return;
@@ -64,13 +71,32 @@ pub(crate) fn on_reply(group: &mut Group, which: &InstanceRef, part: RulesPart, 
     };
     match (rules(), reply) {
         (Some(rules), _) => (data.write_rules, data.rules_poll.error) = (Some(rules), None),
-        // These errors end by themselves.
-        (None, Reply::Error(text)) if text.starts_with("LOADING") || text.starts_with("BUSY") => {}
+        (None, Reply::Error(text)) if is_temporary(text) => {}
         (None, Reply::Error(text)) => {
             data.rules_poll.error = Some(kept_error(text));
         }
         (None, _) => data.rules_poll.error = Some("its reply lacks a setting".to_owned()),
     }
+}
+
+/// After a refusal the earlier values are dropped, because they may have changed.
+fn note_config(poll: &mut RulesPoll, reply: &Reply) {
+    match reply {
+        Reply::Error(text) if is_temporary(text) => {}
+        Reply::Error(_) => {
+            poll.config = ConfigReplies::default();
+            poll.is_config_refused = true;
+        }
+        _ => {
+            poll.config.read(reply);
+            poll.is_config_refused = false;
+        }
+    }
+}
+
+/// These errors end by themselves.
+fn is_temporary(error: &str) -> bool {
+    error.starts_with("LOADING") || error.starts_with("BUSY")
 }
 
 /// An error reply as one short line.

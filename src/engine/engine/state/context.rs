@@ -90,6 +90,8 @@ pub(crate) struct Shared {
     pub(crate) introductions: Introductions,
     /// Another daemon that has this one's id, and when its last hello came.
     pub(crate) own_id_at: Option<(Address, Time)>,
+    /// The daemons with another fleet key, as `host:port`, and when the last hello of each came.
+    pub(crate) other_fleet_keys: BTreeMap<String, Time>,
     pub(crate) scripts: Scripts,
     pub(crate) tilt: Tilt,
     pub(crate) jitter: Jitter,

@@ -44,7 +44,7 @@ pub(crate) enum Tag {
     Marker(MarkStep),
     /// ROLE, sent at that time.
     Role(Time),
-    /// CONFIG GET, for a strict group.
+    /// CONFIG GET.
     Rules(RulesPart),
     /// PUBLISH of a hello for that group.
     Publish(GroupId),

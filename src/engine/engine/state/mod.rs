@@ -127,6 +127,7 @@ impl State {
             peer_links: BTreeMap::new(),
             introductions: Introductions::default(),
             own_id_at: None,
+            other_fleet_keys: BTreeMap::new(),
             scripts: Scripts::default(),
             tilt: Tilt::default(),
             jitter,

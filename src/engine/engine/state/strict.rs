@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::addresses::Address;
+use crate::types::explanation::ConfigReplies;
 use crate::types::ids::ConnId;
 use crate::types::strict::{Record, Share, Ticket};
 use crate::types::time::Time;
@@ -108,6 +109,8 @@ pub(crate) enum RulesPart {
     Backlog,
     Fsync,
     Writes,
+    /// One of the requests whose replies only explanations use.
+    Outlook,
 }
 
 /// The last requests for a node's [`WriteRules`].
@@ -121,6 +124,10 @@ pub(crate) struct RulesPoll {
     pub(crate) syncs_always: bool,
     /// Why the replies gave no rules.
     pub(crate) error: Option<String>,
+    /// The settings for explanations, in both modes: when they were asked for, the replies, and whether the node refuses.
+    pub(crate) config_asked: Option<(ConnId, Time)>,
+    pub(crate) config: ConfigReplies,
+    pub(crate) is_config_refused: bool,
 }
 
 /// Why a recorded node doesn't count in a failover.

@@ -122,7 +122,7 @@ fn a_pause_is_refused_beside_a_daemon_that_does_not_know_it() {
     world.fake(PEER_A).opinion = state(0, 0);
     world.fake(PEER_B).opinion = UNKNOWN;
     let text = refusal(&mut world, &["SENTINEL", "PAUSE", "mymaster", "60000"]);
-    assert!(text.contains("127.0.0.1:26381: it is a genuine Sentinel"), "{text}");
+    assert!(text.contains("127.0.0.1:26381: it is a redis-sentinel"), "{text}");
     assert_eq!(saved(&world), SavedPause::default());
 }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{attempt, introductions, newer_config};
-use crate::engine::monitor::{access, lineage, requests, role};
+use crate::engine::monitor::{access, fleet_key, lineage, requests, role};
 use crate::engine::state::addresses::{Address, address};
 use crate::engine::state::ballot::raise;
 use crate::engine::state::context::Context;
@@ -40,7 +40,9 @@ fn send_early_hello(group: &mut Group, cx: &mut Context<'_>) {
 
 /// Handles a hello that came by the subscription of the link `from`, or else by PUBLISH.
 pub(crate) fn hello(state: &mut State, from: Option<LinkId>, text: &str, now: Time, out: &mut Actions) {
-    let Some(hello) = state.shared.verified(CHANNEL, text).and_then(Hello::parse) else { return };
+    let Some(hello) = state.shared.verified(CHANNEL, text).and_then(Hello::parse) else {
+        return fleet_key::note_ignored(state, text, now, out);
+    };
     // Never add this daemon as its own peer, even if it receives its own hello.
     if hello.run_id == state.shared.my_id {
         let (mut cx, groups) = state.split(now, out);

@@ -149,6 +149,13 @@ impl Driver {
         latest
     }
 
+    /// The failovers of a group that this daemon has led to a new primary.
+    pub(crate) fn led_failovers(&self, group: &str) -> Vec<Arc<FailoverRecord>> {
+        let mut records = self.admin.recorder.borrow().records(group);
+        records.retain(|record| record.is_switched() && !record.is_led_by_another());
+        records
+    }
+
     /// The failovers that this process has seen, and on Kubernetes earlier ones from the group's Lease.
     fn failovers_of(&self, group: &str) -> Vec<Arc<FailoverRecord>> {
         let recorder = self.admin.recorder.borrow();

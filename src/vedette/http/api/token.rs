@@ -1,6 +1,7 @@
 //! Where tokens may come from, and the request that checks one.
 
-use std::net::IpAddr;
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
 use axum::extract::{ConnectInfo, State as Shared};
 use axum::http::HeaderMap;
@@ -18,13 +19,23 @@ use crate::web::Problem;
 /// none, but its connections come from the gateway of the containers. `sources` names such addresses.
 pub(super) fn check_source(peer: IpAddr, sources: &[IpAddr]) -> Result<(), Problem> {
     let peer = peer.to_canonical();
-    if peer.is_loopback() || sources.contains(&peer) {
+    if peer.is_loopback() || sources.contains(&peer) || source_for(peer).is_ok_and(|own| own == peer) {
         return Ok(());
     }
     Err(problem::locked(&format!(
         "actions are only accepted from this host, not from {peer}: use an SSH tunnel or kubectl port-forward. \
          Behind a port that Docker maps to localhost, set 'vedette admin-token-from {peer}'"
     )))
+}
+
+/// The address from which this host would send to `peer`. It is `peer` only if that is an address of this host. No
+/// packet is sent. A test by `bind` would pass for any address on hosts with `ip_nonlocal_bind`.
+#[expect(clippy::disallowed_methods, reason = "these are addresses, not names")]
+fn source_for(peer: IpAddr) -> io::Result<IpAddr> {
+    let any = if peer.is_ipv4() { IpAddr::from(Ipv4Addr::UNSPECIFIED) } else { Ipv6Addr::UNSPECIFIED.into() };
+    let socket = UdpSocket::bind(SocketAddr::new(any, 0))?;
+    socket.connect(SocketAddr::new(peer, 1))?;
+    Ok(socket.local_addr()?.ip())
 }
 
 /// The owner of a token

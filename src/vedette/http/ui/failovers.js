@@ -20,6 +20,8 @@ export function list(main) {
 
 const VOID = "The promises of strict mode were void: confirmed writes may be lost.";
 
+const REFUSED = "the new primary refused writes: ";
+
 const plain = (tone, title, detail) => ({ tone, title: [title], detail: [detail] });
 
 function summary(record) {
@@ -32,7 +34,9 @@ function summary(record) {
     return [untimed, plain("plain", `Replaced ${record.from}`, `${record.leader || "Another daemon"} announced it.`),
       plain("plain", `Ask ${record.leader || "the daemon that led"}`, "Its page has the reason and the phases. ‘vedette history’ fetches them, too.")];
   }
-  const could = without === null ? untimed
+  const last = record.steps.at(-1)?.detail ?? "";
+  const could = last.startsWith(REFUSED) ? plain("failure", "Not after it either", `${last.slice(REFUSED.length)}.`)
+    : without === null ? untimed
     : plain("plain", requested ? `Yes; writes waited ${millis(without)}` : `Not for ${millis(without)}`, `${requested ? "Since then" : "After that"} to ${record.to}.`);
   const did = switched ? plain("plain", requested ? `Switched over from ${record.from}` : `Replaced ${record.from}, which was down`, `${{ "": "Another daemon", "this daemon": "This daemon" }[record.leader] || record.leader} led. It took ${millis(record.took_us)}.`)
     : record.result ? plain("warning", `Gave up: ${record.result.replaceAll("_", " ")}`, `${record.from} was not replaced.`) : plain("acting", "Still running", `Replaces ${record.from}.`);

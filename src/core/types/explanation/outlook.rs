@@ -1,0 +1,225 @@
+//! Whether clients could write after a promotion. It informs people; no failover depends on it.
+//!
+//! The promoted node needs memory, a disk that works, and as many replicas as its own `min-replicas-to-write`. A node
+//! becomes its replica if it is up and can log in there. The old primary is such a node only after a switchover.
+//!
+//! Example: three nodes have `min-replicas-to-write 1`, and one replica is down. After a switchover the old primary
+//! follows the other replica, and clients can write. After a failover no node follows it, and they can't.
+
+use super::node_rules::{NodeRules, ReplicationLogin};
+use super::text::size;
+
+/// Whether a node would accept writes as the primary.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum Outlook {
+    Accepts,
+    Unknown(Hindrance),
+    Refuses(Hindrance),
+}
+
+/// Why a node would refuse writes, or might.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct Hindrance {
+    /// The node, as `host:port`.
+    pub node: String,
+    pub cause: Cause,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum Cause {
+    /// It exceeds this `maxmemory`.
+    Memory { limit: u64 },
+    /// A write to its disk has failed.
+    Disk,
+    /// Only `following` replicas are sure to follow it. `stray` is a node that is up, and is not among them.
+    Replicas { needed: Option<u64>, following: u64, stray: Option<Stray> },
+    /// It needs an unknown number of replicas, and would have `following`.
+    UnknownNumber { following: u64 },
+}
+
+/// A node that is up, and wouldn't replicate from the new primary, or might not.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct Stray {
+    /// `host:port`.
+    pub node: String,
+    pub why: StrayReason,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum StrayReason {
+    LacksPassword,
+    LacksUser,
+    NeedlessPassword,
+    OtherTransport,
+    OtherLogin,
+    UnknownLogin,
+    NoLink,
+}
+
+/// What a node that is up does before the promotion.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum Duty {
+    Primary,
+    LinkedReplica,
+    UnlinkedReplica,
+}
+
+impl StrayReason {
+    /// Whether the node is sure not to replicate.
+    pub const fn is_certain(self) -> bool {
+        match self {
+            Self::LacksPassword | Self::LacksUser | Self::NeedlessPassword | Self::OtherTransport => true,
+            Self::OtherLogin | Self::UnknownLogin | Self::NoLink => false,
+        }
+    }
+}
+
+impl Stray {
+    /// As a part of a sentence.
+    pub fn text(&self) -> String {
+        let why = match self.why {
+            StrayReason::LacksPassword => "has no masterauth",
+            StrayReason::LacksUser => "has no masteruser",
+            StrayReason::NeedlessPassword => "has masterauth, but the next primary has no password",
+            StrayReason::OtherTransport => "has another tls-replication than the next primary",
+            StrayReason::OtherLogin => "has a masterauth or masteruser that the next primary may refuse",
+            StrayReason::UnknownLogin => "has not shown its masterauth",
+            StrayReason::NoLink => "has no link to the primary",
+        };
+        format!("{} {why}", self.node)
+    }
+}
+
+impl Hindrance {
+    /// As a part of a sentence.
+    pub fn text(&self) -> String {
+        let at = &self.node;
+        match &self.cause {
+            Cause::Memory { limit } => format!("{at} has more data than its maxmemory of {}", size(*limit)),
+            Cause::Disk => format!("{at} has failed to write to its disk"),
+            Cause::Replicas { needed, following, stray } => {
+                let needed = needed.map_or_else(|| "above 0".to_owned(), |needed| needed.to_string());
+                let stray =
+                    stray.as_ref().map(|stray| format!(", because {}", stray.text())).unwrap_or_default();
+                format!(
+                    "{at} has min-replicas-to-write {needed} and would have {}{stray}",
+                    replicas(*following)
+                )
+            }
+            Cause::UnknownNumber { following } => format!(
+                "{at} would have {}, and has not shown its min-replicas-to-write",
+                replicas(*following)
+            ),
+        }
+    }
+}
+
+fn replicas(count: u64) -> String {
+    match count {
+        0 => "no replica".to_owned(),
+        1 => "1 replica".to_owned(),
+        _ => format!("{count} replicas"),
+    }
+}
+
+impl Outlook {
+    /// Whether `next` would accept writes as the primary. `others` are the nodes that would be sent to follow it.
+    /// `needs_login` says whether the nodes ask for a password or a certificate.
+    pub fn after_promotion(next: &NodeRules, others: &[(NodeRules, Duty)], needs_login: bool) -> Self {
+        let hindrance = |cause| Hindrance { node: next.address.clone(), cause };
+        if let Some(limit) = next.exhausted_limit {
+            return Self::Refuses(hindrance(Cause::Memory { limit }));
+        }
+        if next.has_failed_write {
+            return Self::Refuses(hindrance(Cause::Disk));
+        }
+        let strays: Vec<Stray> =
+            others.iter().filter_map(|(node, duty)| Stray::find(node, *duty, next, needs_login)).collect();
+        let (certain, doubtful): (Vec<Stray>, Vec<Stray>) =
+            strays.into_iter().partition(|it| it.why.is_certain());
+        let at_most = (others.len() - certain.len()) as u64;
+        let at_least = at_most - doubtful.len() as u64;
+        let needed = next.needed_replicas;
+        let too_few = |following, strays: Vec<Stray>| {
+            hindrance(Cause::Replicas { needed, following, stray: strays.into_iter().next() })
+        };
+        if at_most < needed.unwrap_or(1) {
+            Self::Refuses(too_few(at_most, certain))
+        } else if at_least < needed.unwrap_or(1) {
+            Self::Unknown(too_few(at_least, doubtful))
+        } else if needed.is_none() {
+            Self::Unknown(hindrance(Cause::UnknownNumber { following: at_least }))
+        } else if let Some(limit) = next.doubtful_limit {
+            Self::Unknown(hindrance(Cause::Memory { limit }))
+        } else if next.has_failed_save {
+            Self::Unknown(hindrance(Cause::Disk))
+        } else {
+            Self::Accepts
+        }
+    }
+
+    /// The worst of these. Of equally bad ones, the first.
+    pub fn worst(all: impl IntoIterator<Item = Self>) -> Option<Self> {
+        all.into_iter().min_by_key(|outlook| match outlook {
+            Self::Refuses(_) => 0,
+            Self::Unknown(_) => 1,
+            Self::Accepts => 2,
+        })
+    }
+}
+
+impl Stray {
+    /// Why `node` wouldn't replicate from `next`, or might not.
+    pub(super) fn find(node: &NodeRules, duty: Duty, next: &NodeRules, needs_login: bool) -> Option<Self> {
+        let by_login = match node.login.as_ref().zip(next.login.as_ref()) {
+            Some((own, theirs)) => wrong_login(own, duty, theirs, needs_login),
+            // A link shows that the replica's login works.
+            None => (needs_login && duty == Duty::Primary).then_some(StrayReason::UnknownLogin),
+        };
+        let why = by_login.or((duty == Duty::UnlinkedReplica).then_some(StrayReason::NoLink))?;
+        Some(Self { node: node.address.clone(), why })
+    }
+}
+
+fn wrong_login(
+    own: &ReplicationLogin,
+    duty: Duty,
+    next: &ReplicationLogin,
+    needs_login: bool,
+) -> Option<StrayReason> {
+    const NONE: usize = ReplicationLogin::NO_PASSWORD;
+    if own.uses_tls != next.uses_tls {
+        return Some(StrayReason::OtherTransport);
+    }
+    // A link outlives a change of the password, so `requirepass` says more than the link does.
+    if own.user.is_empty() && next.requires != NONE {
+        return match own.sends {
+            NONE => Some(StrayReason::LacksPassword),
+            ReplicationLogin::WORKING_PASSWORD => None,
+            sends => (sends != next.requires).then_some(StrayReason::OtherLogin),
+        };
+    }
+    // The users of an ACL file are not shown. The next primary is a replica now, so its own login is one that works.
+    if own.sends == NONE && next.sends != NONE && needs_login {
+        Some(StrayReason::LacksPassword)
+    } else if duty == Duty::LinkedReplica || (own.user == next.user && own.sends == next.sends) {
+        None
+    } else if !needs_login && own.user.is_empty() {
+        (own.sends != NONE).then_some(StrayReason::NeedlessPassword)
+    } else if own.user.is_empty() && own.sends == ReplicationLogin::WORKING_PASSWORD {
+        None
+    } else if own.user.is_empty() && own.sends == next.sends {
+        Some(StrayReason::LacksUser)
+    } else {
+        Some(StrayReason::OtherLogin)
+    }
+}
+
+#[cfg(test)]
+mod tests;

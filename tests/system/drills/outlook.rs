@@ -1,0 +1,257 @@
+//! "A failover would work" means that clients can write afterwards.
+
+use std::collections::BTreeMap;
+
+use rand::rngs::StdRng;
+use rand::{RngExt as _, SeedableRng as _};
+
+use super::{console, says, shell, values};
+use crate::support::group::NAME;
+use crate::support::{Group, Login, Port, Spec, eventually, poll};
+
+const NODE_PASSWORD: &str = "of-the-nodes";
+const DAEMON_PASSWORD: &str = "of-the-daemons";
+
+/// The data nodes and the daemons have different passwords.
+fn two_passwords(replicas: usize, lines: &[&str]) -> Spec {
+    let login = [format!("requirepass {NODE_PASSWORD}"), format!("masterauth {NODE_PASSWORD}")];
+    Spec {
+        replicas,
+        node_lines: login.into_iter().chain(lines.iter().map(|line| (*line).to_owned())).collect(),
+        head: vec![format!("requirepass {DAEMON_PASSWORD}")],
+        group_lines: vec![format!("auth-pass {NAME} {NODE_PASSWORD}")],
+        node_login: Login::password(NODE_PASSWORD),
+        sentinel_login: Login::password(DAEMON_PASSWORD),
+        ..Spec::default()
+    }
+}
+
+/// The output of a command in one line.
+fn words(group: &Group, command: &str) -> (i32, String) {
+    let (status, text) = console(group, command);
+    (status, text.split_whitespace().collect::<Vec<_>>().join(" "))
+}
+
+/// One data node of a generated group.
+#[derive(Debug)]
+struct Drawn {
+    min_replicas: u32,
+    /// A further setting.
+    fault: Option<(&'static str, &'static str)>,
+    is_dead: bool,
+}
+
+fn draw(seed: u64) -> Vec<Drawn> {
+    const FAULTS: [(&str, &str); 5] = [
+        ("maxmemory", "1"),
+        ("masterauth", ""),
+        ("masterauth", "old"),
+        ("replica-priority", "0"),
+        ("min-replicas-max-lag", "0"),
+    ];
+    let mut random = StdRng::seed_from_u64(seed);
+    let usual = [0, 1, 1, 1, 2][random.random_range(0..5)];
+    let count = [2, 3, 3, 3, 4, 4][random.random_range(0..6)];
+    let node = |index| Drawn {
+        min_replicas: if random.random_bool(0.15) { random.random_range(0..3) } else { usual },
+        fault: (index > 0 && random.random_bool(0.25)).then(|| FAULTS[random.random_range(0..FAULTS.len())]),
+        is_dead: index > 1 && random.random_bool(0.25),
+    };
+    (0..count).map(node).collect()
+}
+
+/// Returns the answer of `status`. If that promises a failover, the primary is killed, and a write must succeed.
+fn play(seed: u64) -> &'static str {
+    let nodes = draw(seed);
+    println!("seed {seed}: {nodes:?}");
+    let mut group = two_passwords(nodes.len() - 1, &[]).start_after(|group| {
+        let port = group.nodes[0].port();
+        eventually("the replicas follow", || group.nodes[1..].iter().all(|node| node.follows(port)));
+        for (node, drawn) in group.nodes.iter().zip(&nodes) {
+            node.set("min-replicas-to-write", &drawn.min_replicas.to_string());
+            drawn.fault.iter().for_each(|(name, value)| node.set(name, value));
+        }
+    });
+    for (node, _) in group.nodes.iter_mut().zip(&nodes).filter(|(_, drawn)| drawn.is_dead) {
+        node.kill();
+    }
+    let dead = nodes.iter().filter(|drawn| drawn.is_dead).count();
+    eventually("the daemon has noticed the dead nodes", || {
+        let status = values(&group, &format!("status {NAME}"));
+        status["replicas"].as_array().unwrap().iter().filter(|one| one["node"]["down"] == true).count()
+            == dead
+    });
+    let answer = poll("status has an answer", || {
+        let (_, text) = words(&group, &format!("status {NAME}"));
+        let answers = ["would work", "would end without writes", "would fail", "are uncertain"];
+        answers.into_iter().find(|answer| text.contains(&format!("a failover {answer}"))).ok_or(text)
+    });
+    if answer == "would work" {
+        let old = group.primary_port();
+        group.node(old).kill();
+        let new = group.wait_for_switch_from(old);
+        poll(&format!("a write succeeds with the seed {seed}"), || {
+            let reply = group.node(new).call(&["SET", "key", "value"]).text();
+            if reply == "OK" { Ok(()) } else { Err(reply) }
+        });
+    }
+    answer
+}
+
+/// `VEDETTE_OUTLOOK_CASES=100` plays more.
+#[test]
+fn whenever_status_promises_a_failover_a_write_follows() {
+    let cases = std::env::var("VEDETTE_OUTLOOK_CASES").map_or(8, |cases| cases.parse().unwrap());
+    let mut answers = BTreeMap::new();
+    for seed in 0..cases {
+        *answers.entry(play(seed)).or_insert(0) += 1;
+    }
+    println!("{answers:?}");
+    assert!(
+        answers.contains_key("would work") && answers.contains_key("would end without writes"),
+        "{answers:?}"
+    );
+}
+
+fn metric(admin: u16, name: &str) -> String {
+    let url = format!("http://127.0.0.1:{admin}/metrics");
+    let output = std::process::Command::new("curl").args(["-s", &url]).output().unwrap();
+    let (text, start) =
+        (String::from_utf8(output.stdout).unwrap(), format!("{name}{{master_name=\"{NAME}\"}} "));
+    text.lines().find_map(|line| line.strip_prefix(&start)).unwrap_or_default().to_owned()
+}
+
+#[test]
+fn status_metrics_and_history_agree_about_a_group_without_writes() {
+    let admin = Port::reserve();
+    let mut group = Spec {
+        programs: vec![crate::support::Program::subject()],
+        quorum: 1,
+        head: vec![format!("vedette admin 127.0.0.1:{}", admin.number())],
+        node_lines: vec!["min-replicas-to-write 1".to_owned()],
+        ..Spec::default()
+    }
+    .start();
+    group.set_period("info-period", 300);
+    let shows = |group: &Group, status: i32, expected: [&str; 3]| {
+        poll(&format!("status ends with {status}, and the metrics are {expected:?}"), || {
+            let names = ["healthy", "writable", "can_fail_over"];
+            let found = names.map(|name| metric(admin.number(), &format!("vedette_group_{name}")));
+            let (exit, text) = console(group, "status");
+            if exit == status && found == expected { Ok(()) } else { Err((found, text)) }
+        });
+    };
+    shows(&group, 0, ["1", "1", "1"]);
+    group.nodes[0].set("maxmemory", "1");
+    shows(&group, 1, ["0", "0", "1"]);
+    group.nodes[0].set("maxmemory", "0");
+    group.nodes[2].kill();
+    shows(&group, 1, ["0", "1", "0"]);
+    says(&group, ["yes", "watching; a failover would end without writes", "start 127.0.0.1"]);
+    assert!(words(&group, "doctor").1.contains("min-replicas-to-write 1 and would have no replica"));
+
+    // The warning doesn't prevent the failover.
+    let old = group.primary_port();
+    group.node(old).kill();
+    let new = group.wait_for_switch_from(old);
+    assert!(group.node(new).call(&["SET", "key", "value"]).text().starts_with("NOREPLICAS"));
+    eventually("the history says so", || {
+        words(&group, "history").1.contains("clients could not write after that")
+    });
+}
+
+#[test]
+fn without_config_get_the_answer_is_unknown_until_the_right_is_granted() {
+    let group = Spec {
+        node_lines: vec![
+            "min-replicas-to-write 1".to_owned(),
+            "user watcher on >secret ~* &* +@all -config|get".to_owned(),
+        ],
+        group_lines: vec![format!("auth-user {NAME} watcher"), format!("auth-pass {NAME} secret")],
+        ..Spec::default()
+    }
+    .start();
+    says(&group, ["yes", "watching; writes after a failover are uncertain", "do nothing"]);
+    assert_eq!(console(&group, "status").0, 0);
+    let checks = |doctor: &str| {
+        let findings = values(&group, doctor);
+        findings
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|one| one["check"].as_str().unwrap().to_owned())
+            .collect::<Vec<_>>()
+    };
+    let without_login = checks("doctor");
+    assert!(
+        ["next-primary", "not-checked"].iter().all(|check| without_login.iter().any(|found| found == check))
+    );
+    assert!(!checks("doctor --node-user default").iter().any(|found| found == "next-primary"));
+    for node in &group.nodes {
+        node.call(&["ACL", "SETUSER", "watcher", "+config|get"]);
+        node.call(&["CLIENT", "KILL", "USER", "watcher"]);
+    }
+    says(&group, ["yes", "watching; a failover would work", "do nothing"]);
+}
+
+#[test]
+fn a_switchover_to_an_outage_is_announced_and_is_not_done() {
+    let group = two_passwords(1, &["min-replicas-to-write 1"])
+        .start_after(|group| group.nodes[0].set("masterauth", ""));
+    eventually("doctor names the setting", || words(&group, "doctor").1.contains("has no masterauth"));
+    let (status, text) = words(&group, &format!("switchover {NAME} --yes"));
+    assert!(status == 1 && !text.contains("Done"), "{text}");
+    assert!(text.contains("Clients can't write afterwards") && text.contains("it refuses writes"), "{text}");
+}
+
+/// The commands that the text of `doctor` has below the finding with this title.
+fn printed_remedy(text: &str, title: &str) -> Option<String> {
+    let below = text
+        .lines()
+        .skip_while(|line| !line.contains(title))
+        .skip(1)
+        .take_while(|line| line.starts_with(' '));
+    let is_command = |line: &&str| {
+        ["REDISCLI_AUTH", "redis-cli ", "vedette resume"].iter().any(|word| line.contains(word))
+    };
+    let lines: Vec<&str> = below.skip_while(|line| !is_command(line)).collect();
+    (!lines.is_empty()).then(|| lines.join("\n"))
+}
+
+#[test]
+fn printed_remedies_run_as_pasted_with_two_passwords() {
+    let group = Spec { quorum: 1, ..two_passwords(2, &[]) }.start();
+    group.set_period("info-period", 300);
+    let folder = group.sentinels[0].dir();
+    std::fs::write(folder.join("nodes"), NODE_PASSWORD).unwrap();
+    std::fs::write(folder.join("daemons"), DAEMON_PASSWORD).unwrap();
+    let doctor = format!(
+        "unset REDISCLI_AUTH; vedette doctor --at 127.0.0.1:{} --sentinel-pass-file daemons --node-pass-file nodes",
+        group.sentinels[0].port()
+    );
+    let follow = |title: &str| {
+        let script = poll(title, || {
+            let (_, text) = shell(&group, &doctor);
+            printed_remedy(&text, title).ok_or(text)
+        });
+        assert!(!script.contains(NODE_PASSWORD) && !script.contains(DAEMON_PASSWORD), "{script}");
+        let (status, text) = shell(&group, &format!("unset REDISCLI_AUTH\n{script}"));
+        assert_eq!(status, 0, "{script}\n{text}");
+        eventually(&format!("'{title}' ends"), || !shell(&group, &doctor).1.contains(title));
+    };
+    follow("One daemon alone declares the primary down");
+    group.sentinels[1].ok(&["SENTINEL", "SET", NAME, "failover-timeout", "9000"]);
+    follow("The daemons have different settings");
+    group.nodes[0].set("masterauth", "");
+    follow("A data node may not replicate from the next primary");
+    follow("A restart of the whole group loses all data");
+    follow("A primary that is cut off takes writes");
+    group.nodes.iter().for_each(|node| node.set("min-replicas-to-write", "2"));
+    follow("Clients couldn't write after a failover");
+    group.nodes.iter().for_each(|node| drop(node.call(&["ACL", "SETUSER", "default", "-client|pause"])));
+    follow("A failover or switchover could fail");
+    assert_eq!(console(&group, &format!("pause {NAME} --for 10m")).0, 0);
+    follow("Automatic failovers are paused");
+    group.nodes[1..].iter().for_each(|node| node.set("replica-priority", "0"));
+    follow("Nothing could be promoted");
+}
