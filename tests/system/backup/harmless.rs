@@ -99,8 +99,7 @@ fn a_queue_in_use_is_scanned_without_a_hole_or_not_at_all() {
 fn a_very_large_queue_in_use_is_read_at_once_only_on_request() {
     let (site, node) = (Site::new(), server(REDIS, &[]));
     repeat(&node, 400, "'RPUSH', 'queue', string.rep('q', 100000) .. i");
-    let turn = "redis.call('LMOVE', 'queue', 'queue', 'LEFT', 'RIGHT') redis.call('LSET', 'queue', 0, \
-                string.rep('q', 100000) .. redis.call('INCR', 'n'))";
+    let turn = "redis.call('LSET', 'queue', 0, redis.call('INCR', 'n'))";
     scan_during(&site, &node, turn, "")
         .exits(1)
         .says("the key 'queue' keeps changing")

@@ -146,7 +146,7 @@ fn a_dump_in_the_lz4_envelope_of_valkey_reaches_the_server_whole() {
     // One frame without checksums, whose blocks are stored as they are.
     let mut file = b"VCS\x01\x01\0\x01\x04\x22\x4d\x18\x60\x40\x82".to_vec();
     for block in bytes.chunks(64 << 10) {
-        file.extend((block.len() as u32 | 1 << 31).to_le_bytes().iter().chain(block));
+        file.extend((u32::try_from(block.len()).unwrap() | (1 << 31)).to_le_bytes().iter().chain(block));
     }
     site.write("packed", [&file[..], &[0; 4]].concat());
     site.write("cut", file);
