@@ -87,9 +87,9 @@ pub(super) async fn run(args: &SwitchoverArgs, report: &mut Report) -> Result<Ex
     let mut done = within(args.timeout, &what, following).await?;
     if is_up {
         outlook::after(&mut source, &args.group).await?;
-    } else if let Some(warning) = warning {
+    } else if warning.is_some() {
         // Replacing a primary that is down is a step forward, also if writes need one more.
-        done = format!("The primary was replaced. {warning}");
+        done = "The primary was replaced. The warning above about writes still holds.".to_owned();
     }
     report.terminal.line(&done)?;
     Ok(Exit::Done)

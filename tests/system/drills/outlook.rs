@@ -211,9 +211,8 @@ fn printed_remedy(text: &str, title: &str) -> Option<String> {
         .skip_while(|line| !line.contains(title))
         .skip(1)
         .take_while(|line| line.starts_with(' '));
-    let is_command = |line: &&str| {
-        ["REDISCLI_AUTH", "redis-cli ", "vedette resume"].iter().any(|word| line.contains(word))
-    };
+    let is_command =
+        |line: &&str| ["(export", "redis-cli ", "vedette resume"].iter().any(|word| line.contains(word));
     let lines: Vec<&str> = below.skip_while(|line| !is_command(line)).collect();
     (!lines.is_empty()).then(|| lines.join("\n"))
 }

@@ -63,10 +63,14 @@ fn a_running_group_becomes_strict_keeps_its_writes_and_returns_to_the_default_mo
     };
     let (status, text) = ask(&group.sentinels[0], &["set", NAME, "strict", "101"]);
     assert!(status != 0 && text.contains("'101'"), "{text}");
-    assert!(
-        group.nodes.iter().all(|node| node.call(&["ACL", "LOG"]).items().is_empty()),
-        "the default mode sends no CONFIG GET"
-    );
+    // These nodes have min-replicas-to-write, so the default mode asks for their settings. It needs no other right.
+    for node in &group.nodes {
+        let refused = node.call(&["ACL", "LOG"]);
+        let is_config_get = |entry: &crate::support::Value| {
+            entry.items().chunks(2).any(|pair| pair[0].text() == "object" && pair[1].text() == "config|get")
+        };
+        assert!(refused.items().iter().all(is_config_get), "{refused:?}");
+    }
 
     set_strict(&group, "1");
     wait_for_output(&group.sentinels[0], "doctor", "acl setuser vedette '+config|get'");

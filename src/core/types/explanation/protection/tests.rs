@@ -149,11 +149,9 @@ fn a_parked_node_is_called_parked() {
         facts.replicas[1].node.reported_at = Some(1);
         strict.parked.push(NODES[2].to_owned());
     });
-    assert!(
-        explanation.checkup.findings[0].why.starts_with("10.0.3.1:6379 is parked"),
-        "{:?}",
-        explanation.checkup
-    );
+    let findings = &explanation.checkup.findings;
+    let about_link = findings.iter().find(|finding| finding.check == "replication").unwrap();
+    assert!(about_link.why.starts_with("10.0.3.1:6379 is parked"), "{findings:?}");
 }
 
 #[test]
