@@ -67,6 +67,10 @@ fn misplaced_login(matches: &ArgMatches, id: &str) -> Option<String> {
     if !is_path && (!REPEATED.contains(&id) || matches.try_get_one::<Endpoint>(id).is_ok()) {
         return None;
     }
+    // `init` has its own type for the primary, and its own error, which names the option for the password.
+    if id == "primary" && matches.try_get_one::<Address>(id).is_err() {
+        return None;
+    }
     let values = matches.try_get_raw(id).ok()??.filter(|value| !(is_path && Path::new(value).exists()));
     values
         .map(|value| value.to_string_lossy().into_owned())

@@ -10,7 +10,6 @@ node 3 "${logins[@]}" --replicaof 10.0.0.1 6379
 until REDISCLI_AUTH=node-secret redis-cli info replication | grep connected_slaves:2; do sleep 0.1; done
 for number in 1 2 3; do
     file=/etc/redis/sentinel-$number.conf
-    [ $number != 1 ] || file=/etc/redis/sentinel.conf
     cat >$file <<END
 bind 10.0.0.$number
 sentinel announce-ip 10.0.0.$number
@@ -21,14 +20,14 @@ END
     chown redis:redis $file
     start "daemon-$number" vedette $file
 done
+ln -sf sentinel-1.conf /etc/redis/sentinel.conf
 REDISCLI_AUTH=daemon-secret ready
 until vedette status; do sleep 0.1; done
 run 'vedette list'
 grep 'mymaster  10.0.0.1:6379' "${printed:?}"
 
 # The second half runs on a machine without a daemon.
-chmod 700 "$HOME"
-mount --bind /dev/null /etc/redis/sentinel.conf
+rm /etc/redis/sentinel.conf
 not vedette list
 mkdir -p ~/.config/vedette
 echo daemon-secret >~/.config/vedette/daemon-password

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::{Command, Output, Stdio};
+use std::process::{Child, Command, Output, Stdio};
 use std::rc::Rc;
 
 use serde_json::{Value, json};
@@ -17,6 +17,16 @@ use crate::support::{Group, Spec, eventually, poll};
 struct Desk {
     group: Group,
     home: TempDir,
+}
+
+/// A command that ends with its test.
+struct Running(Child);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
 }
 
 impl Desk {
@@ -184,7 +194,7 @@ fn a_dry_run_changes_nothing_and_each_change_reports_as_json() {
     assert_eq!((&set["value"], set["daemons"].as_array().unwrap().len()), (&json!(5000), 3));
     assert_eq!(desk.json("vedette get")["down-after-milliseconds"], 5000);
 
-    let mut watch = desk.shell("vedette watch --once -o json >events").spawn().unwrap();
+    let mut watch = Running(desk.shell("exec vedette watch --once -o json >events").spawn().unwrap());
     let events = || fs::read_to_string(desk.home.path().join("events")).unwrap_or_default();
     eventually("the command watches", || events().contains("watching"));
     let moved = poll("the switchover succeeds", || {
@@ -193,7 +203,7 @@ fn a_dry_run_changes_nothing_and_each_change_reports_as_json() {
         if status == 0 { Ok(result) } else { Err(result) }
     });
     assert_eq!((&moved["ok"], &moved["to"], &moved["group"]), (&json!(true), &json!(replica), &json!(NAME)));
-    watch.wait().unwrap();
+    watch.0.wait().unwrap();
     assert!(events().lines().all(|line| serde_json::from_str::<Value>(line).unwrap()["event"].is_string()));
     assert!(events().contains("+try-failover"), "{}", events());
 
@@ -208,10 +218,11 @@ fn remedies_run_as_pasted_with_two_passwords() {
     let desk = Desk::start(None);
     let options = format!("--at {} --sentinel-pass-file daemons", desk.at(0));
     let both = format!("{options} --node-pass-file nodes");
-    desk.ok(&format!("vedette backup take {both} --store \"$PWD/store\""));
-    for (given, start) in [(&options, "export REDISCLI_AUTH=$(tr -d '\\r' <nodes)\n"), (&both, "")] {
+    let follow = format!("exec vedette backup follow {both} --interval 1s --store \"$PWD/store\" >log 2>&1");
+    let _follower = Running(desk.shell(&follow).spawn().unwrap());
+    for (given, start) in [(&options, "export REDISCLI_AUTH=$(tr -d '\\r' <~/nodes)\n"), (&both, "")] {
         let restore = desk.remedy(&format!("vedette status {NAME} {given}"), "vedette restore");
-        desk.ok(&format!("cd / && {}{restore} --dry-run", start.replace("<nodes", "<~/nodes")));
+        desk.ok(&format!("cd / && {start}{restore} --dry-run"));
     }
     // In `status` the option of the data nodes is also a name for that of the daemons.
     desk.ok(&format!("vedette status --at {} --node-pass-file daemons | grep Clients", desk.at(0)));
