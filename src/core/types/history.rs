@@ -173,7 +173,12 @@ impl FailoverRecord {
         match self.steps.last_mut() {
             Some(step) => step.detail = detail,
             None => {
-                self.steps.push(FailoverStep { phase: StepName::Promote, at_us: 0, took_us: Some(0), detail })
+                self.steps.push(FailoverStep {
+                    phase: StepName::Promote,
+                    at_us: 0,
+                    took_us: Some(0),
+                    detail,
+                });
             }
         }
     }

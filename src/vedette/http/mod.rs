@@ -41,6 +41,8 @@ pub struct Bound {
     token_sources: Vec<IpAddr>,
 }
 
+type Records = Vec<Arc<FailoverRecord>>;
+
 /// A query to the event loop.
 enum Query {
     /// Whether the loop runs.
@@ -54,13 +56,13 @@ enum Query {
     /// The explanations of the groups with these names.
     Explain(Vec<String>, oneshot::Sender<Vec<Explanation>>),
     /// The same, each with the failovers that this daemon has led.
-    Verdicts(Vec<String>, oneshot::Sender<Vec<(Explanation, Vec<Arc<FailoverRecord>>)>>),
+    Verdicts(Vec<String>, oneshot::Sender<Vec<(Explanation, Records)>>),
     /// The explanation of one group, with its backups.
     Details(String, oneshot::Sender<Option<GroupDetails>>),
     /// The groups with an event since the last query of this kind.
     Changed(oneshot::Sender<Vec<String>>),
     /// The failovers of one group or of all.
-    History(Option<String>, oneshot::Sender<Vec<Arc<FailoverRecord>>>),
+    History(Option<String>, oneshot::Sender<Records>),
     /// Why the history of one group, or of any, may lack failovers.
     HistoryProblem(Option<String>, oneshot::Sender<Option<String>>),
     /// Execute a command.

@@ -81,16 +81,14 @@ pub(crate) fn on_reply(group: &mut Group, which: &InstanceRef, part: RulesPart, 
 
 /// After a refusal the earlier values are dropped, because they may have changed.
 fn note_config(poll: &mut RulesPoll, reply: &Reply) {
-    match reply {
-        Reply::Error(text) if is_temporary(text) => {}
-        Reply::Error(_) => {
-            poll.config = ConfigReplies::default();
-            poll.is_config_refused = true;
-        }
-        _ => {
-            poll.config.read(reply);
-            poll.is_config_refused = false;
-        }
+    let Reply::Error(text) = reply else {
+        poll.config.read(reply);
+        poll.is_config_refused = false;
+        return;
+    };
+    if !is_temporary(text) {
+        poll.config = ConfigReplies::default();
+        poll.is_config_refused = true;
     }
 }
 
