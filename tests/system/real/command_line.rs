@@ -222,7 +222,7 @@ fn remedies_run_as_pasted_with_two_passwords() {
     let _follower = Running(desk.shell(&follow).spawn().unwrap());
     for (given, start) in [(&options, "export REDISCLI_AUTH=$(tr -d '\\r' <~/nodes)\n"), (&both, "")] {
         let restore = desk.remedy(&format!("vedette status {NAME} {given}"), "vedette restore");
-        desk.ok(&format!("cd / && {start}{restore} --dry-run"));
+        desk.ok(&format!("cd / && {start}{restore} --dry-run --server {}", desk.group.spec.server));
     }
     // In `status` the option of the data nodes is also a name for that of the daemons.
     desk.ok(&format!("vedette status --at {} --node-pass-file daemons | grep Clients", desk.at(0)));
