@@ -199,8 +199,10 @@ impl ConnectArgs {
     /// Whether the user has named a daemon. A daemon's file that is only found doesn't count.
     pub(super) fn names_daemon(&self) -> bool {
         let Settled { given, wrong_at, file, .. } = &*self.settled;
-        let names =
-            |file: &FleetFile| !file.settings.at.is_empty() && !(file.is_default && file.daemon.is_some());
+        let names = |file: &FleetFile| {
+            let is_only_found = file.is_default && file.daemon.is_some();
+            !is_only_found && !file.settings.at.is_empty()
+        };
         !given.at.is_empty() || wrong_at.is_some() || file.as_ref().is_some_and(names)
     }
 
