@@ -209,7 +209,7 @@ fn open_admin(config: &Config, log: &Telemetry) -> Result<Option<http::Bound>, S
     for addr in config.own.fleet.admin.all.iter().filter(|addr| **addr != last) {
         match bound.open_also(*addr) {
             Ok(()) => {
-                log.line(Level::Notice, None, &format!("The admin port listens on {addr}, besides {last}"))
+                log.line(Level::Notice, None, &format!("The admin port listens on {addr}, besides {last}"));
             }
             Err(error) => log.line(
                 Level::Warning,
