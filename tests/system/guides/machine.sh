@@ -44,9 +44,22 @@ served() { for resource; do until command kubectl get "$resource"; do sleep 0.1;
 systemctl() {
     local name=${*: -1} unit
     SYSTEMD_OFFLINE=1 command systemctl "${@/--now/--quiet}"
-    unit=$(cat /{usr/lib,etc}/systemd/system/"$name".service{,.d/*} 2>/dev/null || true)
-    case $* in stop* | restart*) stop "$name" ;; esac
-    case $* in restart* | *--now*) user=$(value User) start "$name" $(value ExecStart) ;; esac
+    unit=$(cat /{usr/lib,etc}/systemd/system/"${name/@*/@}".service{,.d/*} 2>/dev/null | sed "s/%i/${name#*@}/g" || true)
+    case $* in stop* | restart* | 'disable --now'*) stop "$name" ;; esac
+    case $* in
+    *.timer) ;;
+    start* | restart* | 'enable --now'*) start_unit "$name" ;;
+    esac
+}
+
+# start_unit NAME: starts the program of $unit with its variables. For the guides' values, a shell expands the command as
+# systemd does.
+start_unit() {
+    local -a variables
+    read -r -a variables <<<"$(value Environment)"
+    mapfile -t -O ${#variables[@]} variables < <(sed -n 's/^EnvironmentFile=-\?//p' <<<"$unit" | xargs -r grep -sh '^[A-Z]' | tr -d '"')
+    user=$(value User) start "$1" env --chdir=/ "${variables[@]}" sh -c "exec $(value ExecStart)"
+    [ "$(value Type)" != oneshot ] || wait $! || { cat "$MACHINE/$1.log" && return 1; }
 }
 
 # value NAME: the last value of a setting in $unit. Programs of packages are on PATH here.

@@ -30,7 +30,7 @@ const FOR_DEVELOPERS: [&str; 4] = [
 const PACKAGES: [&str; 5] = [
     "docs/machines/install.md, Install the Debian package",
     "docs/machines/install.md, Remove the package",
-    "docs/machines/operate.md, Upgrade a fleet, and go back",
+    "docs/upgrade.md, On machines",
     "docs/reference/charts.md",
     "docs/reference/daemon.md, The package under the name redis-sentinel",
 ];
@@ -57,7 +57,7 @@ fn follow(guide: &str) {
         .env("MACHINE", machine.path())
         .env("SOURCE", source)
         .env("VEDETTE", env!("CARGO_BIN_EXE_vedette"));
-    if guide == "backups" {
+    if ["backups", "machines/production"].contains(&guide) {
         command.env("S3_SERVER", external("s3-server").join("versitygw"));
     }
     let cluster = blocks.iter().any(|block| block.text.contains("kubectl "));
@@ -95,6 +95,7 @@ macro_rules! guides {
 guides! {
     alerts: "alerts",
     backups: "backups",
+    command_line: "command-line",
     forward: "forward",
     incidents: "incidents",
     machines_docker: "machines/docker",
@@ -102,6 +103,7 @@ guides! {
     machines_maintenance: "machines/maintenance",
     machines_migrate: "machines/migrate",
     machines_operate: "machines/operate",
+    machines_production: "machines/production",
     operator_access: "operator/access",
     operator_backups: "operator/backups",
     operator_change: "operator/change",

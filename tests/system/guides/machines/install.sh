@@ -29,14 +29,10 @@ run 'systemctl enable'
 grep -x '    systemctl enable --now vedette' "$printed"
 ready
 
-# The stand-in for systemctl knows no templates and no variables. For these values a shell expands the command as systemd does.
-(start() { :; } && run vedette-forward@)
-unit=$(sed s/%i/mymaster/ /etc/systemd/system/multi-user.target.wants/vedette-forward@mymaster.service)
-settings=$(value EnvironmentFile)
-user=$(value User) start forwarder env $(value Environment) $(cat "${settings#-}") sh -uc "exec $(value ExecStart)"
+run vedette-forward@
 until redis-cli -p 7379 set key forwarded; do sleep 0.1; done
 [ "$(redis-cli -h 10.0.0.1 get key)" = forwarded ]
-stop forwarder
+systemctl stop vedette-forward@mymaster
 systemctl stop vedette
 
 run logrotate
