@@ -57,7 +57,7 @@ pub(super) fn checked<'t>(what: &str, text: &'t str) -> Result<&'t str, Problem>
     Err(in_field(
         what,
         &format!(
-            "'{shown}' is no valid {what}: use lower-case letters, digits and '-', and begin with a letter or a digit."
+            "'{shown}' is no valid {what}: use lower-case letters, digits and '-', and begin with a letter."
         ),
     ))
 }

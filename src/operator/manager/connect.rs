@@ -3,7 +3,8 @@
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::operator::types::RedisGroup;
+use crate::operator::effects::is_tls_pending;
+use crate::operator::types::{RedisGroup, TLS_PORT};
 use crate::types::explanation::shell_word;
 
 /// How to connect, from a Pod of the group's namespace
@@ -12,6 +13,8 @@ pub(super) struct Connect {
     host: String,
     port: u16,
     tls: bool,
+    /// The port with TLS, while `port` is the one without. Otherwise null.
+    tls_port: Option<u16>,
     is_cluster: bool,
     /// The Secret with the password. Null if none is needed.
     secret: Option<String>,
@@ -56,11 +59,17 @@ fn terminal(group: &RedisGroup) -> String {
 
 impl Connect {
     pub(super) fn to(group: &RedisGroup) -> Self {
+        let mut running = group.clone();
+        if is_tls_pending(group) {
+            running.spec.tls = None;
+        }
+        let group = &running;
         let (name, namespace, is_cluster) = (group.name(), group.namespace(), group.spec.shards.is_some());
         let mut connect = Self {
             host: format!("{name}.{namespace}.svc"),
             port: group.spec.port(),
             tls: group.spec.is_encrypted(),
+            tls_port: group.spec.tls.as_ref().is_some_and(|tls| tls.plain).then_some(TLS_PORT),
             is_cluster,
             secret: password_place(group).map(|(secret, _)| secret),
             replica_host: (!is_cluster).then(|| format!("{name}-replicas.{namespace}.svc")),
@@ -155,5 +164,29 @@ impl Connect {
             ),
         );
         all
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_open_ports_are_named() {
+        let pending = json!([{"type": "TlsApplied", "status": "False", "reason": "TlsPending", "message": "", "lastTransitionTime": ""}]);
+        for (plain, conditions, expected) in [
+            (false, json!([]), (6380, true, None)),
+            (true, json!([]), (6379, false, Some(6380))),
+            (true, pending.clone(), (6379, false, None)),
+            (false, pending, (6379, false, None)),
+        ] {
+            let spec = json!({"tls": {"secretName": "tls", "plain": plain}});
+            let group =
+                json!({"metadata": {"name": "cache"}, "spec": spec, "status": {"conditions": conditions}});
+            let connect = Connect::to(&serde_json::from_value(group).unwrap());
+            assert_eq!((connect.port, connect.tls, connect.tls_port), expected);
+        }
     }
 }

@@ -2,6 +2,7 @@
 //!
 //! Only the object is known here. Where the outcome depends on the servers, the sentence says so.
 
+mod access;
 mod continuous;
 mod forwarder;
 mod sizes;
@@ -17,7 +18,7 @@ use super::scaling::sized;
 use super::types::{ALLOW_EVICTION, Delete, GroupSpec, Instance, PrimaryUpdate, RedisGroup};
 use crate::files::value::memory;
 use crate::types::conditions::{Kind, Reason, Status};
-use crate::types::explanation::Tone;
+use crate::types::explanation::{self, Tone};
 
 /// One consequence of a change
 #[derive(Debug, PartialEq, Eq, Serialize, utoipa::ToSchema)]
@@ -39,8 +40,9 @@ fn loss(text: impl Into<String>) -> Effect {
     Effect { text: text.into(), tone: Tone::Failure }
 }
 
+/// The numbers of a spec are signed, and never below 0.
 fn counted(count: i32, word: &str) -> String {
-    format!("{count} {word}{}", if count == 1 { "" } else { "s" })
+    explanation::counted(count.unsigned_abs().into(), word)
 }
 
 fn shards(spec: &GroupSpec) -> i32 {
@@ -91,6 +93,7 @@ pub(crate) fn of_creation(spec: &GroupSpec) -> Vec<Effect> {
     all.extend(continuous::of_edit(&GroupSpec::default(), spec));
     all.extend(of_strict_mode(0, spec.failover.strict_replicas));
     all.extend(forwarder::of_edit(&GroupSpec::default(), spec));
+    all.extend(access::of_open_users(&GroupSpec::default(), spec));
     if let Some(source) = &spec.source {
         all.extend(source.backup.as_ref().map(|name| {
             plain(format!("It starts with the data of the backup '{name}'. No other group changes."))
@@ -136,11 +139,15 @@ pub(crate) fn of_edit(group: &RedisGroup, new: &GroupSpec) -> Vec<Effect> {
     live.tls.iter_mut().zip(&new.tls).for_each(|(own, next)| own.clients = next.clients);
     let restarts = of_restarts(&live, new);
     let is_quiet = restarts.is_empty() && old.paused == new.paused && old.config == new.config;
+    let may_be_spared = !restarts.is_empty() && has_unapplied_edit(group);
     all.extend(restarts);
+    if may_be_spared {
+        all.push(plain("The instances don't have the last edit. If this one only corrects or undoes it, they may not restart."));
+    }
     all.extend(of_memory(group, new));
     all.extend(sizes::of_autoscale(old, new));
     all.extend(of_storage(old, new));
-    all.extend(of_access(old, new));
+    all.extend(access::of_edit(old, new));
     all.extend(of_strict_mode(old.failover.strict_replicas, new.failover.strict_replicas));
     all.extend(forwarder::of_edit(old, new));
     all.extend(of_backups(old, new));
@@ -148,6 +155,19 @@ pub(crate) fn of_edit(group: &RedisGroup, new: &GroupSpec) -> Vec<Effect> {
     all.extend(weakness(new).filter(|weakness_now| weakness(old).as_ref() != Some(weakness_now)));
     all.extend((is_quiet && new.replicas > 0 && old.replicas > 0).then(|| plain("No instance restarts.")));
     all
+}
+
+/// Whether the status shows that the instances may still run with an earlier spec.
+fn has_unapplied_edit(group: &RedisGroup) -> bool {
+    let refusals =
+        [Reason::SettingRefused, Reason::TooFewDatabases, Reason::MemoryTooSmall, Reason::PodRefused];
+    let reason = group.status.get(Kind::Ready).and_then(|ready| ready.reason());
+    is_tls_pending(group) || reason.is_some_and(|reason| refusals.contains(&reason))
+}
+
+/// Whether `spec.tls` is set, but clients must still use the port without TLS.
+pub(crate) fn is_tls_pending(group: &RedisGroup) -> bool {
+    group.status.get(Kind::TlsApplied).is_some_and(|applied| applied.has(Status::False))
 }
 
 /// Why the operator may not begin at once.
@@ -287,61 +307,6 @@ fn of_storage(old: &GroupSpec, new: &GroupSpec) -> Vec<Effect> {
         (saves(old, None) && !saves(new, None))
             .then(|| loss("The servers stop saving their data to the volumes.")),
     );
-    all
-}
-
-fn of_other_secret(user: &str, spec: &GroupSpec) -> Effect {
-    let start = format!("If this changes the password of the user '{user}', the present one");
-    match render::milliseconds(&spec.auth.grace) {
-        0 => loss(format!("{start} stops working at once.")),
-        _ => warning(format!("{start} works for another {}.", spec.auth.grace)),
-    }
-}
-
-fn of_access(old: &GroupSpec, new: &GroupSpec) -> Vec<Effect> {
-    let removed = old.users.iter().filter(|user| new.users.iter().all(|kept| kept.name != user.name));
-    let mut all: Vec<Effect> = removed
-        .map(|user| loss(format!("The user '{}' is removed, and its clients lose their access.", user.name)))
-        .collect();
-    for (before, after) in old
-        .users
-        .iter()
-        .filter_map(|user| Some((user, new.users.iter().find(|kept| kept.name == user.name)?)))
-    {
-        if before.rules != after.rules {
-            all.push(loss(format!(
-                "The user '{}' gets other rights at once. Its clients may lose their access.",
-                after.name
-            )));
-        }
-        if (&before.secret_name, &before.secret_key) != (&after.secret_name, &after.secret_key) {
-            all.push(of_other_secret(&after.name, new));
-        }
-    }
-    match (old.auth.enabled, new.auth.enabled) {
-        (true, false) => all.push(warning("Everybody who can connect gets all rights, without a password.")),
-        (false, true) => all.push(loss("Clients without the password lose their access.")),
-        _ if (&old.auth.secret_name, &old.auth.secret_key)
-            != (&new.auth.secret_name, &new.auth.secret_key) =>
-        {
-            all.push(of_other_secret("default", new));
-        }
-        _ => {}
-    }
-    if old.ports().iter().any(|port| !new.ports().contains(port))
-        || !old.requires_client_certificates() && new.requires_client_certificates()
-    {
-        all.push(loss("Clients lose their access unless they use the new settings for TLS."));
-    }
-    all.extend((old.service != new.service).then(|| {
-        warning("The Services change. That can change who reaches the group, and at which address.")
-    }));
-    if new.failover.min_replicas > old.failover.min_replicas {
-        all.push(warning(format!(
-            "A primary refuses writes while it has fewer than {} in sync.",
-            counted(new.failover.min_replicas, "replica")
-        )));
-    }
     all
 }
 

@@ -40,6 +40,7 @@ export default function (signal, redraw) {
     return section("Connect", connect.is_cluster && "with a client for Redis Cluster",
       facts([
         ["Address", [`${connect.host}:${connect.port}`, connect.tls && ", with TLS"]],
+        connect.tls_port && ["With TLS", `${connect.host}:${connect.tls_port}`],
         connect.forwarder_host && ["Forwarder", [`${connect.forwarder_host}:${connect.port}`, note("Its clients stay connected in a switchover. The examples use it.")]],
         connect.replica_host && ["Replicas", connect.replica_host], connect.sentinel && ["Sentinel", connect.sentinel],
         ["Password", isShown ? [h("code", { class: "password" }, password), " ", copy("Copy the password", password)] : connect.secret ? `in the Secret ${connect.secret}` : "none"],

@@ -1,6 +1,7 @@
 //! What follows from a change of `spec.forwarder`.
 
 use super::{Effect, counted, loss, plain, warning};
+use crate::operator::render::forwarder::concerning_pods;
 use crate::operator::types::{Forwarder, GroupSpec};
 
 const CLOSES: &str = "Their connections are closed between two commands, and the clients must connect again.";
@@ -37,24 +38,6 @@ pub(super) fn of_edit(old: &GroupSpec, new: &GroupSpec) -> Vec<Effect> {
 }
 
 fn of_running([old, new]: [&GroupSpec; 2], before: &Forwarder, after: &Forwarder) -> Vec<Effect> {
-    let concerning_pods = |spec: &GroupSpec, own: &Forwarder| {
-        let inherited = ["tolerations", "nodeSelector", "imagePullSecrets"]
-            .map(|field| spec.template.as_ref().and_then(|template| template["spec"].get(field)));
-        let confirms = own.confirm.then_some(spec.failover.strict_replicas);
-        let limits_cpu = own.resources.is_none() && spec.resources.limits.contains_key("cpu");
-        let tls =
-            spec.tls.as_ref().map(|tls| (&tls.secret_name, tls.plain, spec.requires_client_certificates()));
-        serde_json::json!([
-            confirms,
-            own.resources,
-            own.template,
-            limits_cpu,
-            tls,
-            spec.placement,
-            spec.image_pull_secrets,
-            inherited
-        ])
-    };
     let mut all = Vec::new();
     if after.replicas > before.replicas {
         all.push(plain(format!("It adds {}.", counted(after.replicas - before.replicas, "forwarder"))));

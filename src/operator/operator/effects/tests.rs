@@ -195,3 +195,21 @@ fn an_edit_of_a_grown_group_starts_from_its_present_size() {
         assert!(text.contains(present) && !text.contains(absent), "{new}:\n{text}");
     }
 }
+
+#[test]
+fn a_user_without_a_password_is_named_once() {
+    let open = group(&json!({"users": [{"name": "app", "rules": "~* +@all nopass"}]}));
+    assert!(told(of_creation(&open.spec)).contains("any password logs in"));
+    assert!(told(of_edit(&group(&json!({})), &open.spec)).contains("any password logs in"));
+    assert!(!told(of_edit(&open, &GroupSpec { replicas: 5, ..open.spec.clone() })).contains("nopass"));
+}
+
+#[test]
+fn undoing_a_refused_edit_may_restart_nothing() {
+    let mut refused = group(&json!({"config": {"timout": "5"}}));
+    let corrected = group(&json!({"config": {"timeout": "5"}})).spec;
+    assert!(!told(of_edit(&refused, &corrected)).contains("may not restart"));
+    let ready = json!({"type": "Ready", "status": "False", "reason": "SettingRefused", "message": "", "lastTransitionTime": ""});
+    refused.status.conditions = serde_json::from_value(json!([ready])).unwrap();
+    assert!(told(of_edit(&refused, &corrected)).contains("may not restart"));
+}

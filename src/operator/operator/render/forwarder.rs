@@ -9,7 +9,7 @@ use super::{
     AUTHORITY, MANAGED_BY, Wanted, digest, leave_ids_open, monitoring, network, object, pods, secret_data,
 };
 use crate::operator::settings::Settings;
-use crate::operator::types::{Forwarder, RedisGroup, ServiceType, TLS_PORT};
+use crate::operator::types::{Forwarder, GroupSpec, RedisGroup, ServiceType, TLS_PORT};
 
 /// The label of its Pods, with the group's name. The label of the instances would make them count as such.
 pub(in crate::operator) const FORWARDER_OF: &str = "vedette.dev/forwarder-of";
@@ -19,6 +19,8 @@ pub(in crate::operator) const CONFIRMS: &str = "vedette.dev/confirm-replicas";
 pub(super) const LOGIN: &str = "vedette.dev/forwarder-login";
 /// The label of a Pod with a digest of its template.
 const REVISION: &str = "vedette.dev/forwarder-revision";
+/// The fields of a Pod's spec that the forwarders take from the instances.
+const INHERITED: [&str; 3] = ["tolerations", "nodeSelector", "imagePullSecrets"];
 /// What follows the group's name in those of the objects.
 pub(super) const SUFFIX: &str = "-forwarder";
 /// The same for the NetworkPolicy. It can't be the name of another group's policy.
@@ -104,6 +106,25 @@ fn policy(group: &RedisGroup, kind: ServiceType, settings: &Settings) -> Value {
     })
 }
 
+/// The fields of the spec that [`template`] depends on.
+pub(in crate::operator) fn concerning_pods(spec: &GroupSpec, own: &Forwarder) -> Value {
+    let inherited =
+        INHERITED.map(|field| spec.template.as_ref().and_then(|template| template["spec"].get(field)));
+    let confirms = own.confirm.then_some(spec.failover.strict_replicas);
+    let limits_cpu = own.resources.is_none() && spec.resources.limits.contains_key("cpu");
+    let tls = spec.tls.as_ref().map(|tls| (&tls.secret_name, tls.plain, spec.requires_client_certificates()));
+    json!([
+        confirms,
+        own.resources,
+        own.template,
+        limits_cpu,
+        tls,
+        spec.placement,
+        spec.image_pull_secrets,
+        inherited
+    ])
+}
+
 /// It has nothing of the servers' image, size or directives, so that their update restarts no forwarder.
 fn template(group: &RedisGroup, own: &Forwarders<'_>, settings: &Settings) -> Value {
     let mut pod = json!({
@@ -118,7 +139,7 @@ fn template(group: &RedisGroup, own: &Forwarders<'_>, settings: &Settings) -> Va
         },
     });
     leave_ids_open(&mut pod, settings);
-    for field in ["tolerations", "nodeSelector", "imagePullSecrets"] {
+    for field in INHERITED {
         merge(&mut pod, &json!({field: own.instance["spec"][field]}));
     }
     for (port, names) in group.spec.ports().into_iter().zip(CONTAINERS) {
