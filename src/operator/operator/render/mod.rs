@@ -37,8 +37,8 @@ pub(super) use self::pods::{
 pub(super) use self::restore::{Origin, RESTORE};
 pub(super) use self::secrets::{
     BACKUP, BACKUP_USER, FORWARDER_USER, FleetLogin, IDENTITY, OPERATOR, OPERATOR_USER, PUBLISHER_USER,
-    Password, Passwords, REPORT, SOURCE_CA, password_hash, publisher_password, record_keys, text,
-    user_secret,
+    Password, Passwords, REPORT, SOURCE_CA, needed_replicas, password_hash, publisher_password, record_keys,
+    text, user_secret,
 };
 pub(super) use self::server::{
     APPENDONLY, AUTH_CLIENTS, DISKLESS_LOAD, MAX_LAG, MAXMEMORY, MIN_REPLICAS, backlog, maxmemory, mistake,

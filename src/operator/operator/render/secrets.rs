@@ -121,6 +121,8 @@ pub(in crate::operator) struct Passwords {
     pub(in crate::operator) is_cluster: bool,
     /// Whether the fleet needs the right for the checks of strict mode.
     pub(in crate::operator) is_strict: bool,
+    /// Whether the primary needs replicas to accept writes. The fleet then checks whether the next primary would have them.
+    pub(in crate::operator) needs_replicas: bool,
     /// Whether the fleet needs the rights for marks.
     pub(in crate::operator) has_marks: bool,
 }
@@ -173,9 +175,7 @@ impl Passwords {
         let [password, _] = forwarder_passwords(&self.operator);
         let confirms = if self.is_strict { CONFIRM_RIGHTS } else { "" };
         // CONFIG GET also reveals masterauth. A forwarder needs it only for a number of replicas that it can't know otherwise.
-        let needed =
-            super::settings(spec).get(MIN_REPLICAS).and_then(|text| directives::argument(text).parse().ok());
-        let is_higher = needed.is_some_and(|needed: i32| needed > spec.failover.strict_replicas.max(1));
+        let is_higher = needed_replicas(spec) > spec.failover.strict_replicas.max(1);
         let reads = if is_higher { " +config|get" } else { "" };
         format!("on #{} {FORWARDER_RIGHTS}{confirms}{reads}", password_hash(&password))
     }
@@ -194,11 +194,19 @@ impl Passwords {
 
     /// The ACL rules of the user `vedette`.
     pub(in crate::operator) fn fleet_rules(&self) -> String {
-        let checks = if self.is_strict { " +config|get" } else { "" };
+        let checks = if self.is_strict || self.needs_replicas { " +config|get" } else { "" };
         let marks = if self.has_marks { MARK_RIGHTS } else { "" };
         let rules = format!("on {} {FLEET_RIGHTS}{checks}{marks}", self.fleet.hashes());
         self.with_cluster_rights(rules, redis_cluster::REPLICA_RIGHTS)
     }
+}
+
+/// The value of `min-replicas-to-write`.
+pub(in crate::operator) fn needed_replicas(spec: &GroupSpec) -> i32 {
+    super::settings(spec)
+        .get(MIN_REPLICAS)
+        .and_then(|text| directives::argument(text).parse().ok())
+        .unwrap_or(0)
 }
 
 /// A password's hash in the form that ACL SETUSER takes after `#`.

@@ -141,6 +141,7 @@ pub(in crate::operator) fn passwords(group: &RedisGroup, seen: &Observed, fleet:
         is_open: !group.spec.auth.enabled,
         is_cluster: group.is_cluster(),
         is_strict: strict::is_concerned(group, seen),
+        needs_replicas: !group.is_cluster() && render::needed_replicas(&group.spec) > 0,
         has_marks: strict::is_concerned(group, seen) || group.spec.storage.is_some() && !group.is_cluster(),
         users: group.spec.users.iter().map(of_user).collect(),
         fleet: fleet.clone(),
