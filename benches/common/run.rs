@@ -89,14 +89,14 @@ pub(crate) fn run(bench: &Bench, folder: &Path) -> ExitCode {
                 start.elapsed().as_secs_f64()
             );
         }
-        eprintln!("{}", sheet.table(&chapter.rows.iter().collect::<Vec<_>>()));
+        eprintln!("{}", sheet.table(&chapter.rows.iter().collect::<Vec<_>>(), true));
     }
     drop(guard);
     let minutes = begin.elapsed().as_secs_f64() / 60.0;
-    let table = format!("{}\n{machine}; {minutes:.0} minutes.{}\n", sheet.table(&rows), bench.remark);
-    println!("{table}");
+    let footer = format!("\n{machine}; {minutes:.0} minutes.{}\n", bench.remark);
+    println!("{}{footer}", sheet.table(&rows, true));
     if arguments.iter().any(|argument| argument == "--docs") {
-        document::replace_table(bench.mark, &table);
+        document::replace_table(bench.mark, &(sheet.table(&rows, false) + &footer));
     }
     let missed: Vec<&&Row> = rows.iter().filter(|row| sheet.verdict(row) == Verdict::Missed).collect();
     if kinds.contains(&Kind::Vedette) && !missed.is_empty() {

@@ -175,15 +175,18 @@ impl Sheet {
         counts.join(", ")
     }
 
-    /// The table as Markdown.
-    pub(crate) fn table(&self, rows: &[&Row]) -> String {
+    /// The table as Markdown. The limits are for the person who runs the bench, and not for the manual.
+    pub(crate) fn table(&self, rows: &[&Row], has_limits: bool) -> String {
         let columns = |show: &dyn Fn(Kind) -> String| {
             self.kinds.iter().map(|kind| format!(" {} |", show(*kind))).collect::<String>()
         };
+        let limits = |cells: &str| if has_limits { cells.to_owned() } else { String::new() };
         let mut text = format!(
-            "| figure |{} of redis | limit | limit met | samples |\n| --- |{} ---: | --- | --- | --- |\n",
+            "| figure |{} of redis |{} samples |\n| --- |{} ---: |{} --- |\n",
             columns(&|kind| kind.title()),
+            limits(" limit | limit met |"),
             columns(&|_| "---".to_owned()),
+            limits(" --- | --- |"),
         );
         for row in rows {
             let holds = match self.verdict(row) {
@@ -193,11 +196,11 @@ impl Sheet {
             };
             let _ = writeln!(
                 text,
-                "| {} |{} {} | {} | {holds} | {} |",
+                "| {} |{} {} |{} {} |",
                 row.title,
                 columns(&|kind| self.cell(row, kind)),
                 self.ratio(row),
-                Self::limit(row),
+                limits(&format!(" {} | {holds} |", Self::limit(row))),
                 self.counts(row)
             );
         }

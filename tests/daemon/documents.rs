@@ -254,10 +254,7 @@ fn the_readme_has_the_figures_of_the_benchmarks() {
     let [sentinel, default, strict] = ["redis-sentinel", "vedette", "strict"].map(|daemon| {
         section.split_once(&format!("| {daemon} |")).unwrap().1.split('|').nth(1).unwrap().trim()
     });
-    assert!(
-        matrix
-            .contains(&format!("| {sentinel} | not run | {default}; strict mode {strict} of"))
-    );
+    assert!(matrix.contains(&format!("| {sentinel} | not run | {default}; strict mode {strict} of")));
     let (forwarder, rows) = rows.split_last().unwrap();
     let (_, measured) = benchmarks.split_once("errors and warnings; items lost; done twice |").unwrap();
     let (shown, mut measured) = (figures(forwarder), measured.split('|').map(str::trim));

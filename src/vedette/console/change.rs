@@ -3,6 +3,7 @@
 //! The first daemon is changed first. If it refuses, the others stay unchanged. Each command can be repeated.
 
 use std::collections::BTreeSet;
+use std::io::IsTerminal as _;
 
 use futures_util::future::join_all;
 use serde_json::json;
@@ -67,8 +68,11 @@ pub(super) async fn set(args: &SetArgs, report: &mut Report) -> Result<Exit, Fai
     if !accepts_quorum(quorum.unwrap_or(0), daemons.len() + 1, args.yes, report)? {
         return Ok(Exit::Found);
     }
+    // A script is stopped only by the value that would cause failovers at once. For the others it gets the warning.
+    let is_script = !report.may_ask() || !std::io::stdin().is_terminal();
+    let goes_on = args.yes || is_script && name != "down-after-milliseconds";
     if let Some(doubt) = settings::doubt(&name, &args.value)
-        && !accepts(&doubt, args.yes, report)?
+        && !accepts(&doubt, goes_on, report)?
     {
         return Ok(Exit::Found);
     }
