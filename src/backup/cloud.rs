@@ -352,9 +352,20 @@ pub(super) fn is_out_of_reach(error: &object_store::Error) -> bool {
         || ["401 Unauthorized", "403 Forbidden"].iter().any(|status| cause(error).contains(status))
 }
 
-/// The innermost error, which says what happened.
+/// The innermost error, which says what happened. That of a connection gets the server's address.
 pub(super) fn cause(error: &object_store::Error) -> String {
-    shorten(&chain(error).last().map(ToString::to_string).unwrap_or_default())
+    let Some(last) = chain(error).last() else { return String::new() };
+    let text = shorten(&last.to_string());
+    match origin_in(&error.to_string()) {
+        Some(origin) if last.is::<std::io::Error>() => format!("{text} at {origin}"),
+        _ => text,
+    }
+}
+
+/// The scheme, host and port of the first URL in a text. Its other parts can have a token.
+fn origin_in(text: &str) -> Option<String> {
+    let mut urls = text.split_whitespace().filter_map(|word| url::Url::parse(word).ok());
+    urls.find(|url| url.origin().is_tuple()).map(|url| url.origin().ascii_serialization())
 }
 
 /// Keeps only the code and the message of an error document. Its other parts repeat the request, with its token.
@@ -379,6 +390,13 @@ mod tests {
         let variables: Vec<_> =
             variables.iter().map(|(name, value)| ((*name).into(), (*value).into())).collect();
         build(scheme, "bucket", Allowed::default(), &variables).err().map(|error| error.to_string())
+    }
+
+    #[test]
+    fn only_the_origin_of_a_request_is_shown() {
+        let text =
+            "Generic S3 error: Error performing GET https://a:secret@10.0.0.9:7070/b?token=secret in 2s";
+        assert_eq!(origin_in(text).as_deref(), Some("https://10.0.0.9:7070"));
     }
 
     #[test]

@@ -6,8 +6,6 @@ mod strict;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use bytes::Bytes;
-
 use super::coordination::{Coordination, Plan};
 use super::monitor::{changes, fleet_key, node_settings, password, reports, requests};
 use super::select::Candidate;
@@ -17,6 +15,7 @@ use super::state::ballot::Ballot;
 use super::state::context::Context;
 use super::state::group::Group;
 use super::state::instance::{ERROR_VALIDITY, Instance, Kind};
+use super::state::refusals::is_temporary;
 use crate::protocol::copy::DataCopy;
 use crate::protocol::info::Info;
 use crate::protocol::role::Role;
@@ -125,19 +124,15 @@ fn access(group: &Group, kubernetes: Option<KubernetesNames>, cx: &Context<'_>) 
         daemon_password: requests::auth(group, Kind::Peer, false, cx).is_some(),
         tls: cx.shared.node.tls_files.clone(),
         kubernetes,
-        nodes: node_rules(group, login.as_deref(), cx),
+        nodes: node_rules(group, cx),
         uses_fleet_key: cx.shared.node.has_fleet_key,
         lacks_fleet_key: fleet_key::is_missing(cx.shared),
         other_fleet_keys: fleet_key::others(cx),
     }
 }
 
-/// `login` is the daemon's AUTH command.
-fn node_rules(group: &Group, login: Option<&[Bytes]>, cx: &Context<'_>) -> Vec<NodeRules> {
-    let mut reader = RulesReader::new(match login {
-        Some([_, password]) => std::str::from_utf8(password).ok(),
-        Some(_) | None => None,
-    });
+fn node_rules(group: &Group, cx: &Context<'_>) -> Vec<NodeRules> {
+    let mut reader = RulesReader::default();
     let (is_current, unread) = (node_settings::are_read(group), ConfigReplies::default());
     let rules = |node: &Instance| {
         let data = node.data()?;
@@ -153,7 +148,7 @@ fn refusals(group: &Group, cx: &Context<'_>) -> Vec<Refusal> {
     let of = |node| {
         changes::refusals(group, node, cx).into_iter().map(move |(change, refused)| (change, node, refused))
     };
-    let mut all: Vec<_> = nodes.flat_map(of).filter(|(.., refused)| !refused.is_temporary()).collect();
+    let mut all: Vec<_> = nodes.flat_map(of).filter(|(.., refused)| !is_temporary(&refused.reply)).collect();
     all.sort_by_key(|(change, ..)| *change);
     let all = all.into_iter().map(|(change, node, refused)| Refusal {
         node: shown(&node.address, cx),

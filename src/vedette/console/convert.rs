@@ -12,9 +12,11 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use jiff::Timestamp;
 use serde::Serialize;
 
 use super::Mode;
+use super::connection::used_by;
 use super::read_only::ReadOnly;
 use crate::config::directives::CredentialFile;
 use crate::config::grammar::{self, quote_if_needed};
@@ -24,12 +26,13 @@ use crate::config::system::{read_lasting, read_regular};
 use crate::config::{Config, Sources, load};
 use crate::daemon::Credential;
 use crate::files::LARGEST_SECRET;
+use crate::files::text::without_mark;
 use crate::protocol::commands::{Listing, lookup_full};
 use crate::types::input::Secret;
 use crate::types::settings::{Settings, StrictChange};
 
 /// The credentials in files.
-type Secrets = BTreeMap<Secret, String>;
+type Secrets = BTreeMap<Secret, Credential>;
 
 /// Arguments of `vedette convert`.
 #[derive(Args, Clone, Debug)]
@@ -51,6 +54,8 @@ pub(crate) enum Error {
     Running(u16),
     #[error("failed to read the credential file '{}': {source}", file.display())]
     Credential { file: PathBuf, source: io::Error },
+    #[error("redis-sentinel would refuse {what} in {place}. Remove it, and run this command again")]
+    Refused { what: String, place: String },
     #[error("failed to protect '{}' from other users: {source}", file.display())]
     Permissions { file: PathBuf, source: io::Error },
     #[error("failed to write the configuration: {0}")]
@@ -71,7 +76,7 @@ pub(crate) struct Report {
 impl fmt::Display for Report {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self.changes.is_empty(), self.dry_run) {
-            (true, _) => writeln!(out, "'{}' needs no change for redis-sentinel.", self.file)?,
+            (true, _) => writeln!(out, "'{}' has nothing that only vedette knows.", self.file)?,
             (false, true) => writeln!(out, "Dry run: '{}' is unchanged. The conversion would:", self.file)?,
             (false, false) => writeln!(out, "Converted '{}' for redis-sentinel:", self.file)?,
         }
@@ -91,18 +96,18 @@ pub(crate) fn run(args: &ConvertArgs) -> Result<Report, Error> {
     if !args.mode.dry_run {
         check_stopped(&config)?;
     }
+    check_users(&config)?;
     let secrets = secrets(&config)?;
-    let has_password =
-        secrets.keys().any(|target| matches!(target, Secret::AuthPass(_) | Secret::SentinelPass));
-    let has_included_state = has_included_state(&config);
-    if !args.mode.dry_run && (has_password || has_included_state) {
+    let may_gain_password = !secrets.is_empty() || !config.general.included.is_empty();
+    if !args.mode.dry_run && may_gain_password {
         hide_from_others(&config.path)
             .map_err(|source| Error::Permissions { file: config.path.clone(), source })?;
     }
     let mut changes = Vec::new();
     Store::unloaded(&config.path).edit(|old| {
         let new = convert(old, &config, &secrets, &mut changes);
-        (!args.mode.dry_run && !changes.is_empty()).then_some(new)
+        // Also without changes: the file may have an encoding that only vedette reads.
+        (!args.mode.dry_run).then_some(new)
     })?;
     let file = args.file.display().to_string();
     Ok(Report { file, dry_run: args.mode.dry_run, changes, warnings: warnings(&config, &secrets) })
@@ -133,28 +138,53 @@ fn secrets(config: &Config) -> Result<Secrets, Error> {
     for CredentialFile { target, path } in &config.own.credential_files {
         // The key is only named in a warning.
         if *target == Secret::FleetKey {
-            secrets.insert(Secret::FleetKey, String::new());
+            secrets.insert(Secret::FleetKey, Credential::default());
             continue;
         }
         let file = config.general.dir.join(path);
         let credential =
             read_lasting(&file, LARGEST_SECRET).and_then(|bytes| Credential::parse(&bytes, target));
-        let value = credential.map_err(|source| Error::Credential { file, source })?.value;
-        secrets.extend(value.map(|value| (target.clone(), value)));
+        secrets.insert(target.clone(), credential.map_err(|source| Error::Credential { file, source })?);
     }
     Ok(secrets)
 }
 
-/// Whether an included file has lines that redis-sentinel refuses: at once, or after it has copied them into the main
-/// file.
-fn has_included_state(config: &Config) -> bool {
-    let mut directives = config.general.included.iter().filter_map(|words| words.first());
-    directives.any(|name| ["vedette", "sentinel", "user"].contains(&name.as_str()))
+/// Finds what this command doesn't rewrite: rules in a selector, and the ACL file.
+fn check_users(config: &Config) -> Result<(), Error> {
+    let refused = |what: String, place: String| Err(Error::Refused { what, place });
+    for user in &config.general.users {
+        let mut others = user.words.iter().filter(|word| !is_rule_of_vedette(word));
+        if let Some(rule) = others.find_map(|word| rule_of_vedette_in(word)) {
+            return refused(format!("the rule '{rule}'"), format!("the selector in line {}", user.line));
+        }
+    }
+    let Some(name) = &config.general.aclfile else { return Ok(()) };
+    let file = config.general.dir.join(name);
+    let bytes = read_regular(&file).map_err(|source| Error::Credential { file, source })?;
+    if bytes.contains(&0) || without_mark(&bytes).len() < bytes.len() {
+        return refused("the byte order mark or UTF-16".to_owned(), format!("'{name}'"));
+    }
+    for (line, number) in String::from_utf8_lossy(&bytes).lines().zip(1..) {
+        let place = format!("line {number} of '{name}'");
+        if line.trim_start().starts_with('#') {
+            return refused("the comment".to_owned(), place);
+        }
+        if let Some(rule) = rule_of_vedette_in(line) {
+            return refused(format!("the rule '{rule}'"), place);
+        }
+    }
+    Ok(())
+}
+
+fn rule_of_vedette_in(rules: &str) -> Option<&str> {
+    rules.split([' ', '\t', '(', ')']).find(|rule| is_rule_of_vedette(rule))
 }
 
 /// The new text of the file. Adds a line to `changes` for each difference that matters.
+///
+/// Included files are merged. redis-sentinel would copy their `sentinel` and `user` lines into this file, and then refuse the
+/// duplicates.
 fn convert(old: &[u8], config: &Config, secrets: &Secrets, changes: &mut Vec<String>) -> Vec<u8> {
-    let merges_includes = has_included_state(config);
     let mut lines: Vec<Vec<u8>> = Vec::new();
     for line in grammar::lines(old) {
         let words = grammar::split_words(line).unwrap_or_default();
@@ -163,20 +193,17 @@ fn convert(old: &[u8], config: &Config, secrets: &Secrets, changes: &mut Vec<Str
         let second = word(1).unwrap_or_default();
         let change = match name.as_str() {
             "vedette" => Some(format!("turn 'vedette {second}' into a comment")),
-            "include" if merges_includes => Some(format!("replace 'include {second}' by its settings")),
+            "include" => Some(format!("replace 'include {second}' by its settings")),
             _ => None,
         };
         lines.push(if change.is_some() { [b"# ", line].concat() } else { line.to_vec() });
         changes.extend(change);
     }
     let mut general = config.general.clone();
-    if merges_includes {
-        // `rewrite` writes all other settings that the text lacks.
-        let included = std::mem::take(&mut general.included);
-        let renames =
-            included.iter().filter(|words| words.first().is_some_and(|name| name == "rename-command"));
-        lines.extend(renames.map(|words| line_of(words).into_bytes()));
-    }
+    // `rewrite` writes all other settings that the text lacks.
+    let included = std::mem::take(&mut general.included);
+    let renames = included.iter().filter(|words| words.first().is_some_and(|name| name == "rename-command"));
+    lines.extend(renames.map(|words| line_of(words).into_bytes()));
     let settings = with_secrets(&config.settings, secrets, changes);
     let mut users = Vec::new();
     for user in &config.general.users {
@@ -200,25 +227,24 @@ fn is_rule_of_vedette(rule: &str) -> bool {
     command.is_some_and(|command| command.listing == Listing::Own)
 }
 
-/// The settings with the logins that the daemon uses. A group's own file has priority, then its line, then the file
-/// for all groups.
+/// The settings with the logins that the daemon uses.
 fn with_secrets(settings: &Settings, secrets: &Secrets, changes: &mut Vec<String>) -> Settings {
-    let mut settings = settings.clone();
-    let mut copy = |line: &mut Option<String>, own: Secret, shared: Option<Secret>, directive: String| {
-        let shared = shared.and_then(|target| secrets.get(&target));
-        let used = secrets.get(&own).or(line.as_ref()).or(shared).cloned();
+    let from_file = |target: Secret| secrets.get(&target)?.value.clone();
+    let mut set = |line: &mut Option<String>, used: Option<String>, directive: String| {
         if used != *line {
             changes.push(format!("write 'sentinel {directive}' with the value from its file"));
             *line = used;
         }
     };
+    let mut settings = settings.clone();
     for group in &mut settings.groups {
-        let (name, own) = (&group.name, Some(group.name.clone()));
-        let (pass, user) = (Secret::AuthPass(own.clone()), Secret::AuthUser(own));
-        copy(&mut group.auth_pass, pass, Some(Secret::AuthPass(None)), format!("auth-pass {name}"));
-        copy(&mut group.auth_user, user, Some(Secret::AuthUser(None)), format!("auth-user {name}"));
+        let password = used_by(group, Secret::AuthPass, group.auth_pass.clone(), from_file);
+        set(&mut group.auth_pass, password, format!("auth-pass {}", group.name));
+        let user = used_by(group, Secret::AuthUser, group.auth_user.clone(), from_file);
+        set(&mut group.auth_user, user, format!("auth-user {}", group.name));
     }
-    copy(&mut settings.sentinel_pass, Secret::SentinelPass, None, "sentinel-pass".to_owned());
+    let password = from_file(Secret::SentinelPass).or_else(|| settings.sentinel_pass.clone());
+    set(&mut settings.sentinel_pass, password, "sentinel-pass".to_owned());
     settings
 }
 
@@ -240,14 +266,22 @@ fn warnings(config: &Config, secrets: &Secrets) -> Vec<String> {
                 group.name
             ));
         }
-    }
-    if let Some(file) = &config.general.aclfile {
-        let text = read_regular(&config.general.dir.join(file)).unwrap_or_default();
-        let text = String::from_utf8_lossy(&text);
-        let rules = text.split_whitespace().filter(|rule| is_rule_of_vedette(rule));
-        warnings.extend(
-            rules.map(|rule| format!("redis-sentinel refuses the rule '{rule}' in '{file}'. Remove it.")),
-        );
+        if i64::try_from(group.pause.until).is_ok_and(|until| until > Timestamp::now().as_millisecond()) {
+            warnings.push(format!(
+                "'{}' is paused, but redis-sentinel knows no pause and may fail over.",
+                group.name
+            ));
+        }
+        let line = group.auth_pass.as_ref().map(|_| false);
+        if used_by(group, Secret::AuthPass, line, |target| Some(secrets.get(&target)?.former.is_some()))
+            == Some(true)
+        {
+            warnings.push(format!(
+                "the password file of '{}' has a second password, or blanks around the first. redis-sentinel gets only the \
+                 first, and reports a data node with another one as down.",
+                group.name
+            ));
+        }
     }
     warnings
 }
@@ -346,13 +380,35 @@ mod tests {
     }
 
     #[test]
-    fn what_the_file_cannot_solve_is_a_warning() {
-        let main = format!("{GROUPS}vedette strict b 1\nvedette fleet-key-file DIR/key\naclfile DIR/users\n");
-        let folder =
-            Folder::with(&main, &[("key", "k"), ("users", "user f on nopass +sentinel|forwarder\n")]);
+    fn what_redis_sentinel_lacks_is_a_warning() {
+        let main = format!(
+            "{GROUPS}vedette strict b 1\nvedette fleet-key-file DIR/key\nvedette auth-pass-file b DIR/nodes\n\
+             # vedette-pause a 1 9000000000000\n"
+        );
+        let folder = Folder::with(&main, &[("key", "k"), ("nodes", "new\nold\n")]);
         let warnings = folder.convert(false).unwrap().warnings;
-        let words = ["fleet key", "'b' is in strict mode", "'+sentinel|forwarder'"];
-        assert_eq!(warnings.len(), words.len());
+        let words = ["fleet key", "'a' is paused", "'b' is in strict mode", "a second password"];
+        assert_eq!(warnings.len(), words.len(), "{warnings:?}");
         assert!(warnings.iter().zip(words).all(|(warning, word)| warning.contains(word)), "{warnings:?}");
+    }
+
+    #[test]
+    fn users_that_redis_sentinel_would_refuse_are_an_error() {
+        for (line, users, expected) in [
+            (
+                "aclfile DIR/users",
+                "user f on nopass +sentinel|forwarder\n",
+                "'+sentinel|forwarder' in line 1",
+            ),
+            ("aclfile DIR/users", "user f on nopass\n# comment\n", "the comment in line 2"),
+            ("aclfile DIR/users", "\u{feff}user f on nopass\n", "byte order mark"),
+            ("user f on nopass (+sentinel|forwarder)", "", "in the selector"),
+        ] {
+            let folder = Folder::with(&format!("{GROUPS}vedette marks a yes\n{line}\n"), &[("users", users)]);
+            let before = folder.text();
+            let error = folder.convert(false).unwrap_err().to_string();
+            assert!(error.contains(expected), "{error}");
+            assert_eq!(folder.text(), before);
+        }
     }
 }

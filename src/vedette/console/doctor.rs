@@ -32,7 +32,7 @@ pub(super) async fn run(args: &DoctorArgs, terminal: &mut Terminal) -> Result<Ex
     let fails = findings.iter().filter(|finding| finding.severity == Severity::Fails).count();
     match args.output {
         Output::Json => terminal.json(&findings.iter().copied().chain(&gaps).collect::<Vec<_>>())?,
-        Output::Text => print(&checkups, &findings, fails, args.connect.has_node_login(), terminal)?,
+        Output::Text => print(&checkups, &findings, &gaps, fails, args.connect.has_node_login(), terminal)?,
     }
     Ok(if fails > 0 { Exit::Found } else { Exit::Done })
 }
@@ -59,6 +59,7 @@ fn not_checked(explanation: &Explanation, of_nodes: Vec<String>, silent: &[Strin
 fn print(
     checkups: &[Checkup],
     findings: &[&Finding],
+    gaps: &[Finding],
     fails: usize,
     with_nodes: bool,
     terminal: &mut Terminal,
@@ -77,6 +78,12 @@ fn print(
         };
         print_finding(first, &more, terminal)?;
         rest = others.get(same..).unwrap_or_default();
+    }
+    if let Some((first, others)) = gaps.split_first() {
+        terminal.paragraph("", &format!("{}: {}", first.group, first.why))?;
+        if !others.is_empty() {
+            terminal.line("--output json names what was left out in the other groups.")?;
+        }
     }
     let all =
         findings.len() + checkups.iter().map(|checkup| checkup.passed + checkup.not_checked).sum::<usize>();

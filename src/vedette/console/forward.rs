@@ -85,6 +85,7 @@ impl ForwardArgs {
 
 pub(super) async fn run(mut args: ForwardArgs) -> Result<Exit, Failure> {
     args.logins.settle()?;
+    group::preselect(&mut args.group, &mut args.logins)?;
     // With a name, the forwarder starts also while no daemon answers.
     if args.group == ONLY {
         args.logins.choose().await?;

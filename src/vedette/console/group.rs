@@ -10,6 +10,16 @@ pub(super) const ONLY: &str = "\0";
 /// Most names that an error lists.
 const MOST_LISTED: usize = 10;
 
+/// Selects the group as far as that needs no daemon, so that only daemons of this group are tried.
+pub(super) fn preselect(group: &mut String, connect: &mut ConnectArgs) -> Result<(), Failure> {
+    if group == ONLY {
+        let Some((names, file)) = connect.filed_groups() else { return Ok(()) };
+        *group = only(names, &file)?;
+    }
+    connect.select_group(group);
+    Ok(())
+}
+
 /// Replaces [`ONLY`] by the name of the daemon's only group.
 pub(super) async fn complete(group: &mut String, connect: &ConnectArgs) -> Result<(), Failure> {
     if group == ONLY {
@@ -27,7 +37,7 @@ pub(super) async fn names(source: &mut Source) -> Result<Vec<String>, Failure> {
     }
 }
 
-/// `place` is a daemon or a store.
+/// `place` is a daemon, a file or a store.
 pub(super) fn only(mut names: Vec<String>, place: &str) -> Result<String, Failure> {
     names.sort();
     let more = names.len().saturating_sub(MOST_LISTED);

@@ -37,6 +37,7 @@ mod status;
 mod switchover;
 mod table;
 mod trial;
+mod users;
 mod watch;
 
 use std::future::Future;

@@ -1,23 +1,23 @@
 //! Checks that need a login at the data nodes: `vedette doctor --node-user`. They only read.
 
-use super::Failure;
 use super::args::{DoctorArgs, TIMEOUT};
 use super::daemons::add;
+use super::{Failure, users};
 use crate::agent::options::address;
-use crate::agent::settings::read_config;
+use crate::agent::settings::read_rules;
 use crate::link::client::Client;
 use crate::protocol::resp::Reply;
-use crate::types::explanation::{ConfigReplies, Explanation, Facts, Finding, RulesReader, Severity};
+use crate::types::explanation::{Explanation, Facts, Finding, Severity};
 
 /// Number of checks for each data node.
 const CHECKS: usize = 3;
 /// What the daemon's user must be allowed to do, as arguments of ACL DRYRUN.
 const NEEDED: [&[&str]; 9] = [
+    &["slaveof", "no", "one"],
     &["client", "pause", "1", "write"],
     &["client", "unpause"],
     &["client", "kill", "type", "normal"],
     &["config", "rewrite"],
-    &["slaveof", "no", "one"],
     &["publish", "__sentinel__:hello", "x"],
     &["subscribe", "__sentinel__:hello"],
     &["role"],
@@ -27,14 +27,14 @@ const NEEDED: [&[&str]; 9] = [
 /// Checks the data nodes of a group. Returns what it couldn't check.
 pub(super) async fn check(explanation: &mut Explanation, args: &DoctorArgs) -> Result<Vec<String>, Failure> {
     let login = args.connect.group_login(&explanation.facts.group)?;
-    let (mut reports, mut results, mut skipped) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut clients, mut results, mut skipped) = (Vec::new(), Vec::new(), Vec::new());
     for at in explanation.facts.nodes_up().iter().map(|node| &node.address) {
         let mut found = None;
         if let (Some(login), Ok(place)) = (&login, address(at)) {
             let mut client = login.client_within(&place, TIMEOUT).with_patient_lookup();
             found = ask(&mut client, &explanation.facts, at).await;
             if found.is_some() {
-                reports.extend(Report::read(&mut client, at).await);
+                clients.push((at.clone(), client));
             }
         }
         match found {
@@ -42,38 +42,19 @@ pub(super) async fn check(explanation: &mut Explanation, args: &DoctorArgs) -> R
             None => skipped.push(format!("the settings of {at}")),
         }
     }
-    check_promotion(explanation, &reports);
+    results.extend(users::check(&explanation.facts, &mut clients).await.into_iter().map(Some));
+    check_promotion(explanation, &mut clients).await;
     add(&mut explanation.checkup, results);
     explanation.checkup.not_checked += CHECKS * skipped.len();
     Ok(skipped)
 }
 
-/// What a node has shown about its writes and its login as a replica.
-struct Report {
-    address: String,
-    info: String,
-    config: ConfigReplies,
-    /// The default user's password, if this command has logged in with it.
-    password: Option<String>,
-}
-
-impl Report {
-    async fn read(client: &mut Client, at: &str) -> Option<Self> {
-        let info = client.ask(&["INFO"]).await.ok()?.text()?.to_owned();
-        let config = read_config(client).await?;
-        let password = client.passwords.first().map(|bytes| String::from_utf8_lossy(bytes).into_owned());
-        let password = if client.user.is_none() { password } else { None };
-        Some(Self { address: at.to_owned(), info, config, password })
-    }
-}
-
-/// Repeats the daemon's checks with these reports. The daemon may lack the right to read them.
-fn check_promotion(explanation: &mut Explanation, reports: &[Report]) {
-    let Some(first) = reports.first() else { return };
-    let mut reader = RulesReader::new(first.password.as_deref());
-    let rules =
-        reports.iter().filter_map(|one| reader.rules(one.address.clone(), one.info.as_bytes(), &one.config));
-    explanation.check_with(rules.collect(), first.password.is_some());
+/// Repeats the daemon's checks with this command's login. The daemon may lack the rights for them.
+async fn check_promotion(explanation: &mut Explanation, clients: &mut [(String, Client)]) {
+    let Some((_, first)) = clients.first() else { return };
+    let needs_password = first.user.is_none() && !first.passwords.is_empty();
+    let rules = read_rules(clients.iter_mut().map(|(at, client)| (at.clone(), client)).collect()).await;
+    explanation.check_with(rules, needs_password);
 }
 
 /// `None` if the node can't be asked.
@@ -119,7 +100,9 @@ async fn ask(client: &mut Client, facts: &Facts, at: &str) -> Option<[Option<Fin
     });
     let missing = missing_right(client, facts).await.map(|(user, right)| {
         let why = format!("The daemon's user '{user}' lacks the right +{right} on {at}.");
-        finding("rights", "A failover or switchover could fail", why, facts.grant(&user, &right))
+        let found = finding("rights", "A failover or switchover could fail", why, facts.grant(&user, &right));
+        // Without this right no role changes.
+        if right == "slaveof" { Finding { severity: Severity::Fails, ..found } } else { found }
     });
     Some([unguarded.or(too_low), unsaved, missing])
 }

@@ -139,11 +139,16 @@ fn facts(
     let down = primary.has_flag("s_down");
     let age = primary.number("last-ok-ping-reply").unwrap_or(0);
     let silent = !down && (age > LATE_REPLY || primary.has_flag("disconnected"));
+    // The INFO of a new primary can be older than the links of its replicas. The explanation knows when it counts.
+    let may_have_replica = replicas.iter().any(|row| !row.has_flag("s_down"));
+    let refusal = info(primary).and_then(Info::parse).and_then(|info| WriteRefusal::of(&info));
+    let refusal =
+        refusal.filter(|cause| !(may_have_replica && matches!(cause, WriteRefusal::Replicas { .. })));
     let writes = if down || silent {
         Writes::Down { since: before(primary.number("last-ok-ping-reply")) }
     } else if primary.text("role-reported") == "slave" {
         Writes::NotPrimary
-    } else if let Some(cause) = info(primary).and_then(Info::parse).and_then(|info| WriteRefusal::of(&info)) {
+    } else if let Some(cause) = refusal {
         Writes::Refused { cause }
     } else {
         Writes::Yes { since: before(primary.number("role-reported-time")), exact: false }
@@ -282,6 +287,21 @@ mod tests {
 
     fn row(pairs: &[(&str, &str)]) -> Fields {
         Fields(pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect())
+    }
+
+    #[test]
+    fn the_report_of_a_new_primary_without_replicas_may_be_outdated() {
+        let line = |primary_for, flags| {
+            let primary = row(&[("runid", "a"), ("flags", "master"), ("role-reported-time", primary_for)]);
+            let info = Reply::bulk("run_id:a\r\nrole:master\r\nmin_slaves_good_slaves:0\r\n");
+            let pair = Reply::Array(vec![Reply::Int(5), info]);
+            let infos = Reply::Array(vec![Reply::bulk("m"), Reply::Array(vec![pair])]);
+            let facts =
+                facts(&primary, &[row(&[("flags", flags)])], &[], Some(&infos), None, &Daemon::default());
+            Explanation::new(facts).can_write.line.render(NOW, &|_| String::new())
+        };
+        assert!(line("9000", "slave").starts_with("unknown"));
+        assert!(line("9000", "slave,s_down").starts_with("no") && line("90000", "slave").starts_with("no"));
     }
 
     #[test]

@@ -23,10 +23,10 @@ type Parts<A> = fn(&mut A) -> (&mut ConnectArgs, Option<&mut String>);
 pub(crate) fn status(mut args: StatusArgs) -> Ended {
     complete(async {
         args.connect.settle()?;
-        args.connect.choose().await?;
         if let Some(group) = &args.group {
             args.connect.select_group(group);
         }
+        args.connect.choose().await?;
         let terminal = &mut terminal(&args.connect);
         args.connect.lend_node_login().await?;
         let result = match super::status::run(&args, terminal).await {
@@ -203,8 +203,13 @@ fn change<A>(
     })
 }
 
-async fn prepare((connect, group): (&mut ConnectArgs, Option<&mut String>)) -> Result<ConnectArgs, Failure> {
+async fn prepare(
+    (connect, mut group): (&mut ConnectArgs, Option<&mut String>),
+) -> Result<ConnectArgs, Failure> {
     connect.settle()?;
+    if let Some(group) = &mut group {
+        group::preselect(group, connect)?;
+    }
     connect.choose().await?;
     if let Some(group) = group {
         group::complete(group, connect).await.map_err(|failure| connect.explain(failure))?;
@@ -232,6 +237,10 @@ fn complete(work: impl Future<Output = Result<Exit, Failure>>) -> Ended {
     };
     match outcome {
         Ok(exit) => (exit, None),
+        // systemd makes an entry of each line, and a search would miss a wrapped phrase.
+        Err(failure) if std::env::var_os("JOURNAL_STREAM").is_some() => {
+            (failure.exit(), Some(failure.to_string()))
+        }
         // Leave room for the program's name, which is printed first.
         Err(failure) => {
             (failure.exit(), Some(wrap(&failure.to_string(), WIDTH - "vedette: ".len()).join("\n")))

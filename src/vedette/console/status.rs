@@ -34,7 +34,7 @@ pub(super) async fn run(args: &StatusArgs, terminal: &mut Terminal) -> Result<Ex
     let explanations: Vec<Explanation> = details.into_iter().map(|details| details.explanation).collect();
     if args.output == Output::Text {
         let records = source.failovers(None).await?;
-        all(&explanations, records.as_deref(), args.all, terminal)?;
+        all(&explanations, records.as_deref(), args.all, source.is_genuine, terminal)?;
     }
     let worst =
         explanations.iter().map(|explanation| exit(explanation.status)).find(|exit| *exit != Exit::Done);
@@ -49,6 +49,7 @@ fn all(
     explanations: &[Explanation],
     records: Option<&[FailoverRecord]>,
     whole: bool,
+    is_sentinel: bool,
     terminal: &mut Terminal,
 ) -> Result<(), Failure> {
     let now = explanations.first().map_or(0, |explanation| explanation.facts.now);
@@ -95,6 +96,17 @@ fn all(
     }
     if rows.len() > shown {
         terminal.line(&format!("  ... {} more without a problem; --all shows them", rows.len() - shown))?;
+    }
+    if let Some(row) = rows.iter().find(|row| row.is_unconfirmed()) {
+        let text = if is_sentinel {
+            "redis-sentinel doesn't tell whether the next primary would accept writes. 'vedette doctor' does, with a \
+             login for the data nodes."
+                .to_owned()
+        } else {
+            let group = shell_word(&row.group);
+            format!("'vedette status {group}' says why a failover is not confirmed.")
+        };
+        terminal.paragraph("  ", &text)?;
     }
     Ok(())
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::addresses::member;
 use super::args::SwitchoverArgs;
@@ -15,6 +15,8 @@ use crate::types::history::FailoverRecord;
 use crate::types::maintenance::{NO_WRITE_PAUSE, is_unknown_subcommand};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// How long the daemon may fail to answer while the switchover runs.
+const LONGEST_SILENCE: Duration = Duration::from_secs(3);
 
 pub(super) async fn run(args: &SwitchoverArgs, report: &mut Report) -> Result<Exit, Failure> {
     let mut source = Source::new(&args.connect)?;
@@ -83,10 +85,12 @@ pub(super) async fn run(args: &SwitchoverArgs, report: &mut Report) -> Result<Ex
         return Err(Failure::Refused(format!("the daemon refuses: {text}")));
     }
     let what = format!("the switchover of '{}'", args.group);
+    let deadline = Instant::now() + Duration::from_secs(args.timeout);
     let following = follow(&mut source, &args.group, &from, to, before.as_ref(), report);
     let mut done = within(args.timeout, &what, following).await?;
+    report.set("switched", true);
     if is_up {
-        outlook::after(&mut source, &args.group).await?;
+        outlook::after(&mut source, facts, to, deadline).await?;
     } else if warning.is_some() {
         // Replacing a primary that is down is a step forward, also if writes need one more.
         done = "The primary was replaced. The warning above about writes still holds.".to_owned();
@@ -193,14 +197,12 @@ async fn follow(
 ) -> Result<String, Failure> {
     let mut began = false;
     loop {
-        // Read the history first, so that the explanation is at least as recent.
-        let records = source.failovers(Some(group)).await?;
-        let explanation = source.explain_one(group).await?;
+        let (records, explanation) = look(source, group).await?;
         let moved = explanation.facts.primary.address != from;
         let runs = explanation.facts.activity.is_acting();
         if moved && !runs {
             check_result(to, &explanation.facts.primary.address)?;
-            return conclude(source, group, &explanation, report).await;
+            return Ok(conclude(source, group, &explanation, report).await);
         }
         let is_new = |record: &FailoverRecord| before.is_none_or(|before| before.epoch != record.epoch);
         let last = records.into_iter().flatten().find(|record| record.result.is_some() && is_new(record));
@@ -216,6 +218,29 @@ async fn follow(
     }
 }
 
+/// The failovers and the explanation of a group whose switchover was ordered. A poll that fails is repeated.
+async fn look(
+    source: &mut Source,
+    group: &str,
+) -> Result<(Option<Vec<FailoverRecord>>, Explanation), Failure> {
+    let mut silent_since = None;
+    loop {
+        // Read the history first, so that the explanation is at least as recent.
+        let answer = match source.failovers(Some(group)).await {
+            Ok(records) => source.explain_one(group).await.map(|explanation| (records, explanation)),
+            Err(error) => Err(error),
+        };
+        let Err(Failure::NoAnswer(why)) = &answer else { return answer };
+        if silent_since.get_or_insert_with(Instant::now).elapsed() >= LONGEST_SILENCE {
+            return Err(Failure::NoAnswer(format!(
+                "{why}. The switchover was ordered, and may be done: see vedette status {} before you repeat it",
+                shell_word(group)
+            )));
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
 /// Fails if another replica than the chosen one was promoted: an attempt of the daemons can come first.
 fn check_result(chosen: Option<&str>, primary: &str) -> Result<(), Failure> {
     match chosen.filter(|chosen| *chosen != primary) {
@@ -225,19 +250,14 @@ fn check_result(chosen: Option<&str>, primary: &str) -> Result<(), Failure> {
 }
 
 /// The line that reports the success.
-async fn conclude(
-    source: &mut Source,
-    group: &str,
-    now: &Explanation,
-    report: &mut Report,
-) -> Result<String, Failure> {
-    let last: Option<FailoverRecord> =
-        source.failovers(Some(group)).await?.and_then(|all| all.into_iter().next());
+async fn conclude(source: &mut Source, group: &str, now: &Explanation, report: &mut Report) -> String {
+    // The record only adds the times.
+    let last = source.failovers(Some(group)).await.ok().flatten().and_then(|all| all.into_iter().next());
     let primary = &now.facts.primary.address;
     report.set("to", primary);
     report.set("took_us", last.as_ref().and_then(|record| record.took_us));
     report.set("without_primary_us", last.as_ref().and_then(|record| record.without_primary_us));
-    Ok(match last.as_ref().and_then(|record| Some((record.took_us?, record.without_primary_us?))) {
+    match last.as_ref().and_then(|record| Some((record.took_us?, record.without_primary_us?))) {
         Some((took, without)) => {
             format!(
                 "Done after {}: {primary} is the primary. Writes waited {}.",
@@ -246,7 +266,7 @@ async fn conclude(
             )
         }
         None => format!("Done: {primary} is the primary."),
-    })
+    }
 }
 
 #[cfg(test)]

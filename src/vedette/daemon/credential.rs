@@ -20,7 +20,7 @@ const KEY_KEPT: &str = "has a byte order mark, blanks or a carriage return aroun
 pub(crate) struct Credential {
     pub(crate) value: Option<String>,
     /// The password for a data node that refuses `value`.
-    pub(super) former: Option<String>,
+    pub(crate) former: Option<String>,
     /// The first line with its byte order mark, if that differs from `value`. A server whose password a script took
     /// from the same file expects it.
     pub(super) literal: Option<String>,

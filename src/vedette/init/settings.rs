@@ -3,9 +3,9 @@
 use super::connect::{Connector, Node, Place};
 use super::primary::Primary;
 use crate::agent::rights;
-use crate::agent::settings::read_config;
+use crate::agent::settings::read_rules;
 use crate::link::Login;
-use crate::types::explanation::{Duty, Outlook, RulesReader};
+use crate::types::explanation::{Duty, Outlook};
 
 /// `min-replicas-max-lag` in strict mode, in seconds. A failover waits this long, and 2.5 seconds more.
 pub(super) const MAX_LAG: u32 = 2;
@@ -68,13 +68,12 @@ pub(super) async fn check(primary: &mut Primary, strict: u32, connector: &Connec
     missing
 }
 
-/// A note if clients couldn't write after a failover with the present settings, or if that is unknown.
+/// A note if clients would not be able to write after a failover with the present settings, or if that is unknown.
 async fn outlook(primary: &mut Primary, connector: &Connector) -> Option<String> {
-    let mut reader = RulesReader::new(None);
+    let clients = primary.replicas.iter_mut().map(|node| (node.place.to_string(), &mut node.client));
     let mut replicas = Vec::new();
-    for node in &mut primary.replicas {
-        let config = read_config(&mut node.client).await.unwrap_or_default();
-        let rules = reader.rules(node.place.to_string(), node.info_text().as_bytes(), &config)?;
+    for rules in read_rules(clients.collect()).await {
+        let node = primary.replicas.iter().find(|node| node.place.to_string() == rules.address)?;
         let duty = if node.info().link_up { Duty::LinkedReplica } else { Duty::UnlinkedReplica };
         replicas.push((rules, duty, node.info().priority));
     }
@@ -92,7 +91,9 @@ async fn outlook(primary: &mut Primary, connector: &Connector) -> Option<String>
         Outlook::Unknown(why) => {
             Some(format!("It is unknown whether clients could write after a failover: {}.", why.text()))
         }
-        Outlook::Refuses(why) => Some(format!("Clients couldn't write after a failover: {}.", why.text())),
+        Outlook::Refuses(why) => {
+            Some(format!("Clients would not be able to write after a failover: {}.", why.text()))
+        }
     }
 }
 

@@ -4,7 +4,6 @@ use serde::{Deserialize, Serialize};
 
 use super::facts::{Activity, Facts, Obstacle, Writes};
 use super::findings::Finding;
-use super::next_primary::Promotion;
 use super::outage::Outage;
 use super::outlook::Outlook;
 use super::remedies::Remedy;
@@ -86,6 +85,12 @@ pub(super) fn writes(facts: &Facts) -> Answer {
 /// Whether the node that this daemon has as the primary takes writes.
 fn own_view(facts: &Facts) -> Answer {
     let at = &facts.primary.address;
+    let is_up = matches!(facts.writes, Writes::Yes { .. });
+    if is_up && facts.is_genuine() && facts.primary.server.good_replicas == Some(0) {
+        return unknown(&format!(
+            "{at} is new, and had no replica in sync at its last report, up to 10 s ago"
+        ));
+    }
     let good = facts.primary.server.good_replicas.filter(|good| {
         *good < facts.replicas.len() && !facts.is_settling() && facts.needed_replicas().is_none()
     });
@@ -359,10 +364,10 @@ fn watching(facts: &Facts) -> Answer {
 
 /// A title and the reason, if a replica would be promoted and is not known to accept writes then.
 fn hindered_writes(facts: &Facts) -> Option<(&'static str, String)> {
-    if !facts.could_promote() || facts.is_settling() {
+    if !facts.could_promote() {
         return None;
     }
-    match facts.worst_outlook(Promotion::Failover)? {
+    match facts.settled_outlook()? {
         Outlook::Refuses(why) => Some(("Watching; a failover would end without writes", why.text())),
         Outlook::Unknown(why) if facts.loss_by_failover().is_none() => {
             Some(("Watching; writes after a failover are uncertain", why.text()))

@@ -113,11 +113,17 @@ impl Facts {
         chain(self.node_login().into_iter().chain(changes).chain(self.saves(nodes)))
     }
 
-    /// Lets a node log in to a primary with the password of the data nodes. It is in no argument.
-    pub(super) fn set_masterauth(&self, node: &Node) -> String {
+    /// Lets a node log in to a primary with the `requirepass` of `source`. That is in no argument. The password of the
+    /// person who runs this may be another one.
+    pub(super) fn set_masterauth(&self, node: &Node, source: &Node) -> String {
+        let get = self.cli(&source.address, &["config", "get", "requirepass"]);
         let set = self.cli(&node.address, &["-x", "config", "set", "masterauth"]);
-        let set = format!("printf %s \"$REDISCLI_AUTH\" | {set}");
-        chain(self.node_login().into_iter().chain([set]).chain(self.saves(&[node])))
+        let steps = [
+            format!("setting=$({get})"),
+            format!("printf %s \"${{setting#requirepass?}}\" | {set}"),
+            "unset setting".to_owned(),
+        ];
+        chain(self.node_login().into_iter().chain(steps).chain(self.saves(&[node])))
     }
 
     /// The commands that save the settings of these nodes.

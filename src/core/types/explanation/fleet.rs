@@ -39,6 +39,14 @@ pub struct Row {
     pub protection: Option<Protection>,
 }
 
+impl Row {
+    /// Whether no check has failed, but it is not known that a failover would work.
+    #[doc(hidden)]
+    pub const fn is_unconfirmed(&self) -> bool {
+        !self.could_fail_over && !self.status.needs_attention()
+    }
+}
+
 /// The state of a data node, as the list of groups shows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
@@ -168,10 +176,12 @@ fn doing(rows: &[Row]) -> Answer {
     let able = rows.iter().filter(|row| row.could_fail_over).count();
     let losing = rows.iter().filter(|row| row.could_fail_over && row.loses_writes).count();
     let losing = if losing == 0 { String::new() } else { format!(", {losing} with a loss of writes") };
-    // No check has failed for these.
-    let unknown = rows.iter().filter(|row| !row.could_fail_over && !row.status.needs_attention()).count();
-    let unknown = if unknown == 0 { String::new() } else { format!("; unknown for {unknown}") };
-    let able = format!("{able} of {} could fail over now{losing}{unknown}", groups(rows.len()));
+    let all = groups(rows.len());
+    let able = match rows.iter().filter(|row| row.is_unconfirmed()).count() {
+        0 => format!("{able} of {all} could fail over now{losing}"),
+        rest if rest == rows.len() => format!("{all} without a known fault, but a failover is not confirmed"),
+        rest => format!("{able} of {all} could fail over now{losing}; {rest} more without a known fault"),
+    };
     if running + waiting == 0 {
         let detail = Text::new(format!("{able}."));
         let line = Text::new(format!("watching; {able}"));
@@ -281,6 +291,14 @@ mod tests {
         let (a, b) = (row("a", Status::Ok), row("b", Status::Ok));
         let well = ["to all 2 groups", "watching; 2 of 2 groups could fail over now", "do nothing"];
         assert_eq!(lines(&[a.clone(), b]), well);
+        let unsure = row("c", Status::Advice);
+        assert_eq!(
+            lines(std::slice::from_ref(&unsure))[1],
+            "watching; 1 group without a known fault, but a failover is not confirmed"
+        );
+        assert!(
+            lines(&[a.clone(), unsure])[1].ends_with("could fail over now; 1 more without a known fault")
+        );
         let risky = lines(&[a.clone(), row("jobs", Status::AtRisk)]);
         assert_eq!(risky[2], "look at jobs: no replica is fit");
         let lost = lines(&[a, row("c", Status::NoPrimary), row("d", Status::FailingOver)]);

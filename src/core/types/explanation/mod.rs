@@ -15,6 +15,7 @@ mod fleet;
 mod fleet_key;
 #[cfg(feature = "daemon")]
 mod follower;
+mod logins;
 mod loss;
 mod next_primary;
 mod node_rules;
@@ -58,11 +59,13 @@ pub use self::fleet::{Fleet, NodeMark, Row, Status};
 #[cfg(feature = "daemon")]
 #[doc(hidden)]
 pub use self::follower::{FollowerStatus, time as rfc3339};
+#[doc(hidden)]
+pub use self::logins::{Asker, LoginAnswers, LoginQuestion, SentLogin};
 pub use self::loss::{Aftermath, Lost};
 #[doc(hidden)]
 pub use self::next_primary::Promotion;
 #[doc(hidden)]
-pub use self::node_rules::{ConfigReplies, NodeRules, ReplicationLogin, RulesReader};
+pub use self::node_rules::{ConfigReplies, NodeRules, ReplicationLogin, RulesReader, TriedLogin};
 #[doc(hidden)]
 pub use self::observations::Observations;
 #[doc(hidden)]

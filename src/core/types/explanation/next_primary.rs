@@ -1,9 +1,11 @@
 //! The [`Outlook`] for the replicas of a monitored group, and the checks that report it.
 
 use super::facts::{Facts, Node, Obstacle, Replica, WriteRefusal, Writes};
-use super::node_rules::NodeRules;
+use super::logins::account;
+use super::node_rules::{NodeRules, ReplicationLogin};
 use super::outlook::{Cause, Duty, Hindrance, Outlook, Stray, StrayReason};
 use super::verdict::{Found, Severity, Verdict};
+use super::writes::WriteState;
 
 /// The names of the checks.
 pub(super) const WRITES: &str = "next-primary";
@@ -102,17 +104,49 @@ impl Facts {
     pub fn needed_replicas(&self) -> Option<u64> {
         self.rules(&self.primary).needed_replicas
     }
+
+    /// The outlook for a failover, unless it may only be bad because replicas are still finding a new primary.
+    pub(super) fn settled_outlook(&self) -> Option<Outlook> {
+        let outlook = self.worst_outlook(Promotion::Failover)?;
+        let may_pass = match &outlook {
+            Outlook::Accepts => false,
+            Outlook::Unknown(_) => true,
+            Outlook::Refuses(why) => {
+                matches!(why.cause, Cause::Replicas { stray: None, .. })
+                    && self.replicas.iter().all(|replica| !replica.node.down)
+            }
+        };
+        (!may_pass || !self.is_settling()).then_some(outlook)
+    }
+
+    /// Why the primary refuses writes, by its last INFO and its settings.
+    fn write_refusal(&self) -> Option<WriteRefusal> {
+        if let Writes::Refused { cause } = &self.writes {
+            return Some(cause.clone());
+        }
+        let state = WriteState { good_replicas: self.primary.server.good_replicas, ..WriteState::default() };
+        state.refusal(self.needed_replicas().and_then(|needed| needed.try_into().ok()))
+    }
+
+    /// The same as a part of a sentence, also for a primary that is new.
+    #[doc(hidden)]
+    pub fn why_no_writes(&self) -> Option<String> {
+        let at = &self.primary.address;
+        let disk = || Hindrance { node: at.clone(), cause: Cause::Disk }.text();
+        let refusal = self.write_refusal().map(|cause| cause.text(at));
+        refusal.or_else(|| self.rules(&self.primary).has_failed_write.then(disk))
+    }
 }
 
 /// INFO alone shows too few replicas only if there is none, or after a client's write was refused.
 pub(super) fn with_known_refusal(mut facts: Facts) -> Facts {
     let is_watched =
         matches!(facts.writes, Writes::Yes { .. }) && !facts.is_settling() && !facts.activity.is_acting();
-    if let (Some(good), Some(needed)) = (facts.primary.server.good_replicas, facts.needed_replicas())
-        && is_watched
-        && (good as u64) < needed
+    if is_watched
+        && (facts.needed_replicas().is_some() || facts.is_genuine())
+        && let Some(cause) = facts.write_refusal()
     {
-        facts.writes = Writes::Refused { cause: WriteRefusal::Replicas { good } };
+        facts.writes = Writes::Refused { cause };
     }
     facts
 }
@@ -121,15 +155,15 @@ pub(super) fn writes(facts: &Facts) -> Verdict {
     if !facts.writes.has_primary() || facts.activity.is_acting() {
         return Verdict::NotChecked;
     }
-    let (severity, title, hindrance) = match facts.worst_outlook(Promotion::Failover) {
+    let (severity, title, hindrance) = match facts.settled_outlook() {
         None => return Verdict::NotChecked,
         Some(Outlook::Accepts) => return Verdict::Passed,
-        // The replicas are still connecting to a new primary.
-        Some(_) if facts.is_settling() => return Verdict::NotChecked,
         Some(Outlook::Unknown(why)) => {
             (Severity::Advice, "It is unknown whether clients could write after a failover", why)
         }
-        Some(Outlook::Refuses(why)) => (Severity::Fails, "Clients couldn't write after a failover", why),
+        Some(Outlook::Refuses(why)) => {
+            (Severity::Fails, "Clients would not be able to write after a failover", why)
+        }
     };
     let is_reported_by_strict_mode = facts.strict_in_force().is_some()
         && matches!(hindrance.cause, Cause::Replicas { stray: None, .. } | Cause::UnknownNumber { .. });
@@ -149,12 +183,16 @@ pub(super) fn login(facts: &Facts) -> Verdict {
         return if facts.needs_login() { Verdict::NotChecked } else { Verdict::Passed };
     }
     let followers = facts.followers(&next.address, Promotion::Switchover);
-    let mut strays =
-        followers.iter().filter_map(|(node, duty)| Stray::find(node, *duty, &next, facts.needs_login()));
-    let is_about_login =
-        |stray: &Stray| !matches!(stray.why, StrayReason::NoLink | StrayReason::UnknownLogin);
-    let Some(stray) = strays.find(is_about_login) else { return Verdict::Passed };
-    let (short, (remedy, command)) = repair(facts, &stray);
+    let strays: Vec<Stray> = followers
+        .iter()
+        .filter_map(|(node, duty)| Stray::find(node, *duty, &next, facts.needs_login()))
+        .filter(|stray| stray.why != StrayReason::NoLink)
+        .collect();
+    let is_suspect = |stray: &&Stray| stray.why.is_certain() || stray.why == StrayReason::OtherLogin;
+    let Some(stray) = strays.iter().find(is_suspect) else {
+        return if strays.is_empty() { Verdict::Passed } else { Verdict::NotChecked };
+    };
+    let (short, (remedy, command)) = repair(facts, stray);
     let title = "A data node may not replicate from the next primary";
     Verdict::Found(
         Severity::Advice,
@@ -203,67 +241,78 @@ fn remedy(facts: &Facts, hindrance: &Hindrance) -> Help {
     }
 }
 
+/// How to get an answer that the daemon lacks.
 fn read_settings(facts: &Facts) -> Help {
+    const DOCTOR: &str =
+        "'vedette doctor' tells, with an administrator's login in --node-user and --node-pass-file.";
     let short = "Let the daemons read the settings of the data nodes".to_owned();
     match &facts.access.node_user {
-        _ if facts.is_genuine() => {
-            in_words(short, "redis-sentinel doesn't read them. vedette doctor does, with --node-user.")
-        }
+        _ if facts.is_genuine() => in_words(short, format!("redis-sentinel doesn't tell. {DOCTOR}")),
         Some(user) if !facts.primary.server.is_of_operator() => {
-            let (text, command) = facts.grant(user, "config|get");
-            (
-                short,
-                (
-                    format!(
-                        "The user '{user}' needs the right +config|get, which also shows passwords. {text}"
-                    ),
-                    command,
-                ),
-            )
+            let (text, command) = facts.grant_all(user, &["config|get", "acl|getuser", "acl|dryrun"]);
+            let text = format!(
+                "{DOCTOR} The daemons tell within a minute after their user '{user}' has the rights +config|get, \
+                 +acl|getuser and +acl|dryrun. The first also shows passwords. {text}"
+            );
+            (short, (text, command))
         }
         Some(_) => in_words(
             short,
-            "Compare spec.failover.minReplicas of the RedisGroup with this number of replicas.",
+            "Wait if a password is being changed. Otherwise compare spec.failover.minReplicas of the RedisGroup with \
+             this number of replicas.",
         ),
-        None => in_words(short, "They need CONFIG GET. If it is renamed, set 'sentinel rename-command'."),
+        None => in_words(
+            short,
+            format!(
+                "The daemons need CONFIG GET and ACL GETUSER. If one is renamed, set 'sentinel rename-command'. {DOCTOR}"
+            ),
+        ),
     }
+}
+
+/// Another node whose `requirepass` the node at `at` should send. There is one only if all nodes require the same
+/// password, and none logs in as another user than the default one.
+fn password_source<'a>(facts: &'a Facts, at: &str) -> Option<&'a Node> {
+    let nodes = facts.nodes_up();
+    let login = |node: &Node| facts.rules(node).login;
+    let own = login(nodes.iter().find(|node| node.address == at)?)?;
+    let is_alike =
+        |other: ReplicationLogin| other.requires == own.requires && account(&other.user) == "default";
+    let is_clear = own.requires != ReplicationLogin::NO_PASSWORD
+        && own.requires != own.sends
+        && nodes.iter().all(|node| login(node).is_some_and(is_alike));
+    nodes.into_iter().find(|node| is_clear && node.address != at)
 }
 
 fn repair(facts: &Facts, stray: &Stray) -> Help {
     let at = &stray.node;
     let short = format!("Let {at} log in as a replica");
-    let is_default_user =
-        facts.access.nodes.iter().filter_map(|node| node.login.as_ref()).all(|it| it.user.is_empty());
-    let node = facts.nodes_up().into_iter().find(|node| node.address == *at);
-    match (stray.why, node) {
-        (StrayReason::LacksPassword | StrayReason::OtherLogin, Some(node))
-            if is_default_user && facts.access.node_password && facts.access.kubernetes.is_none() =>
-        {
-            let save = if facts.strict.is_some() {
-                ", and write it into the configuration file by hand"
-            } else {
-                ""
-            };
-            (
-                short,
-                (
-                    format!("Set masterauth on {at} to the password of the data nodes{save}:"),
-                    facts.set_masterauth(node),
+    match stray.why {
+        StrayReason::LacksPassword | StrayReason::RefusedLogin | StrayReason::OtherLogin => {
+            let node = facts.nodes_up().into_iter().find(|node| node.address == *at);
+            let has_commands = facts.access.node_password && facts.access.kubernetes.is_none();
+            match node.zip(password_source(facts, at)) {
+                Some((node, source)) if has_commands => {
+                    let save = if facts.strict.is_some() {
+                        ", and write it into the configuration file by hand"
+                    } else {
+                        ""
+                    };
+                    let text = format!("Set masterauth on {at} to the requirepass of the data nodes{save}:");
+                    (short, (text, facts.set_masterauth(node, source)))
+                }
+                Some(_) | None => in_words(
+                    short,
+                    "Give all data nodes the same masteruser and masterauth, the primary too. Each node must accept \
+                     this login, with the rights +psync and +replconf: requirepass and users are not replicated.",
                 ),
-            )
+            }
         }
-        (
-            StrayReason::LacksPassword
-            | StrayReason::LacksUser
-            | StrayReason::NeedlessPassword
-            | StrayReason::OtherLogin,
-            _,
-        ) => in_words(short, "Give all data nodes the same masteruser and masterauth, the primary too."),
-        (StrayReason::OtherTransport, _) => {
+        StrayReason::OtherTransport => {
             in_words(short, "Give all data nodes the same tls-replication, the primary too.")
         }
-        (StrayReason::UnknownLogin, _) => read_settings(facts),
-        (StrayReason::NoLink, _) => in_words(
+        StrayReason::UnprovenLogin | StrayReason::UnknownLogin => read_settings(facts),
+        StrayReason::NoLink => in_words(
             format!("Repair the replication to {at}"),
             "Wait if it synchronizes. Otherwise its log says why.",
         ),

@@ -1,11 +1,13 @@
 //! What decides whether a data node accepts writes as the primary, and whether other nodes can replicate from it.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
+use super::logins::{Asker, Digest, HAS_USERS, LoginAnswers, LoginQuestion, SentLogin, account};
 use super::writes::WriteState;
 use crate::protocol::info::{Details, Info};
 use crate::protocol::resp::Reply;
-use crate::protocol::signature;
 
 /// From this version on, a replica that refuses writes after a failed save also refuses PING, and so counts as down.
 const REFUSES_PING: (u32, u32) = (7, 0);
@@ -33,13 +35,13 @@ pub struct NodeRules {
 }
 
 /// How a node logs in to a primary, and what it requires itself. Passwords are replaced by numbers: 0 is no password,
-/// 1 is a password that is known to work, and equal passwords of a group have equal numbers.
+/// and equal passwords of a group have equal numbers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
 #[serde(default)]
 #[doc(hidden)]
 pub struct ReplicationLogin {
-    /// `masteruser`. Empty for the default user.
+    /// `masteruser`. Empty if it is not set, or has no effect because `masterauth` is not set.
     pub user: String,
     /// The number of `masterauth`.
     pub sends: usize,
@@ -47,28 +49,56 @@ pub struct ReplicationLogin {
     pub requires: usize,
     /// `tls-replication`.
     pub uses_tls: bool,
+    /// Whether `requirepass` alone decides who may log in, as before Redis 6.
+    pub lacks_users: bool,
+    /// The logins of the group's nodes that this node has answered for.
+    pub tried: Vec<TriedLogin>,
+}
+
+/// Whether a node accepts a replica with this login.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "daemon", derive(utoipa::ToSchema))]
+#[serde(default)]
+#[doc(hidden)]
+pub struct TriedLogin {
+    /// `masteruser`.
+    pub user: String,
+    /// The number of `masterauth`.
+    pub sends: usize,
+    pub is_accepted: bool,
 }
 
 impl ReplicationLogin {
     pub(super) const NO_PASSWORD: usize = 0;
-    pub(super) const WORKING_PASSWORD: usize = 1;
+
+    /// Whether this node accepts the login of `replica`. `None` without proof.
+    pub(super) fn accepts(&self, replica: &Self) -> Option<bool> {
+        if let Some(tried) = self.tried.iter().find(|it| it.user == replica.user && it.sends == replica.sends)
+        {
+            return Some(tried.is_accepted);
+        }
+        if self.lacks_users {
+            return Some(replica.user.is_empty() && replica.sends == self.requires);
+        }
+        match (self.requires, replica.sends) {
+            // An ACL file can give the default user a password, and `requirepass` doesn't show that.
+            (Self::NO_PASSWORD, _) => None,
+            (_, Self::NO_PASSWORD) => Some(false),
+            (requires, sends) => (requires == sends && account(&replica.user) == "default").then_some(true),
+        }
+    }
 }
 
-/// Collects a node's replies to CONFIG GET. It keeps only digests of passwords.
-#[derive(Clone, Default)]
+/// Collects a node's replies about its settings and users. It keeps only digests of passwords.
+#[derive(Clone, Debug, Default)]
 #[doc(hidden)]
 pub struct ConfigReplies {
     min_replicas: Option<u64>,
     user: String,
-    masterauth: Option<String>,
-    requirepass: Option<String>,
+    masterauth: Option<Digest>,
+    requirepass: Option<Digest>,
     uses_tls: bool,
-}
-
-impl std::fmt::Debug for ConfigReplies {
-    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        formatter.debug_struct("ConfigReplies").finish_non_exhaustive()
-    }
+    pub answers: LoginAnswers,
 }
 
 impl ConfigReplies {
@@ -85,37 +115,65 @@ impl ConfigReplies {
             self.min_replicas = value.parse().ok();
         }
         if let Some(user) = reply.field("masteruser") {
-            self.user = if user == "default" { String::new() } else { user.to_owned() };
+            user.clone_into(&mut self.user);
         }
         if let Some(password) = reply.field("masterauth") {
-            self.masterauth = Some(digest(password));
+            self.masterauth = Some(Digest::of(password));
         }
-        if let Some(password) = reply.field("requirepass") {
-            self.requirepass = Some(digest(password));
+        if let Some(password) = reply.field("requirepass").map(Digest::of)
+            && self.requirepass.as_ref() != Some(&password)
+        {
+            self.requirepass = Some(password);
+            self.answers = LoginAnswers::default();
         }
         if let Some(value) = reply.field("tls-replication") {
             self.uses_tls = value == "yes";
         }
     }
-}
 
-fn digest(password: &str) -> String {
-    signature::sign(password, "", "")
+    /// Whether both have the same settings for logins.
+    pub fn has_same_logins(&self, other: &Self) -> bool {
+        self.user == other.user
+            && self.masterauth == other.masterauth
+            && self.requirepass == other.requirepass
+    }
+
+    /// What the node logs in with as a replica.
+    pub fn sent_login(&self) -> Option<SentLogin> {
+        let password = self.masterauth.clone()?;
+        let user = if password.is_of_no_password() { String::new() } else { self.user.clone() };
+        Some(SentLogin { user, password })
+    }
+
+    /// What to ask the node about `logins`. `info` is its reply to INFO.
+    pub fn questions(
+        &mut self,
+        logins: &BTreeSet<SentLogin>,
+        info: &[u8],
+        asker: &Asker,
+    ) -> Vec<LoginQuestion> {
+        let has_users = Info::parse(info).is_some_and(|info| info.version >= Some(HAS_USERS));
+        match &self.requirepass {
+            Some(required) if has_users => self.answers.questions(logins, required, asker),
+            Some(_) | None => Vec::new(),
+        }
+    }
 }
 
 /// Makes the [`NodeRules`] of one group, and numbers its passwords.
 #[doc(hidden)]
 pub struct RulesReader {
-    /// The digests. The index of each is its number.
-    passwords: Vec<Option<String>>,
+    /// The index of each is its number.
+    passwords: Vec<Digest>,
+}
+
+impl Default for RulesReader {
+    fn default() -> Self {
+        Self { passwords: vec![Digest::of("")] }
+    }
 }
 
 impl RulesReader {
-    /// `working` is the password with which the caller logs in to the nodes as the default user.
-    pub fn new(working: Option<&str>) -> Self {
-        Self { passwords: vec![Some(digest("")), working.map(digest)] }
-    }
-
     /// `None` if `info` is no reply to INFO.
     pub fn rules(&mut self, address: String, info: &[u8], config: &ConfigReplies) -> Option<NodeRules> {
         let details = Details::parse(info);
@@ -123,7 +181,13 @@ impl RulesReader {
         let state = WriteState::of(&info);
         let limit = info.memory.limit;
         let kept = info.memory.counted().saturating_sub(details.evictable_bytes().unwrap_or(0));
-        let passwords = config.masterauth.as_ref().zip(config.requirepass.as_ref());
+        let passwords = config.sent_login().zip(config.requirepass.as_ref());
+        let tried = config.answers.results().into_iter().map(|(login, is_accepted)| TriedLogin {
+            user: login.user.clone(),
+            sends: self.number(&login.password),
+            is_accepted,
+        });
+        let tried = tried.collect();
         Some(NodeRules {
             address,
             // INFO has this line unless min-replicas-to-write or min-replicas-max-lag is 0.
@@ -135,20 +199,22 @@ impl RulesReader {
             doubtful_limit: (limit > 0 && kept > limit).then_some(limit),
             has_failed_write: state.has_failed_write,
             has_failed_save: details.has_failed_save == Some(true) && info.version < Some(REFUSES_PING),
-            login: passwords.map(|(sends, requires)| ReplicationLogin {
-                user: config.user.clone(),
-                sends: self.number(sends),
+            login: passwords.map(|(sent, requires)| ReplicationLogin {
+                sends: self.number(&sent.password),
+                user: sent.user,
                 requires: self.number(requires),
                 uses_tls: config.uses_tls,
+                lacks_users: info.version.is_some_and(|version| version < HAS_USERS),
+                tried,
             }),
         })
     }
 
-    fn number(&mut self, digest: &str) -> usize {
-        if let Some(number) = self.passwords.iter().position(|known| known.as_deref() == Some(digest)) {
+    fn number(&mut self, digest: &Digest) -> usize {
+        if let Some(number) = self.passwords.iter().position(|known| known == digest) {
             return number;
         }
-        self.passwords.push(Some(digest.to_owned()));
+        self.passwords.push(digest.clone());
         self.passwords.len() - 1
     }
 }

@@ -53,10 +53,12 @@ pub struct Stray {
 #[doc(hidden)]
 pub enum StrayReason {
     LacksPassword,
-    LacksUser,
-    NeedlessPassword,
+    RefusedLogin,
     OtherTransport,
+    /// Nothing shows that the next primary accepts it, and the next primary itself sends another one.
     OtherLogin,
+    /// Nothing shows that the next primary accepts it.
+    UnprovenLogin,
     UnknownLogin,
     NoLink,
 }
@@ -74,8 +76,8 @@ impl StrayReason {
     /// Whether the node is sure not to replicate.
     pub const fn is_certain(self) -> bool {
         match self {
-            Self::LacksPassword | Self::LacksUser | Self::NeedlessPassword | Self::OtherTransport => true,
-            Self::OtherLogin | Self::UnknownLogin | Self::NoLink => false,
+            Self::LacksPassword | Self::RefusedLogin | Self::OtherTransport => true,
+            Self::OtherLogin | Self::UnprovenLogin | Self::UnknownLogin | Self::NoLink => false,
         }
     }
 }
@@ -85,8 +87,8 @@ impl Stray {
     pub fn text(&self) -> String {
         let why = match self.why {
             StrayReason::LacksPassword => "has no masterauth",
-            StrayReason::LacksUser => "has no masteruser",
-            StrayReason::NeedlessPassword => "has masterauth, but the next primary has no password",
+            StrayReason::RefusedLogin => "has a masterauth or masteruser that the next primary refuses",
+            StrayReason::UnprovenLogin => "is not known to be able to log in there",
             StrayReason::OtherTransport => "has another tls-replication than the next primary",
             StrayReason::OtherLogin => "has a masterauth or masteruser that the next primary may refuse",
             StrayReason::UnknownLogin => "has not shown its masterauth",
@@ -105,10 +107,12 @@ impl Hindrance {
             Cause::Disk => format!("{at} has failed to write to its disk"),
             Cause::Replicas { needed, following, stray } => {
                 let needed = needed.map_or_else(|| "above 0".to_owned(), |needed| needed.to_string());
+                let is_sure = stray.as_ref().is_none_or(|stray| stray.why.is_certain());
+                let would = if is_sure { "would" } else { "might" };
                 let stray =
                     stray.as_ref().map(|stray| format!(", because {}", stray.text())).unwrap_or_default();
                 format!(
-                    "{at} has min-replicas-to-write {needed} and would have {}{stray}",
+                    "{at} has min-replicas-to-write {needed} and {would} have {}{stray}",
                     replicas(*following)
                 )
             }
@@ -178,46 +182,26 @@ impl Stray {
     /// Why `node` wouldn't replicate from `next`, or might not.
     pub(super) fn find(node: &NodeRules, duty: Duty, next: &NodeRules, needs_login: bool) -> Option<Self> {
         let by_login = match node.login.as_ref().zip(next.login.as_ref()) {
-            Some((own, theirs)) => wrong_login(own, duty, theirs, needs_login),
-            // A link shows that the replica's login works.
-            None => (needs_login && duty == Duty::Primary).then_some(StrayReason::UnknownLogin),
+            Some((own, theirs)) => wrong_login(own, theirs),
+            // A link shows only that the login has worked at the present primary.
+            None => (needs_login || node.login.is_some() || next.login.is_some())
+                .then_some(StrayReason::UnknownLogin),
         };
         let why = by_login.or((duty == Duty::UnlinkedReplica).then_some(StrayReason::NoLink))?;
         Some(Self { node: node.address.clone(), why })
     }
 }
 
-fn wrong_login(
-    own: &ReplicationLogin,
-    duty: Duty,
-    next: &ReplicationLogin,
-    needs_login: bool,
-) -> Option<StrayReason> {
-    const NONE: usize = ReplicationLogin::NO_PASSWORD;
+fn wrong_login(own: &ReplicationLogin, next: &ReplicationLogin) -> Option<StrayReason> {
     if own.uses_tls != next.uses_tls {
         return Some(StrayReason::OtherTransport);
     }
-    // A link outlives a change of the password, so `requirepass` says more than the link does.
-    if own.user.is_empty() && next.requires != NONE {
-        return match own.sends {
-            NONE => Some(StrayReason::LacksPassword),
-            ReplicationLogin::WORKING_PASSWORD => None,
-            sends => (sends != next.requires).then_some(StrayReason::OtherLogin),
-        };
-    }
-    // The users of an ACL file are not shown. The next primary is a replica now, so its own login is one that works.
-    if own.sends == NONE && next.sends != NONE && needs_login {
-        Some(StrayReason::LacksPassword)
-    } else if duty == Duty::LinkedReplica || (own.user == next.user && own.sends == next.sends) {
-        None
-    } else if !needs_login && own.user.is_empty() {
-        (own.sends != NONE).then_some(StrayReason::NeedlessPassword)
-    } else if own.user.is_empty() && own.sends == ReplicationLogin::WORKING_PASSWORD {
-        None
-    } else if own.user.is_empty() && own.sends == next.sends {
-        Some(StrayReason::LacksUser)
-    } else {
-        Some(StrayReason::OtherLogin)
+    match next.accepts(own) {
+        Some(true) => None,
+        Some(false) if own.sends == ReplicationLogin::NO_PASSWORD => Some(StrayReason::LacksPassword),
+        Some(false) => Some(StrayReason::RefusedLogin),
+        None if own.user == next.user && own.sends == next.sends => Some(StrayReason::UnprovenLogin),
+        None => Some(StrayReason::OtherLogin),
     }
 }
 

@@ -84,15 +84,27 @@ impl Facts {
     /// The remedy for a right that the daemon's user lacks: a sentence, and the command.
     #[doc(hidden)]
     pub fn grant(&self, user: &str, right: &str) -> (String, String) {
+        self.grant_all(user, &[right])
+    }
+
+    pub(super) fn grant_all(&self, user: &str, rights: &[&str]) -> (String, String) {
+        let rules: Vec<String> = rights.iter().map(|right| format!("+{right}")).collect();
         if self.access.kubernetes.is_some() {
             return (
-                format!("Add +{right} to the user '{user}' in the configuration of the Pods."),
+                format!("Add {} to the user '{user}' in the configuration of the Pods.", rules.join(" ")),
                 String::new(),
             );
         }
-        let command = self.change_nodes(&self.nodes_up(), &["acl", "setuser", user, &format!("+{right}")]);
-        let save = if self.strict.is_some() { ", and write it into its configuration file" } else { "" };
-        (format!("Grant it on each data node{save}. With an aclfile, also run ACL SAVE there:"), command)
+        let words: Vec<&str> =
+            ["acl", "setuser", user].into_iter().chain(rules.iter().map(String::as_str)).collect();
+        let command = self.change_nodes(&self.nodes_up(), &words);
+        let it = if rights.len() == 1 { "it" } else { "them" };
+        let save = if self.strict.is_some() {
+            format!(", and write {it} into its configuration file")
+        } else {
+            String::new()
+        };
+        (format!("Grant {it} on each data node{save}. With an aclfile, also run ACL SAVE there:"), command)
     }
 }
 

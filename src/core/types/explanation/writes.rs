@@ -86,12 +86,7 @@ impl WriteRefusal {
     /// What one INFO of a primary shows. It doesn't say how many replicas are needed.
     #[doc(hidden)]
     pub fn of(info: &Info<'_>) -> Option<Self> {
-        match WriteState::of(info).obstacle(None)? {
-            WriteObstacle::Memory { limit } => Some(Self::Memory { limit }),
-            WriteObstacle::Replicas { good } => Some(Self::Replicas { good }),
-            // This enum is released, so it can't get the variant.
-            WriteObstacle::Disk => None,
-        }
+        WriteState::of(info).refusal(None)
     }
 
     /// The cause as a part of a sentence. `at` is the primary.
@@ -138,6 +133,16 @@ impl WriteState {
             exhausted_limit: info.memory.is_exhausted(info.keys).then_some(info.memory.limit),
             good_replicas: info.good_replicas,
             has_failed_write: info.has_failed_write,
+        }
+    }
+
+    /// [`Self::obstacle`], as the released type.
+    pub(super) fn refusal(&self, needed: Option<usize>) -> Option<WriteRefusal> {
+        match self.obstacle(needed)? {
+            WriteObstacle::Memory { limit } => Some(WriteRefusal::Memory { limit }),
+            WriteObstacle::Replicas { good } => Some(WriteRefusal::Replicas { good }),
+            // That enum can't get the variant.
+            WriteObstacle::Disk => None,
         }
     }
 

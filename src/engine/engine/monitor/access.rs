@@ -12,6 +12,7 @@ use crate::engine::state::group::Group;
 use crate::engine::state::instance::{InstanceRef, Kind};
 use crate::engine::state::links::{Request, Tag};
 use crate::engine::state::refusals::is_wrong_password;
+use crate::engine::state::strict::RulesPart;
 use crate::engine::state::{State, registry};
 use crate::protocol::hello::Hello;
 use crate::types::action::{Actions, Level};
@@ -58,7 +59,7 @@ pub(crate) fn is_refusal(text: &str, tag: &Tag) -> bool {
                 | Tag::Round(..)
                 | Tag::Coordination(_, Request::Switchover { .. } | Request::Clients)
         );
-    no_right || is_wrong_password(text) && *tag != Tag::Password
+    no_right || is_wrong_password(text) && !matches!(tag, Tag::Password | Tag::Rules(RulesPart::Login(_)))
 }
 
 /// An instance refused a command because of missing credentials or rights.

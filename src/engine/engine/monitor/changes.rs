@@ -10,7 +10,7 @@ use crate::engine::state::context::{Context, words};
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef};
 use crate::engine::state::links::{Link, Tag};
-use crate::engine::state::refusals::{Change, Refused};
+use crate::engine::state::refusals::{Change, Refused, is_temporary};
 use crate::protocol::resp::Reply;
 use crate::protocol::role::Role;
 use crate::types::action::Level;
@@ -127,8 +127,7 @@ pub(crate) fn on_reply(
         refused.reply.trim_end_matches('.'),
         change.effect().trim_end_matches('.')
     );
-    let is_temporary = refused.is_temporary();
-    if group.refusals.refused(&address, change, refused) && !is_temporary {
+    if group.refusals.refused(&address, change, refused) && !is_temporary(text) {
         cx.log(Level::Warning, Some(group), line);
     }
 }

@@ -5,17 +5,25 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
+
 use super::requests;
 use crate::engine::state::context::{Context, words};
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef, Kind};
-use crate::engine::state::links::Tag;
-use crate::engine::state::strict::RulesPart;
-use crate::types::explanation::ConfigReplies;
+use crate::engine::state::links::{LinkId, Tag};
+use crate::engine::state::refusals::is_temporary;
+use crate::engine::state::strict::{LastAsked, RulesPart, RulesPoll};
+use crate::protocol::resp::Reply;
+use crate::types::explanation::{Asker, ConfigReplies};
+use crate::types::ids::ConnId;
 
 const PERIOD: Duration = Duration::from_secs(10);
-/// The period for a node that has refused. A new connection is asked at once.
-const PERIOD_AFTER_REFUSAL: Duration = Duration::from_secs(300);
+/// The period for a node that has refused. ACL LOG counts equal refusals in one entry while less than a minute lies
+/// between them.
+const PERIOD_AFTER_REFUSAL: Duration = Duration::from_secs(30);
+/// The shortest time between requests and those that follow from their replies.
+const PAUSE: Duration = Duration::from_millis(20);
 
 /// Whether the settings of this group's nodes are read.
 pub(crate) fn are_read(group: &Group) -> bool {
@@ -24,29 +32,126 @@ pub(crate) fn are_read(group: &Group) -> bool {
     std::iter::once(&group.primary).chain(group.replicas.values()).any(needs_replicas)
 }
 
-/// Sends CONFIG GET if it is due. It sets no deadline: the next PING or INFO is early enough.
+fn rules_poll<'a>(group: &'a mut Group, which: &InstanceRef) -> Option<&'a mut RulesPoll> {
+    Some(&mut group.get_mut(which)?.data_mut()?.rules_poll)
+}
+
+/// Sends the requests that are due.
 pub(super) fn poll(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>) {
-    let tag = Tag::Rules(RulesPart::Outlook);
+    if matches!(which, InstanceRef::Former(_)) || !are_read(group) {
+        return;
+    }
     let Some((link, data)) = group.get(which).and_then(|node| Some((node.link, node.data()?))) else {
         return;
     };
     let Some(conn) = cx.shared.links.get(link).and_then(|link| link.command.as_ref()) else { return };
-    let (id, poll) = (conn.id, &data.rules_poll);
-    let period = if poll.is_config_refused { PERIOD_AFTER_REFUSAL } else { PERIOD };
-    let is_recent = poll.config_asked.is_some_and(|(asked_on, at)| asked_on == id && cx.now < at + period);
-    if is_recent || matches!(which, InstanceRef::Former(_)) || conn.pending.contains(&tag) || !are_read(group)
-    {
+    if conn.pending.iter().any(|tag| matches!(tag, Tag::Rules(RulesPart::Outlook | RulesPart::Login(_)))) {
         return;
     }
-    let needs_login =
-        requests::auth(group, Kind::Primary, false, cx).is_some() || cx.shared.node.tls_files.is_some();
-    let login = if needs_login && !poll.is_config_refused { &ConfigReplies::LOGIN[..] } else { &[] };
+    let (id, poll) = (conn.id, &data.rules_poll);
+    let asks_config = is_due(poll.config_asked, poll.allows_config == Some(false), id, cx);
+    let asks_logins = is_due(poll.questions_asked, poll.config.answers.has_refusal(), id, cx);
+    let asked = LastAsked { on: Some((id, cx.now)), is_outdated: false };
+    if asks_config {
+        ask_config(group, which, link, asked, cx);
+    }
+    if asks_logins {
+        ask_about_logins(group, which, link, asked, cx);
+    }
+}
+
+/// A new connection is asked at once. The periods set no deadline: the next PING or INFO is early enough.
+fn is_due(last: LastAsked, was_refused: bool, conn: ConnId, cx: &mut Context<'_>) -> bool {
+    match last.on {
+        Some((on, at)) if on == conn && last.is_outdated => cx.due(at + PAUSE, "node settings"),
+        Some((on, at)) if on == conn => {
+            cx.now >= at + if was_refused { PERIOD_AFTER_REFUSAL } else { PERIOD }
+        }
+        Some(_) | None => true,
+    }
+}
+
+fn ask_config(group: &mut Group, which: &InstanceRef, link: LinkId, asked: LastAsked, cx: &mut Context<'_>) {
+    let Some(poll) = rules_poll(group, which) else { return };
+    poll.config_asked = asked;
+    // One request shows whether the node allows them.
+    let count = if poll.allows_config == Some(true) { usize::MAX } else { 1 };
     // Strict mode asks for this itself.
     let writes = (!group.is_strict_or_wanted()).then_some(ConfigReplies::WRITES);
-    for pattern in login.iter().copied().chain(writes) {
-        cx.send(link, words([group.renamed("CONFIG"), "GET", pattern]), tag.clone());
+    for pattern in ConfigReplies::LOGIN.into_iter().chain(writes).take(count) {
+        cx.send(link, words([group.renamed("CONFIG"), "GET", pattern]), Tag::Rules(RulesPart::Outlook));
     }
-    if let Some(data) = group.get_mut(which).and_then(Instance::data_mut) {
-        data.rules_poll.config_asked = Some((id, cx.now));
+}
+
+fn ask_about_logins(
+    group: &mut Group,
+    which: &InstanceRef,
+    link: LinkId,
+    asked: LastAsked,
+    cx: &mut Context<'_>,
+) {
+    let nodes = std::iter::once(&group.primary).chain(group.replicas.values());
+    let logins = nodes.filter_map(|node| node.data()?.rules_poll.config.sent_login()).collect();
+    let asker = asker(group, cx);
+    let Some(data) = group.get_mut(which).and_then(Instance::data_mut) else { return };
+    let Some(info) = &data.info_text else { return };
+    let poll = &mut data.rules_poll;
+    let questions = poll.config.questions(&logins, info, &asker);
+    poll.questions_asked = asked;
+    poll.questions.clone_from(&questions);
+    for (index, question) in questions.iter().enumerate() {
+        let request = question.words(&asker);
+        let Some((name, rest)) = request.split_first() else { continue };
+        let request = words([group.renamed(name)].into_iter().chain(rest.iter().copied()));
+        cx.send(link, request, Tag::Rules(RulesPart::Login(index)));
+    }
+}
+
+/// The daemon's user, with its present and its former password.
+fn asker(group: &Group, cx: &Context<'_>) -> Asker {
+    let text = |word: &Bytes| String::from_utf8_lossy(word).into_owned();
+    let mut asker = Asker::default();
+    for auth in
+        [false, true].into_iter().filter_map(|former| requests::auth(group, Kind::Primary, former, cx))
+    {
+        if let [_, user, _] = &auth[..] {
+            asker.user = text(user);
+        }
+        asker.passwords.extend(auth.last().map(text));
+    }
+    asker
+}
+
+/// Takes a reply to CONFIG GET. After a refusal the earlier values are dropped, because they may have changed.
+pub(super) fn on_config(group: &mut Group, which: &InstanceRef, reply: &Reply) {
+    let Some(poll) = rules_poll(group, which) else { return };
+    if let Reply::Error(text) = reply {
+        if !is_temporary(text) {
+            poll.config = ConfigReplies::default();
+            poll.allows_config = Some(false);
+        }
+        return;
+    }
+    poll.config_asked.is_outdated |= poll.allows_config != Some(true);
+    poll.allows_config = Some(true);
+    let before = poll.config.clone();
+    poll.config.read(reply);
+    if !poll.config.has_same_logins(&before) {
+        for node in group.instance_refs() {
+            if let Some(poll) = rules_poll(group, &node) {
+                poll.questions_asked.is_outdated = true;
+            }
+        }
+    }
+}
+
+/// Takes the reply to a question about a login.
+pub(super) fn on_answer(group: &mut Group, which: &InstanceRef, index: usize, reply: &Reply) {
+    let is_busy = matches!(reply, Reply::Error(text) if is_temporary(text));
+    if !is_busy
+        && let Some(poll) = rules_poll(group, which)
+        && let Some(question) = poll.questions.get(index)
+    {
+        poll.questions_asked.is_outdated |= poll.config.answers.note(question, reply);
     }
 }

@@ -1,12 +1,14 @@
-//! Reads the settings of a data node that strict mode relies on. It also takes the replies for `node_settings.rs`.
+//! Reads the settings of a data node that strict mode relies on.
 
 use std::time::Duration;
 
+use super::node_settings;
 use crate::engine::state::context::{Context, words};
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef};
 use crate::engine::state::links::Tag;
-use crate::engine::state::strict::{RulesPart, RulesPoll, WriteRules};
+use crate::engine::state::refusals::is_temporary;
+use crate::engine::state::strict::{RulesPart, WriteRules};
 use crate::protocol::resp::Reply;
 use crate::types::explanation::ConfigReplies;
 use crate::types::text::cut;
@@ -46,14 +48,14 @@ pub(super) fn poll(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>)
 
 /// Takes the reply to one of the requests. After an error the last values stay: a failover needs `max_lag`.
 pub(crate) fn on_reply(group: &mut Group, which: &InstanceRef, part: RulesPart, reply: &Reply) {
+    match part {
+        RulesPart::Outlook => return node_settings::on_config(group, which, reply),
+        RulesPart::Login(index) => return node_settings::on_answer(group, which, index, reply),
+        RulesPart::Writes => node_settings::on_config(group, which, reply),
+        RulesPart::Backlog | RulesPart::Fsync => {}
+    }
     let Some(data) = group.get_mut(which).and_then(Instance::data_mut) else { return };
     let number = |names: &[&str]| names.iter().find_map(|name| reply.field(name)?.parse::<u64>().ok());
-    if matches!(part, RulesPart::Writes | RulesPart::Outlook) {
-        note_config(&mut data.rules_poll, reply);
-    }
-    if part == RulesPart::Outlook {
-        return;
-    }
     if part == RulesPart::Backlog {
         data.rules_poll.backlog_ttl = number(&["repl-backlog-ttl"]);
         return;
@@ -77,24 +79,6 @@ pub(crate) fn on_reply(group: &mut Group, which: &InstanceRef, part: RulesPart, 
         }
         (None, _) => data.rules_poll.error = Some("its reply lacks a setting".to_owned()),
     }
-}
-
-/// After a refusal the earlier values are dropped, because they may have changed.
-fn note_config(poll: &mut RulesPoll, reply: &Reply) {
-    let Reply::Error(text) = reply else {
-        poll.config.read(reply);
-        poll.is_config_refused = false;
-        return;
-    };
-    if !is_temporary(text) {
-        poll.config = ConfigReplies::default();
-        poll.is_config_refused = true;
-    }
-}
-
-/// These errors end by themselves.
-fn is_temporary(error: &str) -> bool {
-    error.starts_with("LOADING") || error.starts_with("BUSY")
 }
 
 /// An error reply as one short line.

@@ -64,11 +64,6 @@ impl Refused {
         Self { reply: reply.trim_end().to_owned(), at, run_id: run_id.to_owned() }
     }
 
-    /// Whether the node is only busy, and accepts the command later without anybody's help.
-    pub(crate) fn is_temporary(&self) -> bool {
-        self.reply.starts_with("LOADING") || self.reply.starts_with("NOTBUSY")
-    }
-
     /// Whether it still describes the node, whose process has this run id.
     pub(crate) fn holds_for(&self, run_id: &str, now: Time) -> bool {
         (self.run_id.is_empty() || run_id.is_empty() || self.run_id == run_id)
@@ -118,6 +113,12 @@ pub(crate) struct RefusedWrites {
     /// The replicas that counted for `min-replicas-to-write`.
     pub(crate) good_replicas: Option<usize>,
 }
+
+/// Whether an error ends without anybody's help: the node loads its data, or a script runs or has just ended.
+pub(crate) fn is_temporary(text: &str) -> bool {
+    ["LOADING", "BUSY", "NOTBUSY"].iter().any(|code| text.starts_with(code))
+}
+
 /// Whether an error says that a password is missing or wrong.
 pub(crate) fn is_wrong_password(text: &str) -> bool {
     text.starts_with("NOAUTH") || text.starts_with("WRONGPASS")

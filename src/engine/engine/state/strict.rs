@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::addresses::Address;
-use crate::types::explanation::ConfigReplies;
+use crate::types::explanation::{ConfigReplies, LoginQuestion};
 use crate::types::ids::ConnId;
 use crate::types::strict::{Record, Share, Ticket};
 use crate::types::time::Time;
@@ -111,6 +111,8 @@ pub(crate) enum RulesPart {
     Writes,
     /// One of the requests whose replies only explanations use.
     Outlook,
+    /// The question with this index in [`RulesPoll::questions`].
+    Login(usize),
 }
 
 /// The last requests for a node's [`WriteRules`].
@@ -124,10 +126,22 @@ pub(crate) struct RulesPoll {
     pub(crate) syncs_always: bool,
     /// Why the replies gave no rules.
     pub(crate) error: Option<String>,
-    /// The settings for explanations, in both modes: when they were asked for, the replies, and whether the node refuses.
-    pub(crate) config_asked: Option<(ConnId, Time)>,
+    /// The settings for explanations, in both modes.
     pub(crate) config: ConfigReplies,
-    pub(crate) is_config_refused: bool,
+    pub(crate) config_asked: LastAsked,
+    /// Whether the node allows CONFIG GET. `None` before its first reply.
+    pub(crate) allows_config: Option<bool>,
+    /// The last questions about the logins of the group's nodes.
+    pub(crate) questions: Vec<LoginQuestion>,
+    pub(crate) questions_asked: LastAsked,
+}
+
+/// When requests that are repeated were last sent.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct LastAsked {
+    pub(crate) on: Option<(ConnId, Time)>,
+    /// Since then a reply has shown that there is more to ask.
+    pub(crate) is_outdated: bool,
 }
 
 /// Why a recorded node doesn't count in a failover.

@@ -65,8 +65,8 @@ pub(in crate::console) async fn prepare_restore(args: &mut RestoreArgs) -> Resul
         stored_group(&mut args.name, &args.common.store).await?;
     }
     if let Some(target) = &args.into_group {
-        choose(&mut args.common.logins).await;
         args.common.logins.select_group(target);
+        choose(&mut args.common.logins).await;
     }
     Ok(args.common.logins.clone())
 }
@@ -112,6 +112,7 @@ async fn running_group(
             "name the group: with --node or --file no daemon is asked for it".to_owned(),
         ));
     }
+    group::preselect(name, connect)?;
     if asks_daemon || (connect.names_daemon() && !has_file) {
         choose(connect).await;
     }

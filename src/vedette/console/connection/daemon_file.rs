@@ -13,6 +13,7 @@ use crate::console::read_only::ReadOnly;
 use crate::daemon::Credential;
 use crate::files::{self, LARGEST_SECRET};
 use crate::link::login::Address;
+use crate::types::ids::GroupName;
 use crate::types::input::Secret;
 use crate::types::settings::{GroupSettings, HostPort};
 
@@ -29,6 +30,8 @@ pub(super) struct Daemon {
 #[derive(Clone, Debug)]
 pub(super) struct Group {
     pub(super) nodes: Vec<Address>,
+    /// The other daemons that monitor it.
+    pub(super) daemons: Vec<Address>,
     pub(super) account: Account,
 }
 
@@ -128,22 +131,32 @@ fn daemon_account(config: &Config) -> Account {
 }
 
 fn group(config: &Config, group: &GroupSettings) -> Group {
-    let name = Some(group.name.clone());
     let user_in = |target: Secret| {
         let bytes = files::read(&credential_file(config, &target)?, LARGEST_SECRET).ok()?;
         Credential::parse(&bytes, &target).ok()?.value
     };
     let password_in = |target: Secret| credential_file(config, &target).map(Password::File);
-    let user = user_in(Secret::AuthUser(name.clone())).or_else(|| user_in(Secret::AuthUser(None)));
-    let password = password_in(Secret::AuthPass(name)).or_else(|| password_in(Secret::AuthPass(None)));
+    let user = used_by(group, Secret::AuthUser, group.auth_user.clone(), user_in);
     let account = Account {
-        user: user.or_else(|| group.auth_user.clone()).filter(|user| user != "default"),
-        password: password.or_else(|| text(group.auth_pass.as_ref())),
+        user: user.filter(|user| user != "default"),
+        password: used_by(group, Secret::AuthPass, text(group.auth_pass.as_ref()), password_in),
     };
     Group {
         nodes: std::iter::once(&group.primary).chain(&group.known_replicas).map(address).collect(),
+        daemons: group.known_sentinels.iter().map(|known| address(&known.addr)).collect(),
         account,
     }
+}
+
+/// The user or the password that the daemon sends to a group's nodes: from the group's own file, or else from its
+/// `sentinel` line, or else from the file for all groups.
+pub(in crate::console) fn used_by<T>(
+    group: &GroupSettings,
+    kind: fn(Option<GroupName>) -> Secret,
+    line: Option<T>,
+    from_file: impl Fn(Secret) -> Option<T>,
+) -> Option<T> {
+    from_file(kind(Some(group.name.clone()))).or(line).or_else(|| from_file(kind(None)))
 }
 
 fn tls(config: &Config, for_daemons: bool) -> Tls {

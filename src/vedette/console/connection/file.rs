@@ -179,6 +179,14 @@ impl FleetFile {
             || self.daemon.as_ref().is_some_and(|daemon| daemon.is_at(at))
     }
 
+    /// The daemons that may be asked about a group. A daemon's file also lists the daemons of its other groups, which may
+    /// have another group of that name.
+    pub(super) fn daemons_of(&self, group: Option<&str>) -> Vec<Address> {
+        let Some((daemon, name)) = self.daemon.as_ref().zip(group) else { return self.settings.at.clone() };
+        let others = daemon.groups.get(name).into_iter().flat_map(|group| &group.daemons);
+        self.settings.at.iter().take(1).chain(others).cloned().collect()
+    }
+
     /// The name of the group that has this data node.
     pub(super) fn group_of(&self, node: &Address) -> Option<&str> {
         let mut groups = self.daemon.iter().flat_map(|daemon| &daemon.groups);

@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use clap::Args;
 
+pub(super) use self::daemon_file::used_by;
 use self::file::{FleetFile, Machine};
 pub(super) use self::paste::Paste;
 pub(super) use self::settings::BackupSettings;
@@ -182,12 +183,21 @@ impl ConnectArgs {
 
     /// The daemons, in the order in which they are tried. Never empty.
     pub(super) fn addresses(&self) -> Result<Vec<Address>, Failure> {
-        let Settled { given, wrong_at, file, .. } = &*self.settled;
+        let Settled { given, wrong_at, file, group, .. } = &*self.settled;
         if let Some(why) = wrong_at {
             return Err(Failure::Usage(why.clone()));
         }
-        let mut lists = std::iter::once(&given.at).chain(file.as_ref().map(|file| &file.settings.at));
-        Ok(lists.find(|list| !list.is_empty()).cloned().unwrap_or_else(|| vec![default_daemon()]))
+        let filed = file.as_ref().map(|file| file.daemons_of(group.as_deref())).unwrap_or_default();
+        let mut lists = [given.at.clone(), filed].into_iter();
+        Ok(lists.find(|list| !list.is_empty()).unwrap_or_else(|| vec![default_daemon()]))
+    }
+
+    /// The groups of the daemon whose file gives the addresses, and the file's name. Another daemon may have other groups.
+    pub(super) fn filed_groups(&self) -> Option<(Vec<String>, String)> {
+        let file = self.settled.file.as_ref()?;
+        let groups = &file.daemon.as_ref()?.groups;
+        let applies = self.settled.given.at.is_empty() && !groups.is_empty();
+        applies.then(|| (groups.keys().cloned().collect(), format!("'{}'", file.path.display())))
     }
 
     /// The address of the daemon that is asked.

@@ -195,3 +195,23 @@ fn a_remedy_gets_the_logins_of_the_command_that_prints_it() {
         format!("{guard}redis-cli -h a ping")
     );
 }
+
+#[test]
+fn only_the_daemons_of_a_group_are_tried_for_it() {
+    let mut connect = Host::with("sentinel.conf", DAEMON).settle("").unwrap();
+    let mut name = crate::console::group::ONLY.to_owned();
+    let error = crate::console::group::preselect(&mut name, &mut connect).unwrap_err();
+    assert!(error.to_string().ends_with("has a, b"), "{error}");
+    for (group, daemons) in [("a", 2), ("b", 1), ("new", 1)] {
+        connect.select_group(group);
+        assert_eq!(connect.addresses().unwrap().len(), daemons, "{group}");
+    }
+}
+
+#[test]
+fn the_line_of_a_group_beats_the_file_for_all_groups() {
+    let text =
+        "sentinel monitor a 10.0.1.1 6379 2\nsentinel auth-pass a own\nvedette auth-pass-file * DIR/nodes\n";
+    let shown = Host::with("sentinel.conf", text).shown("");
+    assert!(shown.contains("own") && !shown.contains("of-nodes"), "{shown}");
+}

@@ -153,7 +153,7 @@ run_on 2 auth-pass
 cp "$MACHINE/1/etc/vedette/new-password" "$application/next"
 mv "$application/next" "$application/node-password"
 run_on '1 2 3' 'config set'
-on 1 vedette doctor
+run_on '1 2 3' WRONGPASS
 on 3 systemctl restart vedette-backup@mymaster
 # A server that restarts has only the new password, and replicates with it.
 read -r replica _ <<<"$(replicas)"
