@@ -69,10 +69,6 @@ impl Node {
         Info::parse(&self.info).unwrap_or_default()
     }
 
-    pub(super) fn info_text(&self) -> &str {
-        &self.info
-    }
-
     pub(super) fn details(&self) -> Details<'_> {
         Details::parse(&self.info)
     }

@@ -60,7 +60,7 @@ fn draw(seed: u64) -> Vec<Drawn> {
     (0..count).map(node).collect()
 }
 
-/// Returns the answer of `status`. If that promises a failover, the primary is killed, and a write must succeed.
+/// Returns the answer of `status`.
 fn play(seed: u64) -> &'static str {
     let nodes = draw(seed);
     println!("seed {seed}: {nodes:?}");
@@ -81,16 +81,21 @@ fn play(seed: u64) -> &'static str {
         status["replicas"].as_array().unwrap().iter().filter(|one| one["node"]["down"] == true).count()
             == dead
     });
-    let answer = poll("status has an answer", || {
-        let (_, text) = words(&group, &format!("status {NAME}"));
-        let answers = ["would work", "would end without writes", "would fail", "are uncertain"];
-        answers.into_iter().find(|answer| text.contains(&format!("a failover {answer}"))).ok_or(text)
+    keeps_promise(&mut group, &["would work", "would end without writes", "would fail", "are uncertain"])
+}
+
+/// Waits until `status` gives one of these answers. If that promises a failover, the primary is killed, and a write must
+/// succeed.
+fn keeps_promise(group: &mut Group, answers: &[&'static str]) -> &'static str {
+    let answer = poll(&format!("status says one of {answers:?}"), || {
+        let (_, text) = words(group, &format!("status {NAME}"));
+        answers.iter().copied().find(|answer| text.contains(&format!("a failover {answer}"))).ok_or(text)
     });
     if answer == "would work" {
         let old = group.primary_port();
         group.node(old).kill();
         let new = group.wait_for_switch_from(old);
-        poll(&format!("a write succeeds with the seed {seed}"), || {
+        poll("a write succeeds", || {
             let reply = group.node(new).call(&["SET", "key", "value"]).text();
             if reply == "OK" { Ok(()) } else { Err(reply) }
         });
@@ -111,6 +116,70 @@ fn whenever_status_promises_a_failover_a_write_follows() {
         answers.contains_key("would work") && answers.contains_key("would end without writes"),
         "{answers:?}"
     );
+}
+
+const GUARD: &str = "min-replicas-to-write 1";
+const NO_WRITES: &[&str] = &["would end without writes"];
+
+#[test]
+fn a_login_that_only_open_connections_still_have_is_not_counted_on() {
+    let mut group = two_passwords(2, &[GUARD]).start();
+    let mut connections: Vec<_> = group.nodes.iter().map(|node| node.connect().unwrap()).collect();
+    let mut on_replicas = |words: &[&str]| {
+        for connection in &mut connections[1..] {
+            assert_eq!(connection.call(words).text(), "OK");
+        }
+    };
+    for change in [
+        &["CONFIG", "SET", "requirepass", "new"][..],
+        &["CONFIG", "SET", "requirepass", ""],
+        &["ACL", "SETUSER", "default", "resetpass", ">new"],
+    ] {
+        on_replicas(change);
+        keeps_promise(&mut group, NO_WRITES);
+        // Some versions ignore a value that the setting has already.
+        on_replicas(&["CONFIG", "SET", "requirepass", "between"]);
+        on_replicas(&["CONFIG", "SET", "requirepass", NODE_PASSWORD]);
+        says(&group, ["yes", "watching; a failover would work", "do nothing"]);
+    }
+    keeps_promise(&mut group, &["would work"]);
+}
+
+#[test]
+fn the_user_of_the_replicas_must_exist_on_the_next_primary() {
+    let lines =
+        [GUARD, "masteruser copier", "masterauth secret", "user copier on >secret +psync +replconf +ping"];
+    let mut group = two_passwords(2, &lines).start_after(|group| {
+        group.nodes[1..].iter().for_each(|node| drop(node.call(&["ACL", "DELUSER", "copier"])));
+    });
+    let set_user = |group: &Group, rule: &str| {
+        for node in &group.nodes[1..] {
+            let words = ["ACL", "SETUSER", "copier", "on", ">secret", "+replconf", "+ping", rule];
+            assert_eq!(node.call(&words).text(), "OK");
+        }
+    };
+    let doctor_finds =
+        |group: &Group, text: &str| words(group, "doctor --node-user default").1.contains(text);
+    keeps_promise(&mut group, NO_WRITES);
+    assert!(doctor_finds(&group, "The primary has the user 'copier'"));
+    set_user(&group, "-psync");
+    assert!(doctor_finds(&group, "that the next primary refuses"));
+    set_user(&group, "+psync");
+    assert!(!doctor_finds(&group, "the next primary"));
+    keeps_promise(&mut group, &["would work"]);
+}
+
+/// The operator's groups are like this.
+#[test]
+fn a_daemon_that_shares_the_login_of_the_replicas_needs_no_right_for_acl() {
+    let lines = [GUARD, "masteruser fleet", "masterauth secret", "user fleet on >secret ~* &* +@all -acl"];
+    let mut group = Spec {
+        node_lines: lines.map(str::to_owned).to_vec(),
+        group_lines: vec![format!("auth-user {NAME} fleet"), format!("auth-pass {NAME} secret")],
+        ..Spec::default()
+    }
+    .start();
+    keeps_promise(&mut group, &["would work"]);
 }
 
 fn metric(admin: u16, name: &str) -> String {
@@ -189,7 +258,6 @@ fn without_config_get_the_answer_is_unknown_until_the_right_is_granted() {
     assert!(!checks("doctor --node-user default").iter().any(|found| found == "next-primary"));
     for node in &group.nodes {
         node.call(&["ACL", "SETUSER", "watcher", "+config|get"]);
-        node.call(&["CLIENT", "KILL", "USER", "watcher"]);
     }
     says(&group, ["yes", "watching; a failover would work", "do nothing"]);
 }
@@ -201,7 +269,26 @@ fn a_switchover_to_an_outage_is_announced_and_is_not_done() {
     eventually("doctor names the setting", || words(&group, "doctor").1.contains("has no masterauth"));
     let (status, text) = words(&group, &format!("switchover {NAME} --yes"));
     assert!(status == 1 && !text.contains("Done"), "{text}");
-    assert!(text.contains("Clients can't write afterwards") && text.contains("it refuses writes"), "{text}");
+    let parts = ["Clients can't write afterwards", "don't repeat it", "(NOREPLICAS)"];
+    assert!(parts.iter().all(|part| text.contains(part)), "{text}");
+}
+
+#[test]
+fn a_switchover_names_the_cause_of_a_refusal() {
+    let group =
+        Spec { replicas: 1, ..Spec::default() }.start_after(|group| group.nodes[1].set("maxmemory", "1"));
+    let (status, text) = words(&group, &format!("switchover {NAME} --yes --timeout 1h"));
+    assert!(status == 1 && text.contains("don't repeat it") && text.contains("(OOM)"), "{text}");
+}
+
+#[test]
+fn the_timeout_of_a_switchover_ends_the_wait_for_replicas() {
+    let group = two_passwords(1, &[GUARD]).start();
+    // The replica's link stays, but the next one can't be made. Nothing foretells that.
+    let rights = |rule| group.nodes[1].call(&["ACL", "SETUSER", "default", "-acl|dryrun", rule]).text();
+    assert_eq!([rights("-psync"), rights("-sync")], ["OK", "OK"]);
+    let (status, text) = words(&group, &format!("switchover {NAME} --yes --timeout 5"));
+    assert!(status == 1 && text.contains("don't repeat it") && text.contains("(NOREPLICAS)"), "{text}");
 }
 
 /// The commands that the text of `doctor` has below the finding with this title.
@@ -241,12 +328,12 @@ fn printed_remedies_run_as_pasted_with_two_passwords() {
     follow("One daemon alone declares the primary down");
     group.sentinels[1].ok(&["SENTINEL", "SET", NAME, "failover-timeout", "9000"]);
     follow("The daemons have different settings");
-    group.nodes[0].set("masterauth", "");
+    group.nodes.iter().for_each(|node| node.set("masterauth", "old"));
     follow("A data node may not replicate from the next primary");
     follow("A restart of the whole group loses all data");
     follow("A primary that is cut off takes writes");
     group.nodes.iter().for_each(|node| node.set("min-replicas-to-write", "2"));
-    follow("Clients couldn't write after a failover");
+    follow("Clients would not be able to write after a failover");
     group.nodes.iter().for_each(|node| drop(node.call(&["ACL", "SETUSER", "default", "-client|pause"])));
     follow("A failover or switchover could fail");
     assert_eq!(console(&group, &format!("pause {NAME} --for 10m")).0, 0);

@@ -42,7 +42,7 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: "Clients of {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.master_name }} couldn't write after the loss of the primary: 'vedette doctor' names the reason"
+            summary: "Clients of {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.master_name }} would not be able to write after the loss of the primary: 'vedette doctor' names the reason"
             runbook_url: docs/alerts.md#vedettecannotfailover
 
         # Whatever makes `vedette status` end with 1, unless another alert reports it.

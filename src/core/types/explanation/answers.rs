@@ -4,10 +4,12 @@ use serde::{Deserialize, Serialize};
 
 use super::facts::{Activity, Facts, Obstacle, Writes};
 use super::findings::Finding;
+use super::next_primary::WRITES;
 use super::outage::Outage;
 use super::outlook::Outlook;
 use super::remedies::Remedy;
 use super::replication::missing_member;
+use super::servers::CONNECTIONS;
 use super::text::Text;
 use super::verdict::Severity;
 
@@ -90,6 +92,10 @@ fn own_view(facts: &Facts) -> Answer {
         return unknown(&format!(
             "{at} is new, and had no replica in sync at its last report, up to 10 s ago"
         ));
+    }
+    if is_up && facts.rules(&facts.primary).exhausted_clients.is_some() {
+        let text = format!("Only those that are connected: {at} has reached its maxclients");
+        return both(Tone::Failure, Text::new(text), Text::new("It refuses new connections."));
     }
     let good = facts.primary.server.good_replicas.filter(|good| {
         *good < facts.replicas.len() && !facts.is_settling() && facts.needed_replicas().is_none()
@@ -403,7 +409,7 @@ pub(super) fn advice(facts: &Facts, remedies: &[Remedy], findings: &[Finding]) -
     if let Some(fatal) = findings.iter().find(|finding| finding.severity == Severity::Fails) {
         let effect = if fatal.is_disagreement() {
             "clients may write to different nodes"
-        } else if fatal.is_about_promises() || fatal.check == super::next_primary::WRITES {
+        } else if fatal.is_about_promises() || [WRITES, CONNECTIONS].contains(&&*fatal.check) {
             fatal.why.trim_end_matches('.')
         } else {
             failure(facts)
@@ -424,16 +430,11 @@ pub(super) fn advice(facts: &Facts, remedies: &[Remedy], findings: &[Finding]) -
     if let Some(finding) = findings.iter().find(|finding| finding.check == super::discarded::CHECK) {
         return action(&finding.short, &format!("{}.", finding.title));
     }
-    let (detail, line) = match findings.len() {
-        0 => ("All checks passed.".to_owned(), "do nothing".to_owned()),
-        1 => (
-            "One piece of advice is listed under Doctor.".to_owned(),
-            "do nothing; doctor has 1 piece of advice".to_owned(),
-        ),
-        n => (
-            format!("{n} pieces of advice are listed under Doctor."),
-            format!("do nothing; doctor has {n} pieces of advice"),
-        ),
+    // The command has more checks than the daemon, so a number would be wrong.
+    let (detail, line) = if findings.is_empty() {
+        ("All checks passed.", "do nothing")
+    } else {
+        ("Advice is listed under Doctor.", "do nothing; doctor has advice")
     };
     answer(Tone::Plain, Text::new("Nothing"), Text::new(detail), Text::new(line))
 }

@@ -113,17 +113,16 @@ impl Facts {
         chain(self.node_login().into_iter().chain(changes).chain(self.saves(nodes)))
     }
 
-    /// Lets a node log in to a primary with the `requirepass` of `source`. That is in no argument. The password of the
+    /// Lets these nodes log in to a primary with their own `requirepass`. That is in no argument. The password of the
     /// person who runs this may be another one.
-    pub(super) fn set_masterauth(&self, node: &Node, source: &Node) -> String {
-        let get = self.cli(&source.address, &["config", "get", "requirepass"]);
-        let set = self.cli(&node.address, &["-x", "config", "set", "masterauth"]);
-        let steps = [
-            format!("setting=$({get})"),
-            format!("printf %s \"${{setting#requirepass?}}\" | {set}"),
-            "unset setting".to_owned(),
-        ];
-        chain(self.node_login().into_iter().chain(steps).chain(self.saves(&[node])))
+    pub(super) fn set_masterauth(&self, nodes: &[&Node]) -> String {
+        let steps = nodes.iter().flat_map(|node| {
+            let get = self.cli(&node.address, &["config", "get", "requirepass"]);
+            let set = self.cli(&node.address, &["-x", "config", "set", "masterauth"]);
+            [format!("setting=$({get})"), format!("printf %s \"${{setting#requirepass?}}\" | {set}")]
+        });
+        let steps = steps.chain(["unset setting".to_owned()]);
+        chain(self.node_login().into_iter().chain(steps).chain(self.saves(nodes)))
     }
 
     /// The commands that save the settings of these nodes.

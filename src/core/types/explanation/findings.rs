@@ -74,6 +74,7 @@ type Check = fn(&Facts) -> Verdict;
 
 const CHECKS: &[(&str, Check)] = &[
     ("writes", writes),
+    (servers::CONNECTIONS, servers::connections),
     ("pause", super::pause::check),
     ("replicas", replicas),
     ("quorum", quorum),
@@ -168,7 +169,12 @@ fn replicas(facts: &Facts) -> Verdict {
             (why, remedy, command, format!("Allow {at} to be promoted"))
         }
         (Some(_), None) => {
-            let remedy = "Start the replicas again, or repair their links to the primary.".to_owned();
+            let remedy = if facts.replicas.iter().any(|replica| replica.node.replies_with_errors) {
+                "Repair what the replicas' logs name. After a failed save, the usual cause is a full disk."
+            } else {
+                "Start the replicas again, or repair their links to the primary."
+            }
+            .to_owned();
             (why, remedy, String::new(), format!("Repair the replicas of {}", facts.group))
         }
     };
@@ -184,6 +190,9 @@ pub fn why_not(facts: &Facts, replica: &Replica) -> String {
     }
     match &replica.obstacle {
         None => format!("{at} can be promoted."),
+        Some(Obstacle::Down { .. }) if replica.node.replies_with_errors && !replica.node.refuses_login => {
+            format!("{at} runs, but answers PING with an error, such as MISCONF for a failed save.")
+        }
         Some(Obstacle::Down { since: Some(since) }) => {
             format!("{at} has been down for {}.", span(facts.now.saturating_sub(*since)))
         }

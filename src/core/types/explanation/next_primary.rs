@@ -11,6 +11,9 @@ use super::writes::WriteState;
 pub(super) const WRITES: &str = "next-primary";
 pub(super) const LOGIN: &str = "replication-login";
 
+/// redis-sentinel sends INFO every ten seconds. After this many milliseconds it has asked a new primary again.
+const SENTINEL_ASKS_WITHIN: u64 = 12_000;
+
 /// How a replica becomes the primary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(hidden)]
@@ -23,7 +26,7 @@ pub enum Promotion {
 
 impl Facts {
     /// An older daemon and redis-sentinel report no rules. Then only the need for replicas is known.
-    fn rules(&self, node: &Node) -> NodeRules {
+    pub(super) fn rules(&self, node: &Node) -> NodeRules {
         if let Some(rules) = self.access.nodes.iter().find(|rules| rules.address == node.address) {
             return rules.clone();
         }
@@ -79,7 +82,14 @@ impl Facts {
     /// The worst outlook of the replicas that may be promoted. `None` if there is none.
     #[doc(hidden)]
     pub fn worst_outlook(&self, promotion: Promotion) -> Option<Outlook> {
-        Outlook::worst(self.candidates().map(|next| self.outlook(next, promotion)))
+        let outlooks = self.candidates().map(|next| self.outlook(next, promotion));
+        // A replica that refuses is passed over. A recent refusal of all is a failure of its own.
+        let has_refused =
+            |next: &Replica| self.refusals.iter().any(|one| one.is_about_role(&next.node.address));
+        let is_doubtful = self.fit().all(has_refused) && !self.all_fit_refuse();
+        let doubted = if is_doubtful { self.fit().next() } else { None };
+        let doubt = doubted.map(|next| Hindrance { node: next.node.address.clone(), cause: Cause::Role });
+        Outlook::worst(outlooks.chain(doubt.map(Outlook::Unknown)))
     }
 
     /// Whether a failover would work now: a replica would be promoted, and is known to accept writes then.
@@ -140,10 +150,14 @@ impl Facts {
 
 /// INFO alone shows too few replicas only if there is none, or after a client's write was refused.
 pub(super) fn with_known_refusal(mut facts: Facts) -> Facts {
-    let is_watched =
-        matches!(facts.writes, Writes::Yes { .. }) && !facts.is_settling() && !facts.activity.is_acting();
-    if is_watched
-        && (facts.needed_replicas().is_some() || facts.is_genuine())
+    let Writes::Yes { since, .. } = facts.writes else { return facts };
+    let is_reliable = if facts.is_genuine() {
+        since.is_none_or(|since| facts.now >= since.saturating_add(SENTINEL_ASKS_WITHIN))
+    } else {
+        facts.needed_replicas().is_some() && !facts.is_settling()
+    };
+    if is_reliable
+        && !facts.activity.is_acting()
         && let Some(cause) = facts.write_refusal()
     {
         facts.writes = Writes::Refused { cause };
@@ -218,6 +232,10 @@ fn remedy(facts: &Facts, hindrance: &Hindrance) -> Help {
             format!("Repair the disk of {at}"),
             "Its log names the error. The usual cause is a full disk.",
         ),
+        Cause::Role => in_words(
+            "Let the replicas accept SLAVEOF".to_owned(),
+            "Correct the rights of the daemon's user, or 'sentinel rename-command'. A switchover then shows that it works.",
+        ),
         Cause::Replicas { stray: Some(stray), .. } => repair(facts, stray),
         Cause::Replicas { following, .. } => match facts.replicas.iter().find(|replica| replica.node.down) {
             Some(replica) => {
@@ -270,18 +288,20 @@ fn read_settings(facts: &Facts) -> Help {
     }
 }
 
-/// Another node whose `requirepass` the node at `at` should send. There is one only if all nodes require the same
+/// The nodes whose `masterauth` should be the `requirepass` of the group. Empty unless all nodes require the same
 /// password, and none logs in as another user than the default one.
-fn password_source<'a>(facts: &'a Facts, at: &str) -> Option<&'a Node> {
-    let nodes = facts.nodes_up();
-    let login = |node: &Node| facts.rules(node).login;
-    let own = login(nodes.iter().find(|node| node.address == at)?)?;
-    let is_alike =
-        |other: ReplicationLogin| other.requires == own.requires && account(&other.user) == "default";
-    let is_clear = own.requires != ReplicationLogin::NO_PASSWORD
-        && own.requires != own.sends
-        && nodes.iter().all(|node| login(node).is_some_and(is_alike));
-    nodes.into_iter().find(|node| is_clear && node.address != at)
+fn without_common_password(facts: &Facts) -> Vec<&Node> {
+    let logins: Option<Vec<_>> =
+        facts.nodes_up().into_iter().map(|node| Some((node, facts.rules(node).login?))).collect();
+    let logins = logins.unwrap_or_default();
+    let required = logins.first().map_or(ReplicationLogin::NO_PASSWORD, |(_, login)| login.requires);
+    let is_common = required != ReplicationLogin::NO_PASSWORD
+        && logins.iter().all(|(_, login)| login.requires == required && account(&login.user) == "default");
+    logins
+        .into_iter()
+        .filter(|(_, login)| is_common && login.sends != required)
+        .map(|(node, _)| node)
+        .collect()
 }
 
 fn repair(facts: &Facts, stray: &Stray) -> Help {
@@ -289,24 +309,22 @@ fn repair(facts: &Facts, stray: &Stray) -> Help {
     let short = format!("Let {at} log in as a replica");
     match stray.why {
         StrayReason::LacksPassword | StrayReason::RefusedLogin | StrayReason::OtherLogin => {
-            let node = facts.nodes_up().into_iter().find(|node| node.address == *at);
-            let has_commands = facts.access.node_password && facts.access.kubernetes.is_none();
-            match node.zip(password_source(facts, at)) {
-                Some((node, source)) if has_commands => {
-                    let save = if facts.strict.is_some() {
-                        ", and write it into the configuration file by hand"
-                    } else {
-                        ""
-                    };
-                    let text = format!("Set masterauth on {at} to the requirepass of the data nodes{save}:");
-                    (short, (text, facts.set_masterauth(node, source)))
-                }
-                Some(_) | None => in_words(
+            let nodes = without_common_password(facts);
+            if nodes.is_empty() || !facts.access.node_password || facts.access.kubernetes.is_some() {
+                return in_words(
                     short,
                     "Give all data nodes the same masteruser and masterauth, the primary too. Each node must accept \
                      this login, with the rights +psync and +replconf: requirepass and users are not replicated.",
-                ),
+                );
             }
+            let places = nodes.iter().map(|node| node.address.as_str()).collect::<Vec<_>>().join(", ");
+            let save = if facts.strict.is_some() {
+                ", and write it into the configuration file by hand"
+            } else {
+                ""
+            };
+            let text = format!("Set masterauth on {places} to the requirepass of the data nodes{save}:");
+            (short, (text, facts.set_masterauth(&nodes)))
         }
         StrayReason::OtherTransport => {
             in_words(short, "Give all data nodes the same tls-replication, the primary too.")

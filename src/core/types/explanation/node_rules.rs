@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::logins::{Asker, Digest, HAS_USERS, LoginAnswers, LoginQuestion, SentLogin, account};
 use super::writes::WriteState;
-use crate::protocol::info::{Details, Info};
+use crate::protocol::info::{Details, Info, fields};
 use crate::protocol::resp::Reply;
 
 /// From this version on, a replica that refuses writes after a failed save also refuses PING, and so counts as down.
@@ -26,6 +26,8 @@ pub struct NodeRules {
     pub exhausted_limit: Option<u64>,
     /// `maxmemory` in bytes, if the keys that the node can evict seem too small to get below it.
     pub doubtful_limit: Option<u64>,
+    /// `maxclients`, if the node has reached it.
+    pub exhausted_clients: Option<u64>,
     /// Its last write to the append-only file has failed.
     pub has_failed_write: bool,
     /// Its last snapshot has failed, and it is unknown whether that stops writes.
@@ -177,6 +179,10 @@ impl RulesReader {
     /// `None` if `info` is no reply to INFO.
     pub fn rules(&mut self, address: String, info: &[u8], config: &ConfigReplies) -> Option<NodeRules> {
         let details = Details::parse(info);
+        let number = |name: &str| fields(info).find(|(key, _)| *key == name)?.1.parse::<u64>().ok();
+        let connections =
+            details.clients.unwrap_or(0).saturating_add(number("connected_slaves").unwrap_or(0));
+        let exhausted_clients = number("maxclients").filter(|limit| connections >= *limit);
         let info = Info::parse(info)?;
         let state = WriteState::of(&info);
         let limit = info.memory.limit;
@@ -197,6 +203,7 @@ impl RulesReader {
             },
             exhausted_limit: state.exhausted_limit,
             doubtful_limit: (limit > 0 && kept > limit).then_some(limit),
+            exhausted_clients,
             has_failed_write: state.has_failed_write,
             has_failed_save: details.has_failed_save == Some(true) && info.version < Some(REFUSES_PING),
             login: passwords.map(|(sent, requires)| ReplicationLogin {

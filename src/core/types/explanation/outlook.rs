@@ -34,6 +34,8 @@ pub enum Cause {
     Memory { limit: u64 },
     /// A write to its disk has failed.
     Disk,
+    /// It has refused SLAVEOF some time ago.
+    Role,
     /// Only `following` replicas are sure to follow it. `stray` is a node that is up, and is not among them.
     Replicas { needed: Option<u64>, following: u64, stray: Option<Stray> },
     /// It needs an unknown number of replicas, and would have `following`.
@@ -105,6 +107,7 @@ impl Hindrance {
         match &self.cause {
             Cause::Memory { limit } => format!("{at} has more data than its maxmemory of {}", size(*limit)),
             Cause::Disk => format!("{at} has failed to write to its disk"),
+            Cause::Role => format!("{at} has refused SLAVEOF, and has not accepted it since"),
             Cause::Replicas { needed, following, stray } => {
                 let needed = needed.map_or_else(|| "above 0".to_owned(), |needed| needed.to_string());
                 let is_sure = stray.as_ref().is_none_or(|stray| stray.why.is_certain());

@@ -29,9 +29,14 @@ pub struct Refusal {
 const CERTAIN_FOR: u64 = 300_000;
 
 impl Refusal {
+    /// Whether it is a refusal of that node to change its role.
+    pub(super) fn is_about_role(&self, node: &str) -> bool {
+        self.node == node && self.command == "SLAVEOF"
+    }
+
     /// Whether it is a recent refusal of that node to change its role.
     pub(super) fn prevents_promotion(&self, node: &str, now: Moment) -> bool {
-        self.node == node && self.command == "SLAVEOF" && now.saturating_sub(self.at) < CERTAIN_FOR
+        self.is_about_role(node) && now.saturating_sub(self.at) < CERTAIN_FOR
     }
 
     /// All of it, in sentences.

@@ -3,7 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use super::facts::{Facts, Obstacle, Replica, WriteRefusal, Writes};
+use super::next_primary::Promotion;
 use super::outage::Outage;
+use super::outlook::Outlook;
 use super::text::size;
 
 const USUAL_LOSS: &str = "No loss beyond that of a usual failover";
@@ -179,6 +181,9 @@ fn replace_lone_primary(facts: &Facts, good: usize, because: &str) -> Option<Rem
         .iter()
         .filter(|replica| matches!(replica.obstacle, None | Some(Obstacle::LinkBroken { .. })));
     let best = facts.fit().next().or_else(|| usable.max_by_key(|replica| replica.node.offset))?;
+    if matches!(facts.outlook(&best.node, Promotion::Switchover), Outlook::Refuses(_)) {
+        return None;
+    }
     let up = facts.replicas.iter().filter(|replica| !replica.node.down).count();
     if up <= good.saturating_add(1) || facts.strict_in_force().is_some() || facts.api_problem().is_some() {
         return None;

@@ -2,7 +2,7 @@
 
 use super::facts::{Facts, Node, Replica};
 use super::text::short_span;
-use super::verdict::{Verdict, advice, advice_with};
+use super::verdict::{Found, Severity, Verdict, advice, advice_with};
 
 /// Clocks that differ by less, in milliseconds, are taken to be equal. A slow reply to INFO makes a difference,
 /// too.
@@ -106,6 +106,26 @@ impl Facts {
         };
         (format!("Grant {it} on each data node{save}. With an aclfile, also run ACL SAVE there:"), command)
     }
+}
+
+/// The name of the check.
+pub(super) const CONNECTIONS: &str = "connections";
+
+/// A replica's clients are disconnected at its promotion, so its limit prevents no failover.
+pub(super) fn connections(facts: &Facts) -> Verdict {
+    let full =
+        facts.nodes_up().into_iter().find_map(|node| Some((node, facts.rules(node).exhausted_clients?)));
+    let Some((node, limit)) = full else { return Verdict::Passed };
+    let at = &node.address;
+    let found = Found {
+        title: "New clients can't connect",
+        why: format!("{at} has reached its maxclients of {limit}."),
+        remedy: "Close the connections that are not needed, or raise maxclients on each data node."
+            .to_owned(),
+        command: String::new(),
+        short: format!("Close connections to {at}, or raise its maxclients"),
+    };
+    Verdict::Found(if *at == facts.primary.address { Severity::Fails } else { Severity::Advice }, found)
 }
 
 pub(super) fn persistence(facts: &Facts) -> Verdict {

@@ -3,7 +3,8 @@ use super::*;
 use crate::protocol::resp::Reply;
 use crate::types::explanation::tests::{healthy, lines};
 use crate::types::explanation::{
-    Asker, ConfigReplies, Explanation, Facts, Obstacle, Promotion, RulesReader, Status, Writes,
+    Asker, ConfigReplies, Explanation, Facts, Obstacle, Promotion, Refusal, RulesReader, Status,
+    WriteRefusal, Writes,
 };
 
 const NODES: [&str; 3] = ["10.0.1.1:6379", "10.0.2.1:6379", "10.0.3.1:6379"];
@@ -163,6 +164,8 @@ fn only_the_next_primary_can_prove_a_login() {
         ("requirepass= masterauth=own", "other", user("on nopass", ""), Reply::OK, REFUSED),
         ("requirepass= masteruser=default masterauth=own", "other", user("on nopass", ""), Reply::OK, "yes"),
         ("requirepass=own masterauth=", "", denied(), denied(), "no: has no masterauth"),
+        // The asker's password is that of another user than the replicas'.
+        ("requirepass=new masterauth=own", "other", user("on", "new"), Reply::OK, REFUSED),
         (BY_USER, "u", Reply::OK, denied(), "yes"),
         (BY_USER, "u", wrong(), denied(), REFUSED),
         (BY_USER, "", denied(), denied(), UNPROVEN),
@@ -229,6 +232,45 @@ fn a_dead_replica_counts_also_while_the_primary_is_new() {
     assert_eq!(Explanation::new(facts.clone()).status, Status::NewPrimary);
     lose_a_replica(&mut facts);
     assert_eq!(Explanation::new(facts).status, Status::AtRisk);
+}
+
+#[test]
+fn a_primary_at_its_limit_of_connections_needs_attention() {
+    let status = |info| {
+        let explanation = Explanation::new(group([(info, ""), ("", ""), ("", "")]));
+        (explanation.status.needs_attention(), lines(&explanation)[0].contains("maxclients"))
+    };
+    assert_eq!(status("maxclients:20\r\nconnected_clients:17\r\nconnected_slaves:2\r\n"), (false, false));
+    assert_eq!(status("maxclients:20\r\nconnected_clients:18\r\nconnected_slaves:2\r\n"), (true, true));
+}
+
+#[test]
+fn an_old_refusal_of_slaveof_leaves_a_doubt() {
+    let mut facts = group([("", ""); 3]);
+    let refusal = |node: &str| Refusal {
+        node: node.to_owned(),
+        command: "SLAVEOF".to_owned(),
+        reply: "NOPERM".to_owned(),
+        effect: String::new(),
+        at: 0,
+    };
+    facts.now += 3_600_000;
+    facts.refusals.push(refusal(NODES[1]));
+    assert_eq!(answer(&facts, Promotion::Failover), "yes");
+    facts.refusals.push(refusal(NODES[2]));
+    assert!(answer(&facts, Promotion::Failover).starts_with("unknown: 10.0.2.1:6379 has refused SLAVEOF"));
+}
+
+#[test]
+fn no_promotion_is_offered_that_would_end_without_writes() {
+    let offers_promotion = |login: &str| {
+        let settings = format!("min-replicas-to-write=1 {login}");
+        let mut facts = group([(GUARD, &settings); 3]);
+        facts.writes = Writes::Refused { cause: WriteRefusal::Replicas { good: 0 } };
+        facts.replicas.iter_mut().for_each(|replica| replica.linked = false);
+        Explanation::new(facts).remedies.iter().any(|remedy| remedy.command.contains("--accept-loss"))
+    };
+    assert!(offers_promotion("requirepass=a masterauth=a") && !offers_promotion("requirepass=a masterauth="));
 }
 
 #[test]
