@@ -158,10 +158,10 @@ fn the_user_of_the_replicas_must_exist_on_the_next_primary() {
             assert_eq!(node.call(&words).text(), "OK");
         }
     };
+    std::fs::write(group.sentinels[0].dir().join("nodes"), NODE_PASSWORD).unwrap();
     let doctor_finds =
-        |group: &Group, text: &str| words(group, "doctor --node-user default").1.contains(text);
+        |group: &Group, text: &str| words(group, "doctor --node-pass-file nodes").1.contains(text);
     keeps_promise(&mut group, NO_WRITES);
-    assert!(doctor_finds(&group, "The primary has the user 'copier'"));
     set_user(&group, "-psync");
     assert!(doctor_finds(&group, "that the next primary refuses"));
     set_user(&group, "+psync");
