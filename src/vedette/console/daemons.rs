@@ -9,7 +9,7 @@ use crate::agent::options::address;
 use crate::types::explanation::{Activity, Checkup, Explanation, Facts, Finding, Severity, shell_word};
 
 /// Limit for the number of other daemons to query.
-const MOST_DAEMONS: usize = 32;
+pub(super) const MOST_DAEMONS: usize = 32;
 
 /// Compares the view of one daemon with those of the others. Adds what it finds.
 pub(super) async fn compare(own: &mut [Explanation], connect: &ConnectArgs) -> Result<Compared, Failure> {
@@ -116,7 +116,14 @@ fn check(own: &Facts, other: &Explanation, at: &str) -> [Option<Finding>; 4] {
     ]
 }
 
-fn finding(own: &Facts, check: &str, severity: Severity, title: &str, why: String, remedy: &str) -> Finding {
+pub(super) fn finding(
+    own: &Facts,
+    check: &str,
+    severity: Severity,
+    title: &str,
+    why: String,
+    remedy: &str,
+) -> Finding {
     Finding {
         group: own.group.clone(),
         check: check.to_owned(),

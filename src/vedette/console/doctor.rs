@@ -3,8 +3,10 @@
 use std::collections::BTreeSet;
 
 use super::args::{DoctorArgs, Output};
+use super::gaps::{self, Gap, Reason};
 use super::source::Source;
 use super::table::Terminal;
+use super::votes::Votes;
 use super::{Exit, Failure, cluster, daemons, nodes};
 use crate::types::explanation::{Checkup, Explanation, Finding, Severity, Tone};
 
@@ -15,10 +17,12 @@ pub(super) async fn run(args: &DoctorArgs, terminal: &mut Terminal) -> Result<Ex
     let mut explanations = Source::new(&args.connect)?.explain(args.group.as_deref()).await?;
     let compared = daemons::compare(&mut explanations, &args.connect).await?;
     let missing = if args.group.is_none() { compared.missing_groups(&explanations) } else { Vec::new() };
+    let votes = Votes::read(&explanations, &compared.silent, &args.connect).await?;
     let mut gaps = Vec::new();
     for explanation in &mut explanations {
-        let of_nodes = nodes::check(explanation, args).await?;
-        gaps.extend(not_checked(explanation, of_nodes, &compared.silent));
+        let mut skipped = nodes::check(explanation, &args.connect).await?;
+        skipped.extend(votes.check(explanation));
+        gaps.extend(not_checked(explanation, skipped, &compared.silent));
     }
     let mut of_resources = Vec::new();
     if let Some(options) = args.kubectl.clone().or_else(|| std::env::var(KUBECTL).ok()) {
@@ -37,23 +41,16 @@ pub(super) async fn run(args: &DoctorArgs, terminal: &mut Terminal) -> Result<Ex
     Ok(if fails > 0 { Exit::Found } else { Exit::Done })
 }
 
-/// What wasn't checked in a group. The JSON output is a list of findings, so this has the form of one.
-fn not_checked(explanation: &Explanation, of_nodes: Vec<String>, silent: &[String]) -> Option<Finding> {
-    let facts = &explanation.facts;
-    let own = facts.skipped_checks().into_iter().map(|name| format!("the check '{name}'"));
+/// What wasn't checked in a group. `silent` are the daemons whose views couldn't be compared.
+fn not_checked(explanation: &mut Explanation, mut skipped: Vec<Gap>, silent: &[String]) -> Option<Finding> {
+    let Explanation { facts, checkup, .. } = explanation;
     let silent = silent.iter().filter(|at| facts.daemons.iter().any(|daemon| daemon.address == **at));
-    let all: Vec<String> = own.chain(of_nodes).chain(silent.map(|at| format!("the daemon {at}"))).collect();
-    (!all.is_empty()).then(|| Finding {
-        group: facts.group.clone(),
-        check: "not-checked".to_owned(),
-        severity: Severity::Advice,
-        title: "Not everything was checked".to_owned(),
-        why: format!("Left out: {}.", all.join(", ")),
-        remedy: "For the settings of the data nodes, add --node-user or --node-pass-file. Other checks lack data for now."
-            .to_owned(),
-        command: String::new(),
-        short: String::new(),
-    })
+    skipped.extend(silent.map(|at| Gap { check: "views", at: at.clone(), reason: Reason::NoAnswer }));
+    let mut without_data = facts.skipped_checks();
+    let count = without_data.len();
+    without_data.retain(|check| !nodes::has_answered(check, facts, &skipped));
+    checkup.not_checked = checkup.not_checked.saturating_sub(count - without_data.len());
+    gaps::report(facts, &without_data, &skipped)
 }
 
 fn print(
@@ -64,11 +61,13 @@ fn print(
     with_nodes: bool,
     terminal: &mut Terminal,
 ) -> Result<(), Failure> {
-    let mut rest = findings;
+    let mut sorted = findings.to_vec();
+    sorted.sort_by_key(|finding| (finding.severity, finding.check.clone(), finding.title.clone()));
+    let (mut rest, mut advice) = (sorted.as_slice(), 0);
     while let Some((first, others)) = rest.split_first() {
-        // The same advice for many groups or nodes is printed once.
-        let same =
-            others.iter().take_while(|other| other.check == first.check && other.severity == first.severity);
+        // The same advice for many groups or nodes is printed once, and counts once.
+        let same = others.iter().take_while(|other| other.check == first.check && other.title == first.title);
+        advice += usize::from(first.severity == Severity::Advice);
         let same = if first.severity == Severity::Advice { same.count() } else { 0 };
         let groups: BTreeSet<&str> = rest.iter().take(same + 1).map(|one| one.group.as_str()).collect();
         let more = match groups.len() - 1 {
@@ -90,7 +89,6 @@ fn print(
     let not_checked: usize = checkups.iter().map(|checkup| checkup.not_checked).sum();
     let groups =
         if checkups.len() == 1 { "1 group".to_owned() } else { format!("{} groups", checkups.len()) };
-    let advice = findings.len() - fails;
     let how = if with_nodes || not_checked == 0 { "" } else { " (--node-user)" };
     terminal.line(&format!(
         "{groups}, {all} checks: {fails} fail, {advice} advice, {not_checked} not checked{how}"

@@ -9,7 +9,7 @@ use super::args::SwitchoverArgs;
 use super::report::Report;
 use super::source::Source;
 use super::table::Terminal;
-use super::{Exit, Failure, outlook, within};
+use super::{Exit, Failure, nodes, outlook, within};
 use crate::types::explanation::{Activity, Explanation, Facts, millis, shell_word, size};
 use crate::types::history::FailoverRecord;
 use crate::types::maintenance::{NO_WRITE_PAUSE, is_unknown_subcommand};
@@ -52,8 +52,10 @@ pub(super) async fn run(args: &SwitchoverArgs, report: &mut Report) -> Result<Ex
     report.set("may_lose_writes", loss.is_some() || args.accept_loss);
     announce(facts, to, loss.as_deref(), args, &mut report.terminal)?;
     let warning = outlook::before(facts, to);
-    report.set("warning", &warning);
-    warning.iter().try_for_each(|text| report.terminal.paragraph("", text))?;
+    let warnings: Vec<String> =
+        warning.iter().cloned().chain(nodes::warnings(facts, to, &args.connect).await).collect();
+    report.set("warning", (!warnings.is_empty()).then(|| warnings.join(" ")));
+    warnings.iter().try_for_each(|text| report.terminal.paragraph("", text))?;
     if source.is_genuine && !args.reason.is_empty() {
         report.terminal.line("This Sentinel keeps no history: the reason is not recorded.")?;
     }

@@ -2,6 +2,7 @@
 
 mod answers;
 mod fleet;
+mod logins;
 mod outlook;
 mod remedies;
 
