@@ -93,6 +93,12 @@ pub(super) async fn set(args: &SetArgs, report: &mut Report) -> Result<Exit, Fai
         trial.run(&args.connect, args.yes || !report.may_ask(), &mut report.terminal).await?;
     }
     let exit = apply(&args.connect, &source.at, &daemons, &change, report).await?;
+    if report.is_dry_run() && name.ends_with("-script") {
+        let text = "Not checked: whether the script exists on the daemons' machines, and whether their files have \
+                    'sentinel deny-scripts-reconfig no'. Without that line they refuse this change.";
+        report.set("warning", text);
+        report.terminal.paragraph("", text)?;
+    }
     if name.starts_with("auth") && !report.is_dry_run() {
         report_result(&mut source, &args.group, &mut report.terminal).await?;
     }

@@ -99,6 +99,9 @@ impl Reader<'_> {
             other => Err(format!("'{name}' takes yes or no, not '{}'", cut(other, LONGEST_SHOWN))),
         };
         match name {
+            _ if LISTS.contains(&name) && values.iter().any(|value| value.starts_with('#')) => {
+                return Err("a comment needs its own line".to_owned());
+            }
             "at" => {
                 let list = values.join(",");
                 let wrong = |why| format!("'at' is '{}': {why}", cut(&without_login(&list), LONGEST_SHOWN));
