@@ -2,7 +2,7 @@
 
 use super::{console, shell};
 use crate::support::group::NAME;
-use crate::support::{Group, Node, Spec, poll};
+use crate::support::{Group, Login, Node, Spec, poll};
 
 const DOCTOR: &str = "doctor --node-user default";
 
@@ -32,6 +32,8 @@ fn doctor_finds_each_refusal_that_would_follow_a_failover() {
     let lines = [
         "min-replicas-to-write 1",
         "appendonly yes",
+        "requirepass of-admin",
+        "masterauth of-admin",
         "user watcher on >of-watcher &* +@all",
         "user app on >of-app ~* +@all",
         "user guest on nopass +ping",
@@ -39,6 +41,9 @@ fn doctor_finds_each_refusal_that_would_follow_a_failover() {
     let group = Spec {
         node_lines: lines.map(str::to_owned).to_vec(),
         group_lines: vec![format!("auth-user {NAME} watcher"), format!("auth-pass {NAME} of-watcher")],
+        head: vec!["requirepass of-admin".to_owned()],
+        node_login: Login::password("of-admin"),
+        sentinel_login: Login::password("of-admin"),
         // Slow replies on a busy machine must not become advice.
         down_after: std::time::Duration::from_secs(6),
         ..Spec::default()
