@@ -47,7 +47,7 @@ fn parse_user(line: &str) -> Option<(String, User)> {
                 _ if word.starts_with(['+', '-']) => rules.commands.push(word.to_ascii_lowercase()),
                 _ if word.starts_with(['~', '%']) => rules.keys.extend([word.to_owned()]),
                 _ if word.starts_with('&') => {
-                    rules.channels.get_or_insert_default().extend([word.to_owned()])
+                    rules.channels.get_or_insert_default().extend([word.to_owned()]);
                 }
                 _ => {}
             }
