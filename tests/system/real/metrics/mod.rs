@@ -174,8 +174,10 @@ const COVERED: &[(&str, &[&str])] = &[
             "vedette_votes_total",
             "vedette_fast_downs_total",
             "vedette_history_waiting",
+            "vedette_group_failover_timestamp_seconds",
         ],
     ),
+    ("drills::outlook", &["vedette_group_healthy", "vedette_group_writable", "vedette_group_can_fail_over"]),
     ("fleets::rescue", &["vedette_discards_total", "vedette_discarded_bytes_total", "vedette_rescues_total"]),
     (
         "metrics_of_the_process_and_its_clients_change",
@@ -332,6 +334,9 @@ fn metrics_count_failovers_and_votes() {
     watched.group.fail_over();
     let after = watched.samples();
     assert!(near(after["vedette_failovers_total{reason=\"down\",result=\"switched\"}"], 1.0), "{after:#?}");
+    let ended = format!("vedette_group_failover_timestamp_seconds{{master_name=\"{NAME}\",reason=\"down\"}}");
+    assert!(near(before[&ended], 0.0));
+    watched.until("the failover has its time", |samples| samples[&ended] > 0.0);
     for phase in ["agree", "elect", "select", "promote", "reconfigure"] {
         let name = format!("vedette_failover_phase_seconds_count{{phase=\"{phase}\"}}");
         assert!(near(after[&name], 1.0), "{phase} in {after:#?}");
