@@ -222,6 +222,21 @@ fn a_replica_that_returns_late_waits_if_the_primary_went_on_without_it() {
 }
 
 #[test]
+fn a_replica_that_returns_just_before_the_primary_counts_as_down_waits_too() {
+    for (away, primary) in [(500, REPLICA_A), (8_500, PRIMARY)] {
+        let mut world = group(APPENDS);
+        world.ask(&["SENTINEL", "SET", "mymaster", "down-after-milliseconds", "10000"]);
+        world.kill(REPLICA_A);
+        world.kill(REPLICA_B);
+        world.run(12_000);
+        world.lose_primary();
+        world.run(away);
+        world.start_node(REPLICA_A, '0', 0, APPENDS);
+        assert_eq!(world.primary_after(15, true), primary, "{away}");
+    }
+}
+
+#[test]
 fn a_primary_with_files_is_awaited_as_long_as_by_sentinel_unless_a_person_asks() {
     let mut world = group(APPENDS);
     world.ask(&["SENTINEL", "SET", "mymaster", "failover-timeout", "60000"]);

@@ -34,6 +34,9 @@ const SAME_CUT: u64 = 2_000;
 /// A replica that has refused SLAVEOF is the last choice for this time.
 const REFUSAL_COUNTS_FOR: Duration = Duration::from_secs(60);
 
+/// redis-sentinel can take this long to notice a node that has returned: a connection to a vanished host fails slowly.
+const SENTINELS_DELAY: Duration = Duration::from_secs(3);
+
 /// How much of the data a candidate must hold.
 struct DataRule {
     known: Known,
@@ -82,8 +85,9 @@ impl DataRule {
     }
 
     fn excludes(&self, group: &Group, replica: &Instance) -> bool {
-        // redis-sentinel would have found no replica, and a primary that returns before its next attempt keeps its data.
-        let is_late = group.primary.is_down() && replica.last_up_at > group.primary.down_since;
+        // redis-sentinel might have found no replica, and a primary that returns before its next attempt keeps its data.
+        let noticed_at = replica.last_up_at.map(|at| at + SENTINELS_DELAY.min(group.options.down_after));
+        let is_late = group.primary.is_down() && noticed_at > group.primary.down_since;
         let is_loading = replica.data().is_some_and(|data| data.loading);
         let lacks_data = self.known.holding(replica) > self.least
             || is_loading && self.least != Holding::Nothing
