@@ -139,9 +139,9 @@ pub(crate) fn of_edit(group: &RedisGroup, new: &GroupSpec) -> Vec<Effect> {
     live.tls.iter_mut().zip(&new.tls).for_each(|(own, next)| own.clients = next.clients);
     let restarts = of_restarts(&live, new);
     let is_quiet = restarts.is_empty() && old.paused == new.paused && old.config == new.config;
-    let may_be_spared = !restarts.is_empty() && has_unapplied_edit(group);
+    let may_skip_restart = !restarts.is_empty() && has_unapplied_edit(group);
     all.extend(restarts);
-    if may_be_spared {
+    if may_skip_restart {
         all.push(plain("The instances don't have the last edit. If this one only corrects or undoes it, they may not restart."));
     }
     all.extend(of_memory(group, new));

@@ -94,7 +94,7 @@ fn own_view(facts: &Facts) -> Answer {
         ));
     }
     if is_up && facts.rules(&facts.primary).exhausted_clients.is_some() {
-        let text = format!("Only those that are connected: {at} has reached its maxclients");
+        let text = format!("Only connected clients: {at} has reached its maxclients");
         return both(Tone::Failure, Text::new(text), Text::new("It refuses new connections."));
     }
     let good = facts.primary.server.good_replicas.filter(|good| {

@@ -50,7 +50,7 @@ pub struct SentLogin {
     pub(super) password: Digest,
 }
 
-/// The user whom a login with this `masteruser` is for.
+/// The name of the user in a login. An empty `masteruser` means the default user.
 pub(super) const fn account(user: &str) -> &str {
     if user.is_empty() { "default" } else { user }
 }
@@ -102,7 +102,7 @@ impl LoginQuestion {
         }
     }
 
-    /// Whether the reply is in favor of the login. `None` if the node doesn't tell.
+    /// Whether the reply is in favor of the login. `None` if the reply proves nothing.
     fn judge(&self, reply: &Reply) -> Option<bool> {
         match (self.topic, reply) {
             // The second error comes from a node without a password.

@@ -262,14 +262,16 @@ fn remedy(facts: &Facts, hindrance: &Hindrance) -> Help {
 /// How to get an answer that the daemon lacks.
 fn read_settings(facts: &Facts) -> Help {
     const DOCTOR: &str =
-        "'vedette doctor' tells, with an administrator's login in --node-user and --node-pass-file.";
+        "'vedette doctor' checks this if --node-user and --node-pass-file give an administrator's login.";
     let short = "Let the daemons read the settings of the data nodes".to_owned();
     match &facts.access.node_user {
-        _ if facts.is_genuine() => in_words(short, format!("redis-sentinel doesn't tell. {DOCTOR}")),
+        _ if facts.is_genuine() => {
+            in_words(short, format!("redis-sentinel doesn't read these settings. {DOCTOR}"))
+        }
         Some(user) if !facts.primary.server.is_of_operator() => {
             let (text, command) = facts.grant_all(user, &["config|get", "acl|getuser", "acl|dryrun"]);
             let text = format!(
-                "{DOCTOR} The daemons tell within a minute after their user '{user}' has the rights +config|get, \
+                "{DOCTOR} The daemons check it within a minute after their user '{user}' has the rights +config|get, \
                  +acl|getuser and +acl|dryrun. The first also shows passwords. {text}"
             );
             (short, (text, command))

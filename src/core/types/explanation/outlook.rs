@@ -7,7 +7,7 @@
 //! follows the other replica, and clients can write. After a failover no node follows it, and they can't.
 
 use super::node_rules::{NodeRules, ReplicationLogin};
-use super::text::size;
+use super::text::{counted, size};
 
 /// Whether a node would accept writes as the primary.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -128,11 +128,7 @@ impl Hindrance {
 }
 
 fn replicas(count: u64) -> String {
-    match count {
-        0 => "no replica".to_owned(),
-        1 => "1 replica".to_owned(),
-        _ => format!("{count} replicas"),
-    }
+    if count == 0 { "no replica".to_owned() } else { counted(count, "replica") }
 }
 
 impl Outlook {

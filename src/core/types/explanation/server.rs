@@ -15,7 +15,8 @@ const OPERATORS_FILE: &str = "/config/redis.conf";
 
 impl Server {
     /// Whether the server seems to be one of the operator's.
-    pub(super) fn is_of_operator(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_of_operator(&self) -> bool {
         self.config_file.as_deref() == Some(OPERATORS_FILE)
     }
 

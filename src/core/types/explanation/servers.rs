@@ -87,7 +87,9 @@ impl Facts {
         self.grant_all(user, &[right])
     }
 
-    pub(super) fn grant_all(&self, user: &str, rights: &[&str]) -> (String, String) {
+    /// The same for several rights.
+    #[doc(hidden)]
+    pub fn grant_all(&self, user: &str, rights: &[&str]) -> (String, String) {
         let rules: Vec<String> = rights.iter().map(|right| format!("+{right}")).collect();
         if self.access.kubernetes.is_some() {
             return (

@@ -13,7 +13,7 @@ fn group(spec: &Value) -> RedisGroup {
 }
 
 /// The sentences. Those of a loss begin with `!`.
-fn told(effects: Vec<Effect>) -> String {
+fn joined(effects: Vec<Effect>) -> String {
     let line =
         |effect: Effect| format!("{}{}\n", if effect.tone == Tone::Failure { "!" } else { "" }, effect.text);
     effects.into_iter().map(line).collect()
@@ -117,7 +117,7 @@ fn each_edit_names_its_consequence() {
         ),
     ];
     for (old, new, present, absent) in cases {
-        let text = told(of_edit(&group(&old), &group(&new).spec));
+        let text = joined(of_edit(&group(&old), &group(&new).spec));
         assert!(text.contains(present) && !text.contains(absent), "{old} to {new}:\n{text}");
     }
 }
@@ -125,9 +125,9 @@ fn each_edit_names_its_consequence() {
 #[test]
 fn a_restore_says_what_old_volumes_mean() {
     let mut spec = json!({"replicas": 1, "storage": {"size": "1Gi"}});
-    assert!(told(of_creation(&group(&spec).spec)).contains("their data are used"));
+    assert!(joined(of_creation(&group(&spec).spec)).contains("their data are used"));
     spec["source"] = json!({"backup": "old"});
-    let text = told(of_creation(&group(&spec).spec));
+    let text = joined(of_creation(&group(&spec).spec));
     assert!(text.contains("copies nothing") && text.contains("restarts once"), "{text}");
 }
 
@@ -141,7 +141,7 @@ fn a_deletion_promises_the_volumes_only_if_that_is_applied() {
         (json!({"storage": storage("Retain")}), "\nThe volumes are kept. A new group"),
         (json!({"storage": storage("Retain"), "paused": true}), "may not have applied it"),
     ] {
-        let text = told(of_deletion(&group(&spec)));
+        let text = joined(of_deletion(&group(&spec)));
         assert!(text.contains(expected), "{spec}:\n{text}");
     }
 }
@@ -155,7 +155,7 @@ fn replacing_an_instance_without_a_link_or_a_file_is_a_loss() {
     ] {
         let instance =
             Instance { name: "cache-0".to_owned(), role: "Replica".to_owned(), lag, ..Instance::default() };
-        assert_eq!(told(of_replacement(&group(&spec), &instance)).contains('!'), is_loss, "{spec} {lag:?}");
+        assert_eq!(joined(of_replacement(&group(&spec), &instance)).contains('!'), is_loss, "{spec} {lag:?}");
     }
 }
 
@@ -168,7 +168,7 @@ fn a_switchover_without_a_ready_replica_of_its_shard_waits() {
         let instances = json!([{"name": "cache-0-0", "role": "Primary"}, {"name": name, "role": role}]);
         group.status.instances = serde_json::from_value(instances).unwrap();
         assert_eq!(
-            told(of_switchover(&group, "cache-0-0")).contains("The request waits"),
+            joined(of_switchover(&group, "cache-0-0")).contains("The request waits"),
             waits,
             "{name} {role}"
         );
@@ -191,7 +191,7 @@ fn an_edit_of_a_grown_group_starts_from_its_present_size() {
         (spec("1Gi", Value::Null), "It removes 2 shards", "No instance restarts"),
         (cache, "grows to its bound", "It replaces"),
     ] {
-        let text = told(of_edit(&grown, &group(&new).spec));
+        let text = joined(of_edit(&grown, &group(&new).spec));
         assert!(text.contains(present) && !text.contains(absent), "{new}:\n{text}");
     }
 }
@@ -199,17 +199,17 @@ fn an_edit_of_a_grown_group_starts_from_its_present_size() {
 #[test]
 fn a_user_without_a_password_is_named_once() {
     let open = group(&json!({"users": [{"name": "app", "rules": "~* +@all nopass"}]}));
-    assert!(told(of_creation(&open.spec)).contains("any password logs in"));
-    assert!(told(of_edit(&group(&json!({})), &open.spec)).contains("any password logs in"));
-    assert!(!told(of_edit(&open, &GroupSpec { replicas: 5, ..open.spec.clone() })).contains("nopass"));
+    assert!(joined(of_creation(&open.spec)).contains("any password logs in"));
+    assert!(joined(of_edit(&group(&json!({})), &open.spec)).contains("any password logs in"));
+    assert!(!joined(of_edit(&open, &GroupSpec { replicas: 5, ..open.spec.clone() })).contains("nopass"));
 }
 
 #[test]
 fn undoing_a_refused_edit_may_restart_nothing() {
     let mut refused = group(&json!({"config": {"timout": "5"}}));
     let corrected = group(&json!({"config": {"timeout": "5"}})).spec;
-    assert!(!told(of_edit(&refused, &corrected)).contains("may not restart"));
+    assert!(!joined(of_edit(&refused, &corrected)).contains("may not restart"));
     let ready = json!({"type": "Ready", "status": "False", "reason": "SettingRefused", "message": "", "lastTransitionTime": ""});
     refused.status.conditions = serde_json::from_value(json!([ready])).unwrap();
-    assert!(told(of_edit(&refused, &corrected)).contains("may not restart"));
+    assert!(joined(of_edit(&refused, &corrected)).contains("may not restart"));
 }
