@@ -50,6 +50,8 @@ pub enum Refusal {
     Loading,
     UnknownCommand,
     UnknownSubcommand,
+    /// The daemon monitors no group of this name.
+    UnknownGroup,
     /// The server has reached `maxclients`.
     TooManyClients,
     /// Another node of the Redis Cluster has the slot.
@@ -76,6 +78,7 @@ impl Refusal {
             ("err max number of clients", Self::TooManyClients),
             ("moved ", Self::Moved),
             ("ask ", Self::Ask),
+            ("err no such master with that name", Self::UnknownGroup),
             ("err unknown command", Self::UnknownCommand),
             ("err unknown subcommand", Self::UnknownSubcommand),
             ("err unknown sentinel subcommand", Self::UnknownSubcommand),

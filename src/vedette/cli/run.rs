@@ -169,11 +169,9 @@ fn changed(tool: &str, mode: Mode, result: anyhow::Result<(String, Value)>) -> E
     if mode.output == Output::Text {
         return finished(tool, result.map(|(text, _)| text));
     }
-    let mut object = result.as_ref().map_or_else(|_| json!({}), |(_, fields)| fields.clone());
-    object["command"] = json!(tool);
-    object["dry_run"] = json!(mode.dry_run);
-    object["ok"] = json!(result.is_ok());
-    object["error"] = json!(result.as_ref().err().map(|error| format!("{error:#}")));
+    let fields = result.as_ref().map_or_else(|_| json!({}), |(_, fields)| fields.clone());
+    let error = result.as_ref().err().map(|error| format!("{error:#}"));
+    let object = mode.object(tool, fields, result.is_ok(), error.as_deref());
     let printed = print(format!("{object:#}\n").as_bytes());
     result.map_or_else(|error| fail(tool, &error), |_| printed)
 }

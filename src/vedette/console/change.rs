@@ -3,7 +3,6 @@
 //! The first daemon is changed first. If it refuses, the others stay unchanged. Each command can be repeated.
 
 use std::collections::BTreeSet;
-use std::io::IsTerminal as _;
 
 use futures_util::future::join_all;
 use serde_json::json;
@@ -18,7 +17,6 @@ use super::{Exit, Failure, settings};
 use crate::agent::options::address;
 use crate::files::{self, LARGEST_SECRET};
 use crate::link::client::{Client, Error, Refusal};
-use crate::protocol::resp::Reply;
 use crate::types::explanation::{Facts, shell_word};
 use crate::types::maintenance::SET_ONCE;
 use crate::types::text::with_port;
@@ -69,8 +67,7 @@ pub(super) async fn set(args: &SetArgs, report: &mut Report) -> Result<Exit, Fai
         return Ok(Exit::Found);
     }
     // A script is stopped only by the value that would cause failovers at once. For the others it gets the warning.
-    let is_script = !report.may_ask() || !std::io::stdin().is_terminal();
-    let goes_on = args.yes || is_script && name != "down-after-milliseconds";
+    let goes_on = args.yes || !report.may_ask() && name != "down-after-milliseconds";
     if let Some(doubt) = settings::doubt(&name, &args.value)
         && !accepts(&doubt, goes_on, report)?
     {
@@ -332,11 +329,7 @@ async fn send(connect: &ConnectArgs, at: &str, change: &Change<'_>, is_dry_run: 
     let result =
         if is_dry_run { rehearse(&mut client, change).await } else { execute(&mut client, change).await };
     match result {
-        Err(Error::Refused(_, text))
-            if change.subject == "remove" && Reply::NO_SUCH_GROUP.text() == Some(&text) =>
-        {
-            Ok(())
-        }
+        Err(Error::Refused(Refusal::UnknownGroup, _)) if change.subject == "remove" => Ok(()),
         result => result.map_err(|error| change.reason(&error)),
     }
 }
@@ -351,7 +344,9 @@ async fn rehearse(client: &mut Client, change: &Change<'_>) -> Result<(), Error>
             let is_same = is_monitored(client, words).await;
             if is_same { Ok(()) } else { Err(Error::other("it has another group of this name".to_owned())) }
         }
-        (["SENTINEL", "MONITOR", ..], Err(Error::Refused(Refusal::Other, _))) => Ok(()),
+        (["SENTINEL", "MONITOR", ..], Err(Error::Refused(Refusal::UnknownGroup | Refusal::Other, _))) => {
+            Ok(())
+        }
         (["SENTINEL", "SET", _, name, value], Ok(_)) => settings::check(name, value).map_err(Error::other),
         (_, known) => known.map(drop),
     }
@@ -364,8 +359,7 @@ async fn execute(client: &mut Client, change: &Change<'_>) -> Result<(), Error> 
             Ok(reply) if reply.text() == Some("OK") => {}
             Ok(_) => return Err(Error::other("its reply is not OK".to_owned())),
             // Unlike vedette, a genuine Sentinel refuses a repeated MONITOR.
-            Err(Error::Refused(_, text))
-                if text.contains("Duplicate") && is_monitored(client, words).await => {}
+            Err(Error::Refused(Refusal::Other, _)) if is_monitored(client, words).await => {}
             Err(error) => return Err(error),
         }
     }
@@ -374,7 +368,7 @@ async fn execute(client: &mut Client, change: &Change<'_>) -> Result<(), Error> 
 
 /// Whether the daemon has the group of this SENTINEL MONITOR already, with the same values.
 async fn is_monitored(client: &mut Client, words: &[&str]) -> bool {
-    let [_, _, group, host, port, quorum] = words else { return false };
+    let ["SENTINEL", "MONITOR", group, host, port, quorum] = words else { return false };
     let Ok(row) = client.ask(&["SENTINEL", "MASTER", group]).await else { return false };
     [("ip", host), ("port", port), ("quorum", quorum)]
         .iter()

@@ -85,14 +85,9 @@ impl ForwardArgs {
 
 pub(super) async fn run(mut args: ForwardArgs) -> Result<Exit, Failure> {
     args.logins.settle()?;
-    group::preselect(&mut args.group, &mut args.logins)?;
     // With a name, the forwarder starts also while no daemon answers.
-    if args.group == ONLY {
-        args.logins.choose().await?;
-        group::complete(&mut args.group, &args.logins).await?;
-    }
+    group::select(&mut args.group, &mut args.logins, group::Search::ForName).await?;
     args.logins.drop_needless_user().await?;
-    args.logins.select_group(&args.group);
     let files = args.clone();
     let settings = Settings {
         group: args.group.clone(),

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::daemons::finding;
+use super::places::by_finding;
 use crate::types::explanation::{Facts, Finding, Severity};
 
 /// Why a check has no result.
@@ -64,10 +65,7 @@ fn describe(without_data: &[&str], gaps: &[Gap]) -> Option<(String, String)> {
     for gap in gaps {
         checks.entry((gap.reason, gap.at.as_str())).or_default().push(gap.check);
     }
-    let mut places: BTreeMap<(Reason, Vec<&str>), Vec<&str>> = BTreeMap::new();
-    for ((reason, at), names) in checks {
-        places.entry((reason, names)).or_default().push(at);
-    }
+    let places = by_finding(checks.into_iter().map(|((reason, at), names)| (at, (reason, names))));
     let quoted = |names: &[&str]| format!("'{}'", names.join("', '"));
     let mut parts: Vec<String> = places
         .iter()

@@ -10,23 +10,48 @@ pub(super) const ONLY: &str = "\0";
 /// Most names that an error lists.
 const MOST_LISTED: usize = 10;
 
-/// Selects the group as far as that needs no daemon, so that only daemons of this group are tried.
-pub(super) fn preselect(group: &mut String, connect: &mut ConnectArgs) -> Result<(), Failure> {
-    if group == ONLY {
-        let Some((names, file)) = connect.filed_groups() else { return Ok(()) };
+/// When a command looks for a daemon that answers.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Search {
+    /// It fails if none answers.
+    Required,
+    /// It goes on if none answers.
+    Optional,
+    /// Only if a daemon must name the group.
+    ForName,
+}
+
+/// Selects the group and one of its daemons. Replaces [`ONLY`] by the name of the only group.
+pub(super) async fn select(
+    group: &mut String,
+    connect: &mut ConnectArgs,
+    search: Search,
+) -> Result<(), Failure> {
+    if group == ONLY
+        && let Some((names, file)) = connect.filed_groups()
+    {
         *group = only(names, &file)?;
     }
-    connect.select_group(group);
+    // Only the daemons of this group are tried.
+    if group != ONLY {
+        connect.select_group(group);
+    }
+    if search != Search::ForName || group == ONLY {
+        let chosen = connect.choose().await;
+        if search != Search::Optional {
+            chosen?;
+        }
+    }
+    if group == ONLY {
+        *group = only_of_daemon(connect).await.map_err(|failure| connect.explain(failure))?;
+        connect.select_group(group);
+    }
     Ok(())
 }
 
-/// Replaces [`ONLY`] by the name of the daemon's only group.
-pub(super) async fn complete(group: &mut String, connect: &ConnectArgs) -> Result<(), Failure> {
-    if group == ONLY {
-        let mut source = Source::new(connect)?;
-        *group = only(names(&mut source).await?, &source.at)?;
-    }
-    Ok(())
+async fn only_of_daemon(connect: &ConnectArgs) -> Result<String, Failure> {
+    let mut source = Source::new(connect)?;
+    only(names(&mut source).await?, &source.at)
 }
 
 /// The groups that a daemon monitors.

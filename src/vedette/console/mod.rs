@@ -24,6 +24,7 @@ pub(crate) mod node_args;
 mod nodes;
 mod outlook;
 mod pause;
+mod places;
 mod probe;
 mod promote;
 mod read_only;

@@ -1,8 +1,10 @@
 //! What the commands that change something share: `--dry-run`, `--output json`, and the question before the change.
 
+use std::io::IsTerminal as _;
+
 use clap::{Args, ValueEnum};
 use serde::Serialize;
-use serde_json::{Map, Value};
+use serde_json::{Value, json};
 
 use super::confirm::confirmed;
 use super::table::{Terminal, printable};
@@ -21,6 +23,13 @@ pub enum Output {
     Json,
 }
 
+impl Output {
+    /// Whether a person could answer a question. A program that reads JSON can't.
+    pub(super) fn allows_questions(self) -> bool {
+        self == Self::Text && std::io::stdin().is_terminal()
+    }
+}
+
 /// The options of each command that changes something.
 #[derive(Args, Clone, Copy, Debug, Default)]
 pub(crate) struct Mode {
@@ -32,38 +41,47 @@ pub(crate) struct Mode {
     pub(crate) output: Output,
 }
 
+impl Mode {
+    /// The JSON object of a command. `fields` are those that only this command has.
+    pub(crate) fn object(self, command: &str, mut fields: Value, is_ok: bool, error: Option<&str>) -> Value {
+        fields["command"] = json!(command);
+        fields["dry_run"] = json!(self.dry_run);
+        fields["ok"] = json!(is_ok);
+        fields["error"] = json!(error);
+        fields
+    }
+}
+
 /// The output of one change. With `--output json` the sentences go to standard error, and standard output gets one
 /// object at the end, also after a failure.
 pub(super) struct Report {
     pub(super) terminal: Terminal,
     mode: Mode,
-    fields: Map<String, Value>,
+    command: &'static str,
+    fields: Value,
 }
 
 impl Report {
-    pub(super) fn new(command: &str, mode: Mode) -> Self {
+    pub(super) fn new(command: &'static str, mode: Mode) -> Self {
         let terminal = match mode.output {
             Output::Text => Terminal::standard(),
             Output::Json => Terminal::standard_error(),
         };
-        let mut report = Self { terminal, mode, fields: Map::new() };
-        report.set("command", command);
-        report.set("dry_run", mode.dry_run);
-        report
+        Self { terminal, mode, command, fields: json!({}) }
     }
 
     pub(super) const fn is_dry_run(&self) -> bool {
         self.mode.dry_run
     }
 
-    /// Whether a question could be answered. A program that reads JSON can't, and a dry run needs no answer.
+    /// Whether a question may be asked. A dry run needs no answer.
     pub(super) fn may_ask(&self) -> bool {
-        !self.mode.dry_run && self.mode.output == Output::Text
+        !self.mode.dry_run && self.mode.output.allows_questions()
     }
 
     /// Sets a field of the JSON object.
     pub(super) fn set(&mut self, name: &str, value: impl Serialize) {
-        self.fields.insert(name.to_owned(), serde_json::to_value(value).unwrap_or_default());
+        self.fields[name] = serde_json::to_value(value).unwrap_or_default();
     }
 
     /// Whether the command goes on. Asks unless `yes`.
@@ -71,7 +89,7 @@ impl Report {
         if yes || self.mode.dry_run {
             return Ok(true);
         }
-        if !self.may_ask() {
+        if self.mode.output == Output::Json {
             return Err(Failure::Usage("with --output json no question is asked: add --yes".to_owned()));
         }
         let is_confirmed = confirmed(&printable(question))?;
@@ -88,9 +106,10 @@ impl Report {
         if self.mode.output == Output::Text {
             return result;
         }
-        self.set("ok", matches!(result, Ok(Exit::Done)));
-        self.set("error", result.as_ref().err().map(ToString::to_string));
-        let printed = Terminal::standard().json(&self.fields);
+        let error = result.as_ref().err().map(ToString::to_string);
+        let object =
+            self.mode.object(self.command, self.fields, matches!(result, Ok(Exit::Done)), error.as_deref());
+        let printed = Terminal::standard().json(&object);
         result.and_then(|exit| Ok(printed.map(|()| exit)?))
     }
 }

@@ -81,13 +81,22 @@ pub(super) fn check(name: &str, value: &str) -> Result<(), String> {
     }
 }
 
+impl GetArgs {
+    /// Whether the only argument is the name of a setting. It may also be the name of a group.
+    pub(super) fn may_name_setting(&self) -> bool {
+        self.name.is_none() && is_name(&self.group)
+    }
+}
+
 pub(super) async fn get(args: &GetArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let mut source = Source::new(&args.connect)?;
     let (mut group, mut name) = (args.group.clone(), args.name.clone());
-    if name.is_none() && is_name(&group) && !group::names(&mut source).await?.contains(&group) {
-        name = Some(std::mem::replace(&mut group, group::ONLY.to_owned()));
+    if args.may_name_setting() {
+        let groups = group::names(&mut source).await?;
+        if !groups.contains(&group) {
+            name = Some(std::mem::replace(&mut group, group::only(groups, &source.at)?));
+        }
     }
-    group::complete(&mut group, &args.connect).await?;
     let mut all = read(&mut source, &group).await?;
     if let Some(name) = name.as_deref().map(str::to_ascii_lowercase) {
         if !all.contains_key(name.as_str()) {

@@ -9,6 +9,7 @@ use super::backup::{BackupArgs, RestoreArgs};
 use super::change_args::{AddArgs, PauseArgs, RemoveArgs, ResumeArgs, SetArgs};
 use super::connection::ConnectArgs;
 use super::forward::ForwardArgs;
+use super::group::Search;
 use super::node_args::{NodeArgs, PromoteArgs};
 use super::report::{Mode, Report};
 use super::table::{Terminal, WIDTH, wrap};
@@ -22,11 +23,7 @@ type Parts<A> = fn(&mut A) -> (&mut ConnectArgs, Option<&mut String>);
 
 pub(crate) fn status(mut args: StatusArgs) -> Ended {
     complete(async {
-        args.connect.settle()?;
-        if let Some(group) = &args.group {
-            args.connect.select_group(group);
-        }
-        args.connect.choose().await?;
+        prepare((&mut args.connect, args.group.as_mut())).await?;
         let terminal = &mut terminal(&args.connect);
         args.connect.lend_node_login().await?;
         let result = match super::status::run(&args, terminal).await {
@@ -54,7 +51,11 @@ pub(crate) fn list(args: ListArgs) -> Ended {
 }
 
 pub(crate) fn get(args: GetArgs) -> Ended {
-    read(args, |args| (&mut args.connect, None), super::settings::get)
+    let parts: Parts<GetArgs> = |args| {
+        let is_group = !args.may_name_setting();
+        (&mut args.connect, is_group.then_some(&mut args.group))
+    };
+    read(args, parts, super::settings::get)
 }
 
 pub(crate) fn watch(args: WatchArgs) -> Ended {
@@ -183,7 +184,7 @@ fn read<A>(
 
 /// Runs a command that changes something.
 fn change<A>(
-    name: &str,
+    name: &'static str,
     mode: Mode,
     args: Result<A, Failure>,
     parts: Parts<A>,
@@ -203,17 +204,11 @@ fn change<A>(
     })
 }
 
-async fn prepare(
-    (connect, mut group): (&mut ConnectArgs, Option<&mut String>),
-) -> Result<ConnectArgs, Failure> {
+async fn prepare((connect, group): (&mut ConnectArgs, Option<&mut String>)) -> Result<ConnectArgs, Failure> {
     connect.settle()?;
-    if let Some(group) = &mut group {
-        group::preselect(group, connect)?;
-    }
-    connect.choose().await?;
-    if let Some(group) = group {
-        group::complete(group, connect).await.map_err(|failure| connect.explain(failure))?;
-        connect.select_group(group);
+    match group {
+        Some(group) => group::select(group, connect, Search::Required).await?,
+        None => connect.choose().await?,
     }
     Ok(connect.clone())
 }

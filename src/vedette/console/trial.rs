@@ -1,6 +1,5 @@
 //! Tries an address or a login for `vedette set` and `add`. Otherwise a mistake would show only at the next failover.
 
-use std::io::IsTerminal;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -55,7 +54,7 @@ impl Trial<'_> {
                 Err(why) => terminal.paragraph("", &format!("Warning: {at} {why}."))?,
             }
         }
-        let asks = results.iter().any(Result::is_err) && !yes && std::io::stdin().is_terminal();
+        let asks = results.iter().any(Result::is_err) && !yes;
         if asks && !confirmed("Make the change nevertheless?")? {
             return Err(Failure::Refused("Nothing was changed".to_owned()));
         }

@@ -4,8 +4,9 @@ use std::path::PathBuf;
 
 use super::args::{BackupArgs, BackupCommand, Common, RestoreArgs, SourceArgs, StoreArgs};
 use crate::backup::store::{Store, check_name};
+use crate::console::Failure;
 use crate::console::connection::{BackupSettings, ConnectArgs};
-use crate::console::{Failure, group};
+use crate::console::group::{self, Search};
 
 /// Returns the connection options.
 pub(in crate::console) async fn prepare(args: &mut BackupArgs) -> Result<ConnectArgs, Failure> {
@@ -112,13 +113,8 @@ async fn running_group(
             "name the group: with --node or --file no daemon is asked for it".to_owned(),
         ));
     }
-    group::preselect(name, connect)?;
-    if asks_daemon || (connect.names_daemon() && !has_file) {
-        choose(connect).await;
-    }
-    group::complete(name, connect).await.map_err(|failure| connect.explain(failure))?;
-    connect.select_group(name);
-    Ok(())
+    let needs_daemon = asks_daemon || (connect.names_daemon() && !has_file);
+    group::select(name, connect, if needs_daemon { Search::Optional } else { Search::ForName }).await
 }
 
 async fn stored_group(name: &mut String, store: &StoreArgs) -> Result<(), Failure> {

@@ -1,6 +1,5 @@
 //! `vedette restore`.
 
-use std::io::IsTerminal as _;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -257,10 +256,7 @@ async fn into_server(
     session: &mut Session<'_>,
     terminal: &mut Terminal,
 ) -> Result<(), Failure> {
-    if !args.yes
-        && !args.copy.dry_run
-        && (args.common.store.output == Output::Json || !std::io::stdin().is_terminal())
-    {
+    if !args.yes && !args.copy.dry_run && !args.common.store.output.allows_questions() {
         return Err(Failure::Usage(
             "it can't ask for confirmation without a terminal, or with --output json: add --yes".to_owned(),
         ));

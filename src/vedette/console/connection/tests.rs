@@ -4,6 +4,7 @@ use clap::FromArgMatches as _;
 
 use super::*;
 use crate::backup::endpoint::Endpoint;
+use crate::console::group::{self, Search};
 use crate::files::samples::saved_forms;
 
 const FLEET: &str = "# production\nat 10.0.0.1:26379,10.0.0.2\nat 10.0.0.3\nsentinel-pass-file daemons\nnode-user ops\n\
@@ -196,15 +197,15 @@ fn a_remedy_gets_the_logins_of_the_command_that_prints_it() {
     );
 }
 
-#[test]
-fn only_the_daemons_of_a_group_are_tried_for_it() {
+#[tokio::test]
+async fn only_the_daemons_of_a_group_are_tried_for_it() {
     let mut connect = Host::with("sentinel.conf", DAEMON).settle("").unwrap();
-    let mut name = crate::console::group::ONLY.to_owned();
-    let error = crate::console::group::preselect(&mut name, &mut connect).unwrap_err();
+    let mut name = group::ONLY.to_owned();
+    let error = group::select(&mut name, &mut connect, Search::ForName).await.unwrap_err();
     assert!(error.to_string().ends_with("has a, b"), "{error}");
-    for (group, daemons) in [("a", 2), ("b", 1), ("new", 1)] {
-        connect.select_group(group);
-        assert_eq!(connect.addresses().unwrap().len(), daemons, "{group}");
+    for (name, daemons) in [("a", 2), ("b", 1), ("new", 1)] {
+        group::select(&mut name.to_owned(), &mut connect, Search::ForName).await.unwrap();
+        assert_eq!(connect.addresses().unwrap().len(), daemons, "{name}");
     }
 }
 

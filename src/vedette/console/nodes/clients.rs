@@ -4,6 +4,7 @@ use super::acl::{self, Categories, Users};
 use super::settings::Reach;
 use super::users::{self, Difference};
 use crate::console::daemons::finding;
+use crate::console::places::by_finding;
 use crate::console::probe::{Logins, Probe};
 use crate::types::explanation::{Facts, Finding, Node, Severity};
 
@@ -70,13 +71,7 @@ async fn read_categories(probe: &mut Probe) -> Option<Categories> {
 
 /// One finding about all differences. Each comes with the address of its replica.
 pub(super) fn other_users(facts: &Facts, differences: &[(&str, Difference)]) -> Option<Finding> {
-    let mut merged: Vec<(&Difference, Vec<&str>)> = Vec::new();
-    for (at, difference) in differences {
-        match merged.iter_mut().find(|(known, _)| *known == difference) {
-            Some((_, places)) => places.push(at),
-            None => merged.push((difference, vec![*at])),
-        }
-    }
+    let mut merged = by_finding(differences.iter().map(|(at, difference)| (*at, difference)));
     merged.sort_by_key(|(difference, _)| !difference.is_outage);
     let (severity, title) = if merged.first()?.0.is_outage {
         (Severity::Fails, "Clients or replicas would be refused after a failover")
@@ -109,7 +104,7 @@ pub(super) fn protected_mode(facts: &Facts, nodes: &[&Node]) -> Option<Finding> 
 /// Finds a change of a password that wasn't finished.
 pub(super) fn old_password(facts: &Facts, nodes: &[Surveyed<'_>]) -> Option<Finding> {
     // The operator keeps a former password on purpose, and removes it itself.
-    if facts.access.kubernetes.is_some() {
+    if facts.primary.server.is_of_operator() {
         return None;
     }
     nodes.iter().find_map(|one| {

@@ -1,6 +1,7 @@
 //! Whether the data nodes would accept the commands that the daemons send in a failover.
 
 use crate::console::daemons::finding;
+use crate::console::places::by_finding;
 use crate::console::probe::Probe;
 use crate::protocol::resp::Reply;
 use crate::types::explanation::{Facts, Finding, Severity};
@@ -36,7 +37,7 @@ pub(super) struct Refused {
     lacks_slaveof: bool,
     /// It has neither SLAVEOF nor REPLICAOF under any name.
     has_fixed_role: bool,
-    /// Whether it has told about the rights.
+    /// Whether it has answered for all rights.
     pub(super) is_known: bool,
 }
 
@@ -55,7 +56,7 @@ pub(super) async fn read(probe: &mut Probe, facts: &Facts, at: &str, connected: 
     }
     let user =
         access.node_user.as_deref().or(connected).or_else(|| access.node_password.then_some("default"));
-    // Every server has PING. Asking for it first spares the ACL LOG an entry for each right.
+    // Every server has PING. Asking for it first avoids an entry in ACL LOG for each right.
     let Some(user) = user else { return refused };
     if probe.allows(user, &["ping"]).await.is_none() {
         return refused;
@@ -75,11 +76,7 @@ pub(super) fn check(facts: &Facts, nodes: &[Refused]) -> [Option<Finding>; 2] {
             Severity::Fails => "A replica would refuse its promotion",
             Severity::Advice => "A failover or switchover could fail",
         };
-        let (remedies, commands): (Vec<_>, Vec<_>) =
-            missing.rights.iter().map(|right| facts.grant(missing.user, right)).unzip();
-        let has_commands = commands.iter().all(|command| !command.is_empty());
-        let command = if has_commands { commands.join(" &&\n") } else { String::new() };
-        let remedy = if has_commands { remedies[0].clone() } else { remedies.join(" ") };
+        let (remedy, command) = facts.grant_all(missing.user, &missing.rights);
         Finding { command, ..finding(facts, CHECK, missing.severity, title, missing.why, &remedy) }
     });
     let renamed = missing_command(nodes).map(|(severity, why)| {
@@ -103,14 +100,7 @@ fn missing_rights(nodes: &[Refused]) -> Option<MissingRights<'_>> {
     let all = NEEDED.into_iter().chain([FOR_STRICT_MODE]).map(|(right, _)| right);
     let rights: Vec<&str> =
         all.filter(|right| lacking.iter().any(|node| node.rights.contains(right))).collect();
-    let mut parts: Vec<(&[&str], Vec<&str>)> = Vec::new();
-    for node in &lacking {
-        match parts.iter_mut().find(|(rights, _)| *rights == node.rights) {
-            Some((_, places)) => places.push(&node.at),
-            None => parts.push((node.rights.as_slice(), vec![node.at.as_str()])),
-        }
-    }
-    let parts: Vec<String> = parts
+    let parts: Vec<String> = by_finding(lacking.iter().map(|node| (node.at.as_str(), &node.rights)))
         .iter()
         .map(|(rights, places)| format!("+{} on {}", rights.join(" +"), places.join(", ")))
         .collect();
