@@ -122,6 +122,7 @@ fn answered(
         | Tag::Mark
         | Tag::Marker(_)
         | Tag::Role(_)
+        | Tag::RoleCheck(_)
         | Tag::Rules(_)
         | Tag::Subscribe
         | Tag::Change(_)
@@ -156,6 +157,10 @@ fn answered(
             Tag::RoleAlone => {
                 changes::on_role_alone(group, &which, reply, &mut cx);
                 true
+            }
+            Tag::RoleCheck(probe) => {
+                monitor::role_check::on_reply(group, &which, probe, reply, &mut cx);
+                false
             }
             Tag::Ping => {
                 monitor::on_ping_reply(group, &which, reply.text().unwrap_or_default(), &mut cx);

@@ -40,6 +40,23 @@ fn protected(spec: Spec) -> Spec {
     }
 }
 
+const NODE_PASSWORD: &str = "of-the-nodes";
+const DAEMON_PASSWORD: &str = "of-the-daemons";
+
+/// The data nodes and the daemons have different passwords.
+fn two_passwords(replicas: usize, lines: &[&str]) -> Spec {
+    let login = [format!("requirepass {NODE_PASSWORD}"), format!("masterauth {NODE_PASSWORD}")];
+    Spec {
+        replicas,
+        node_lines: login.into_iter().chain(lines.iter().map(|line| (*line).to_owned())).collect(),
+        head: vec![format!("requirepass {DAEMON_PASSWORD}")],
+        group_lines: vec![format!("auth-pass {NAME} {NODE_PASSWORD}")],
+        node_login: Login::password(NODE_PASSWORD),
+        sentinel_login: Login::password(DAEMON_PASSWORD),
+        ..Spec::default()
+    }
+}
+
 /// Runs a script in the first daemon's folder, with vedette on the path and the group's password in the environment.
 fn shell(group: &Group, script: &str) -> (i32, String) {
     let folder = Path::new(env!("CARGO_BIN_EXE_vedette")).parent().unwrap();

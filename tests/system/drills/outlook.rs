@@ -5,26 +5,9 @@ use std::collections::BTreeMap;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
-use super::{console, says, shell, values};
+use super::{DAEMON_PASSWORD, NODE_PASSWORD, console, says, shell, two_passwords, values};
 use crate::support::group::NAME;
-use crate::support::{Group, Login, Port, Spec, eventually, poll};
-
-const NODE_PASSWORD: &str = "of-the-nodes";
-const DAEMON_PASSWORD: &str = "of-the-daemons";
-
-/// The data nodes and the daemons have different passwords.
-fn two_passwords(replicas: usize, lines: &[&str]) -> Spec {
-    let login = [format!("requirepass {NODE_PASSWORD}"), format!("masterauth {NODE_PASSWORD}")];
-    Spec {
-        replicas,
-        node_lines: login.into_iter().chain(lines.iter().map(|line| (*line).to_owned())).collect(),
-        head: vec![format!("requirepass {DAEMON_PASSWORD}")],
-        group_lines: vec![format!("auth-pass {NAME} {NODE_PASSWORD}")],
-        node_login: Login::password(NODE_PASSWORD),
-        sentinel_login: Login::password(DAEMON_PASSWORD),
-        ..Spec::default()
-    }
-}
+use crate::support::{Group, Port, Spec, eventually, poll};
 
 /// The output of a command in one line.
 fn words(group: &Group, command: &str) -> (i32, String) {
@@ -36,25 +19,28 @@ fn words(group: &Group, command: &str) -> (i32, String) {
 #[derive(Debug)]
 struct Drawn {
     min_replicas: u32,
-    /// A further setting.
-    fault: Option<(&'static str, &'static str)>,
+    /// A command that changes its settings or users.
+    fault: Option<&'static [&'static str]>,
     is_dead: bool,
 }
 
 fn draw(seed: u64) -> Vec<Drawn> {
-    const FAULTS: [(&str, &str); 5] = [
-        ("maxmemory", "1"),
-        ("masterauth", ""),
-        ("masterauth", "old"),
-        ("replica-priority", "0"),
-        ("min-replicas-max-lag", "0"),
+    const FAULTS: [&[&str]; 8] = [
+        &["CONFIG", "SET", "maxmemory", "1"],
+        &["CONFIG", "SET", "masterauth", ""],
+        &["CONFIG", "SET", "masterauth", "old"],
+        &["CONFIG", "SET", "masteruser", "missing"],
+        &["CONFIG", "SET", "replica-priority", "0"],
+        &["CONFIG", "SET", "min-replicas-max-lag", "0"],
+        &["ACL", "SETUSER", "default", "-slaveof"],
+        &["ACL", "SETUSER", "default", "-@admin", "+config", "+client", "+role", "+psync", "+replconf"],
     ];
     let mut random = StdRng::seed_from_u64(seed);
     let usual = [0, 1, 1, 1, 2][random.random_range(0..5)];
     let count = [2, 3, 3, 3, 4, 4][random.random_range(0..6)];
     let node = |index| Drawn {
         min_replicas: if random.random_bool(0.15) { random.random_range(0..3) } else { usual },
-        fault: (index > 0 && random.random_bool(0.25)).then(|| FAULTS[random.random_range(0..FAULTS.len())]),
+        fault: (index > 0 && random.random_bool(0.3)).then(|| FAULTS[random.random_range(0..FAULTS.len())]),
         is_dead: index > 1 && random.random_bool(0.25),
     };
     (0..count).map(node).collect()
@@ -69,7 +55,7 @@ fn play(seed: u64) -> &'static str {
         eventually("the replicas follow", || group.nodes[1..].iter().all(|node| node.follows(port)));
         for (node, drawn) in group.nodes.iter().zip(&nodes) {
             node.set("min-replicas-to-write", &drawn.min_replicas.to_string());
-            drawn.fault.iter().for_each(|(name, value)| node.set(name, value));
+            drawn.fault.iter().for_each(|command| assert_eq!(node.call(command).text(), "OK"));
         }
     });
     for (node, _) in group.nodes.iter_mut().zip(&nodes).filter(|(_, drawn)| drawn.is_dead) {
@@ -167,6 +153,24 @@ fn the_user_of_the_replicas_must_exist_on_the_next_primary() {
     set_user(&group, "+psync");
     assert!(!doctor_finds(&group, "the next primary"));
     keeps_promise(&mut group, &["would work"]);
+}
+
+#[test]
+fn no_failover_is_promised_while_the_replicas_would_refuse_slaveof() {
+    let lines = ["rename-command SLAVEOF FOLLOW", "user watcher on >secret ~* &* +@all -acl -slaveof"];
+    let own_user = [format!("auth-user {NAME} watcher"), format!("auth-pass {NAME} secret")];
+    for (line, group_lines) in lines.into_iter().zip([Vec::new(), own_user.to_vec()]) {
+        let mut group = Spec { node_lines: vec![line.to_owned()], group_lines, ..Spec::default() }.start();
+        keeps_promise(&mut group, &["would fail"]);
+        assert_eq!(console(&group, "status").0, 1);
+        if line.starts_with("rename") {
+            let rename = ["SENTINEL", "SET", NAME, "rename-command", "SLAVEOF", "FOLLOW"];
+            group.sentinels.iter().for_each(|daemon| daemon.ok(&rename));
+        } else {
+            group.nodes.iter().for_each(|node| drop(node.call(&["ACL", "SETUSER", "watcher", "+slaveof"])));
+        }
+        keeps_promise(&mut group, &["would work"]);
+    }
 }
 
 /// The operator's groups are like this.

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::{PASSWORD, console, paste, protected, remedy, says, shell, values};
+use super::{PASSWORD, console, paste, protected, remedy, says, shell, two_passwords, values};
 use crate::support::group::NAME;
 use crate::support::{Group, Login, Spec, eventually, poll};
 
@@ -129,6 +129,11 @@ fn a_changed_password_and_a_lost_quorum_end_by_their_remedies() {
 #[test]
 fn a_changed_password_and_a_lost_quorum_end_by_their_remedies_with_passwords_and_tls() {
     outages_end(protected(Spec::default()));
+}
+
+#[test]
+fn a_changed_password_and_a_lost_quorum_end_by_their_remedies_with_two_passwords() {
+    outages_end(two_passwords(2, &[]));
 }
 
 #[test]

@@ -8,11 +8,12 @@ use super::outcome;
 use super::outcome::{BUSY, Outcome, finish, refuse_when_saved, when_saved};
 use super::words::Words;
 use crate::engine::coordination::Coordination;
+use crate::engine::monitor::access;
+use crate::engine::state::State;
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::InstanceRef;
 use crate::engine::state::waiting::Parked;
-use crate::engine::state::{State, registry};
 use crate::protocol::resp::Reply;
 use crate::types::action::{Action, Actions, Level};
 use crate::types::ids::{CheckId, ClientId};
@@ -239,12 +240,12 @@ fn apply(
                 options.former_pass = std::mem::replace(&mut options.auth_pass, text());
             }
             "******".clone_into(&mut shown);
-            registry::drop_data_links(group, cx);
+            access::use_new_login(group, cx);
         }
         Name::AuthUser => {
             group.options.auth_user = text();
             shown = value.replace(|c: char| c.is_ascii_control(), " ");
-            registry::drop_data_links(group, cx);
+            access::use_new_login(group, cx);
         }
         Name::RenameCommand => {
             let to = words.text(at + 1).unwrap_or_default();

@@ -5,7 +5,7 @@
 //! the fault is most likely in this daemon's own configuration. Then this daemon's opinion doesn't count, and
 //! it starts no failover.
 
-use super::requests;
+use super::{requests, returned};
 use crate::engine::state::addresses::Address;
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
@@ -52,6 +52,7 @@ pub(crate) fn is_refusal(text: &str, tag: &Tag) -> bool {
         && !matches!(
             tag,
             Tag::Role(_)
+                | Tag::RoleCheck(_)
                 | Tag::Rules(_)
                 | Tag::Mark
                 | Tag::Marker(_)
@@ -146,6 +147,15 @@ pub(crate) fn hello_with_own_id(hello: &Hello<'_>, cx: &mut Context<'_>) {
     cx.warn_once(None, &text.clone(), text);
 }
 
+/// Closes the links to the primary and all replicas, so that they reconnect with new credentials.
+pub(crate) fn use_new_login(group: &mut Group, cx: &mut Context<'_>) {
+    for link in std::iter::once(&group.primary).chain(group.replicas.values()).map(|instance| instance.link) {
+        cx.drop_link(link);
+    }
+    returned::note_possible_return(group, cx);
+    cx.shared.marked.insert(group.id);
+}
+
 /// A credential has changed. The links that use it reconnect.
 pub(crate) fn take_secret(
     state: &mut State,
@@ -172,9 +182,9 @@ pub(crate) fn take_secret(
     let (mut cx, groups) = state.split(now, out);
     match secret {
         Secret::AuthUser(about) | Secret::AuthPass(about) => {
-            for group in groups.values() {
+            for group in groups.values_mut() {
                 if about.as_ref().is_none_or(|name| *name == group.name) {
-                    registry::drop_data_links(group, &mut cx);
+                    use_new_login(group, &mut cx);
                 }
             }
         }

@@ -172,7 +172,7 @@ fn note_run_id(group: &mut Group, which: &InstanceRef, run_id: &str, cx: &mut Co
         }
         cx.event(Level::Notice, "+reboot", group, which, "");
         if *which != InstanceRef::Primary {
-            returned::note_restart(group, cx);
+            returned::note_possible_return(group, cx);
         }
         if watch_reboots || (*which == InstanceRef::Primary && group.duties.compare_data) {
             // The replicas' INFO shows whether the primary has lost its data.

@@ -28,6 +28,7 @@ pub(crate) mod requests;
 pub(crate) mod rescue;
 pub(crate) mod returned;
 pub(crate) mod role;
+pub(crate) mod role_check;
 pub(crate) mod rounds;
 pub(crate) mod sightings;
 pub(crate) mod stand_in;
@@ -117,6 +118,7 @@ fn send_periodic(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>) {
     }
     write_rules::poll(group, which, cx);
     node_settings::poll(group, which, cx);
+    role_check::poll(group, which, cx);
     let Some(instance) = group.get(which).filter(|_| group.duties.publish_hellos) else { return };
     let turn = turn_after(instance.published_at, cx.shared.periods.publish_period());
     let at = match instance.hello_wanted_at {

@@ -22,7 +22,7 @@ const PERIOD: Duration = Duration::from_secs(10);
 /// The period for a node that has refused. ACL LOG counts equal refusals in one entry while less than a minute lies
 /// between them.
 const PERIOD_AFTER_REFUSAL: Duration = Duration::from_secs(30);
-/// The shortest time between requests and those that follow from their replies.
+/// A reply can cause further requests. They wait at least this long after the previous ones.
 const PAUSE: Duration = Duration::from_millis(20);
 
 /// Whether the settings of this group's nodes are read.

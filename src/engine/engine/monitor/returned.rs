@@ -21,8 +21,9 @@ pub(super) fn note_new_link(group: &mut Group, cx: &mut Context<'_>) {
     }
 }
 
-/// A replica has started again, so the primary may have too. A replica that keeps restarting leaves time for a failover.
-pub(super) fn note_restart(group: &mut Group, cx: &mut Context<'_>) {
+/// A replica has started again, or the daemon has a new login, so the primary may answer again too. If that keeps
+/// happening, time is left for a failover.
+pub(super) fn note_possible_return(group: &mut Group, cx: &mut Context<'_>) {
     let last = reported_at(group, group.primary.down_since);
     if group.primary.is_down() && last.is_none_or(|at| cx.now.since(at) > REPLY_WAIT * 3) {
         try_primary(group, cx);

@@ -13,6 +13,8 @@ pub(crate) struct Displaced {
     pub(crate) run_id: String,
     /// The replication id that it had as a primary, if known.
     pub(crate) history: Option<ReplId>,
+    /// The replication id of the last replaced primary whose data descend from `history`.
+    descendant: Option<ReplId>,
     /// That process had just started, so its history is no later than the failover.
     pub(crate) had_restarted: bool,
     /// Since when it is seen to report itself as a primary again.
@@ -23,19 +25,41 @@ pub(crate) struct Displaced {
 
 impl Displaced {
     pub(crate) const fn new(at: Time, run_id: String, history: Option<ReplId>, had_restarted: bool) -> Self {
-        Self { at, run_id, history, had_restarted, reports_primary_since: None, slaveof_sent_at: None }
+        let descendant = None;
+        Self {
+            at,
+            run_id,
+            history,
+            descendant,
+            had_restarted,
+            reports_primary_since: None,
+            slaveof_sent_at: None,
+        }
+    }
+
+    /// A later primary with this history is replaced, too. A history names only the one before it, so the line of
+    /// primaries must be recorded.
+    pub(crate) fn after_switch_from(mut self, replaced: Option<History>) -> Self {
+        if let Some(History { id, previous: Some(previous), .. }) = replaced
+            && Some(previous) == self.descendant.or(self.history)
+        {
+            self.descendant = Some(id);
+        }
+        self
     }
 
     /// Whether the node is still the old primary, or a restart of it, and was not promoted since. `now` is
     /// its history, `successor` that of the primary that replaced it. A promoted replica starts a new history
     /// and names the one that it continues. This shows the order of events without a clock:
-    /// - The successor continues the history that this node still writes: the successor was promoted later.
+    /// - The successor continues the history that this node still writes, or one that descends from it: the successor was
+    ///   promoted later.
     /// - The history continues no other one: this process was never a replica, so nothing promoted it.
     /// - Another process than before continues the history that the node wrote itself: it loaded its own
     ///   data.
     /// - It was replaced after a restart, and still writes the history that it began then.
     pub(crate) fn is_stale_primary(&self, run_id: &str, now: &History, successor: &History) -> bool {
-        let still_written = successor.previous == Some(now.id);
+        let descends = self.descendant.is_some_and(|id| successor.previous == Some(id));
+        let still_written = successor.previous == Some(now.id) || descends && self.history == Some(now.id);
         let continues_none = now.id != successor.id && now.previous.is_none();
         let another_process = !self.run_id.is_empty() && self.run_id != run_id;
         let own_data = another_process && now.previous.is_some() && now.previous == self.history;
@@ -63,14 +87,7 @@ mod tests {
 
     #[test]
     fn stale_primary_is_recognized_by_its_replication_history() {
-        let displaced = Displaced {
-            at: Time::from_millis(1),
-            run_id: "a".to_owned(),
-            history: Some([1; 20]),
-            had_restarted: false,
-            reports_primary_since: None,
-            slaveof_sent_at: None,
-        };
+        let displaced = Displaced::new(Time::from_millis(1), "a".to_owned(), Some([1; 20]), false);
         let from = |id: u8, previous: u8| History { previous: Some([previous; 20]), ..history(id) };
         let successor = from(2, 1);
         assert!(displaced.is_stale_primary("a", &history(1), &successor), "resumed after a freeze");
@@ -101,6 +118,11 @@ mod tests {
             !displaced.is_stale_primary("a", &from(1, 8), &later),
             "the order of the promotions is unknown"
         );
+        let thrice = displaced.clone().after_switch_from(Some(successor)).after_switch_from(Some(from(3, 2)));
+        assert!(thrice.is_stale_primary("a", &from(1, 8), &from(4, 3)), "two more primaries have followed");
+        assert!(!thrice.is_stale_primary("a", &from(5, 3), &from(4, 3)), "it was promoted again");
+        let apart = displaced.clone().after_switch_from(Some(from(2, 9)));
+        assert!(!apart.is_stale_primary("a", &from(1, 8), &from(3, 2)), "the later ones have other data");
         let restarted = Displaced { history: Some([3; 20]), had_restarted: true, ..displaced.clone() };
         assert!(restarted.is_stale_primary("a", &from(3, 1), &successor), "replaced after its restart");
         assert!(!restarted.is_stale_primary("a", &from(4, 3), &successor), "promoted since");

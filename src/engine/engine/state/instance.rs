@@ -12,7 +12,7 @@ use super::freshness::Freshness;
 use super::links::{Link, LinkId};
 use super::newer_config::{NewerConfig, PeerConfig};
 use super::recent::Rise;
-use super::refusals::RefusedWrites;
+use super::refusals::{RefusedWrites, RoleCheck};
 use super::replication::Replication;
 use super::signs::Sign;
 use super::strict::{RulesPoll, WriteRules};
@@ -123,6 +123,7 @@ pub(crate) struct DataNode {
     /// Only known for strict groups.
     pub(crate) write_rules: Option<WriteRules>,
     pub(crate) rules_poll: RulesPoll,
+    pub(crate) role_check: Option<RoleCheck>,
     /// It is loading its data.
     pub(crate) loading: bool,
     /// Since when it answers PING with LOADING.
@@ -181,6 +182,7 @@ impl DataNode {
             refused_writes: None,
             write_rules: None,
             rules_poll: RulesPoll::default(),
+            role_check: None,
             history: None,
             copy: None,
             mark: None,

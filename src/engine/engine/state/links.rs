@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::marker::MarkStep;
 use super::recent::{Delays, Longest};
-use super::refusals::Change;
+use super::refusals::{Change, RoleProbe};
 use super::retry::Retry;
 use super::strict::RulesPart;
 use super::switchover::Ask;
@@ -33,6 +33,7 @@ pub(crate) enum Tag {
     Change(Change),
     /// SLAVEOF, without the commands that usually come with it.
     RoleAlone,
+    RoleCheck(RoleProbe),
     Ping,
     /// AUTH with the current password, on a connection that has logged in with the former one.
     Password,

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use crate::types::ids::ConnId;
 use crate::types::time::Time;
 
 /// A refusal is reported for this time, unless the node restarts or accepts the command.
@@ -105,6 +106,24 @@ impl Refusals {
     }
 }
 
+/// A request that shows whether a node allows SLAVEOF, and changes nothing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RoleProbe {
+    /// ACL DRYRUN.
+    DryRun,
+    /// SLAVEOF without a valid port.
+    Invalid,
+}
+
+/// A node's last [`RoleProbe`].
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RoleCheck {
+    pub(crate) conn: ConnId,
+    pub(crate) at: Time,
+    /// The node has run the invalid SLAVEOF, and has counted an error.
+    pub(crate) has_run: bool,
+}
+
 /// The writes of clients that a node had refused at its last INFO.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RefusedWrites {
@@ -114,7 +133,7 @@ pub(crate) struct RefusedWrites {
     pub(crate) good_replicas: Option<usize>,
 }
 
-/// Whether an error ends without anybody's help: the node loads its data, or a script runs or has just ended.
+/// Whether an error is temporary: the node loads its data, or a script runs or has just ended.
 pub(crate) fn is_temporary(text: &str) -> bool {
     ["LOADING", "BUSY", "NOTBUSY"].iter().any(|code| text.starts_with(code))
 }

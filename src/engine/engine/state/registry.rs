@@ -394,9 +394,10 @@ pub(crate) fn accept_primary(group: &mut Group, cx: &mut Context<'_>) {
 /// Makes the instance at `to` the group's primary. All others become its replicas.
 pub(crate) fn switch(group: &mut Group, to: Address, cx: &mut Context<'_>) {
     let was_primary = group.primary.data().filter(|data| data.role == Role::Primary);
-    let history = was_primary.and_then(|data| data.history).map(|history| history.id);
+    let history = was_primary.and_then(|data| data.history);
     let had_restarted = group.copies.restart().is_some() || was_primary.is_some_and(|data| data.loading);
-    let displaced = Displaced::new(cx.now, group.primary.run_id.clone(), history, had_restarted);
+    let displaced =
+        Displaced::new(cx.now, group.primary.run_id.clone(), history.map(|it| it.id), had_restarted);
     // What stays true of a node, although all instances are made anew.
     let kept = |node: &Instance, displaced: Option<Displaced>, now: Time| {
         let data = node.data()?;
@@ -407,10 +408,10 @@ pub(crate) fn switch(group: &mut Group, to: Address, cx: &mut Context<'_>) {
             DataNode { displaced, linked_run_id, announced, promotion, ..DataNode::new(Role::Replica, now) },
         ))
     };
-    let known = group
-        .replicas
-        .values()
-        .filter_map(|replica| kept(replica, replica.data()?.displaced.clone(), cx.now));
+    let known = group.replicas.values().filter_map(|replica| {
+        let displaced = replica.data()?.displaced.clone();
+        kept(replica, displaced.map(|displaced| displaced.after_switch_from(history)), cx.now)
+    });
     let all = known.chain(kept(&group.primary, Some(displaced), cx.now));
     let (new, others): (Vec<_>, Vec<_>) =
         all.filter(|(address, _)| address.is_known()).partition(|(address, _)| address.same(&to));
@@ -431,14 +432,6 @@ pub(crate) fn switch(group: &mut Group, to: Address, cx: &mut Context<'_>) {
         }
     }
     cx.save();
-    cx.shared.marked.insert(group.id);
-}
-
-/// Closes the links to the primary and all replicas, so that they reconnect with new credentials.
-pub(crate) fn drop_data_links(group: &Group, cx: &mut Context<'_>) {
-    for link in std::iter::once(&group.primary).chain(group.replicas.values()).map(|instance| instance.link) {
-        cx.drop_link(link);
-    }
     cx.shared.marked.insert(group.id);
 }
 

@@ -109,3 +109,22 @@ fn another_daemon_with_the_same_id_is_logged_once() {
     let warnings = warnings(&world, "same id");
     assert!(warnings.len() == 1 && warnings[0].contains("'10.0.0.9:26379'"), "{warnings:?}");
 }
+
+#[test]
+fn a_corrected_password_causes_no_failover_if_the_replicas_answer_first() {
+    let mut world = World::new(settings());
+    world.run(3_000);
+    for port in [PRIMARY, REPLICA_A, REPLICA_B] {
+        world.fake(port).refusal = Some("NOAUTH Authentication required.");
+    }
+    assert_eq!(world.primary_after(30, true), PRIMARY);
+    (world.fake(REPLICA_A).refusal, world.fake(REPLICA_B).refusal) = (None, None);
+    world.ask(&["SENTINEL", "SET", "mymaster", "auth-pass", "new"]);
+    for _ in 0..10 {
+        let epoch = world.engine.snapshot().current_epoch;
+        world.peers_answer(&opinion(true, &id('a'), epoch.try_into().unwrap()));
+        world.run(70);
+    }
+    world.fake(PRIMARY).refusal = None;
+    assert_eq!(world.primary_after(5, true), PRIMARY, "{:#?}", world.events);
+}

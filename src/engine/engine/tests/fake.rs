@@ -30,6 +30,8 @@ pub(super) struct Fake {
     pub(super) freezes_after: Option<&'static str>,
     /// Whether it accepts SLAVEOF.
     pub(super) accepts_slaveof: bool,
+    /// Whether the daemon lacks the rights for SLAVEOF and ACL.
+    pub(super) forbids_slaveof: bool,
     /// It replies OK to SLAVEOF, but keeps its role.
     pub(super) ignores_slaveof: bool,
     pub(super) priority: u32,

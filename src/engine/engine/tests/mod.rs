@@ -109,6 +109,7 @@ impl World {
                     up: true,
                     refuses: true,
                     waits: false,
+                    forbids_slaveof: false,
                     follows,
                     linked: true,
                     pong: "PONG",
@@ -302,7 +303,9 @@ impl World {
                 fake.paused = false;
                 Reply::OK
             }
+            b"SLAVEOF" | b"ACL" if fake.forbids_slaveof => Reply::err("NOPERM no permissions"),
             b"SLAVEOF" if !fake.accepts_slaveof => Reply::err("ERR refused"),
+            b"SLAVEOF" if args[2].as_ref() == b"check" => Reply::err("ERR Invalid master port"),
             b"SLAVEOF" if fake.ignores_slaveof => Reply::OK,
             b"ROLE" if !fake.role_allowed => Reply::err("NOPERM this user has no permissions"),
             b"ROLE" => fake.role(),

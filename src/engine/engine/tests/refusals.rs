@@ -83,17 +83,15 @@ fn no_failover_is_promised_after_the_only_replica_has_refused() {
     let mut world = World::new(settings());
     world.kill(REPLICA_B);
     world.fake(REPLICA_A).accepts_slaveof = false;
+    world.fake(REPLICA_A).extra = REAL_SERVER.to_owned();
     world.run(6000);
     world.send_command(&["SENTINEL", "FAILOVER", "mymaster"]);
     world.until("-failover-abort");
-    world.run(6000);
+    world.run(25_000);
     let explanation = world.engine.explain(&["mymaster".to_owned()], world.now).remove(0);
     assert!(!explanation.facts.could_fail_over());
-    let worst = &explanation.checkup.findings[0];
-    assert_eq!(
-        (worst.check.as_str(), worst.severity),
-        ("refusals", crate::types::explanation::Severity::Fails)
-    );
+    let found = explanation.checkup.findings.iter().find(|found| found.check == "refusals").unwrap();
+    assert_eq!(found.severity, crate::types::explanation::Severity::Fails);
 }
 
 #[test]
@@ -132,5 +130,39 @@ fn clients_are_disconnected_later_if_the_reply_to_slaveof_is_lost() {
         world.reset(REPLICA_A);
         world.run(3000);
         assert_eq!(sent_to(&world, REPLICA_A, "CLIENT KILL"), kills);
+    }
+}
+
+const REAL_SERVER: &str = "executable:/bin/redis-server\r\nredis_version:7.0.15\r\n";
+
+#[test]
+fn a_forbidden_slaveof_is_known_before_a_failover() {
+    let mut world = World::new(settings());
+    world.fake(REPLICA_A).extra = REAL_SERVER.to_owned();
+    world.run(30_000);
+    assert!(sent_to(&world, REPLICA_A, "ACL DRYRUN default SLAVEOF NO ONE") > 0);
+    assert_eq!(sent_to(&world, REPLICA_A, "SLAVEOF") + sent_to(&world, REPLICA_B, "ACL"), 0);
+
+    for (is_forbidden, expected) in [(true, 1), (false, 0), (true, 1)] {
+        world.fake(REPLICA_A).forbids_slaveof = is_forbidden;
+        world.run(if is_forbidden { 612_000 } else { 12_000 });
+        assert_eq!(refusals(&mut world).len(), expected);
+    }
+    world.kill(PRIMARY);
+    assert_eq!(world.primary_after(5, true), REPLICA_B);
+    assert_eq!(sent_to(&world, REPLICA_A, "SLAVEOF NO ONE"), 0);
+}
+
+#[test]
+fn a_user_that_may_send_slaveof_rarely_causes_an_error() {
+    for (more, count) in [("", 2), ("config_file:/config/redis.conf\r\n", 0)] {
+        let mut settings = settings();
+        settings.groups[0].auth_user = Some("watcher".to_owned());
+        settings.groups[0].auth_pass = Some("x".to_owned());
+        let mut world = World::new(settings);
+        world.fake(REPLICA_A).extra = format!("{REAL_SERVER}{more}");
+        world.run(900_000);
+        assert_eq!((sent_to(&world, REPLICA_A, "SLAVEOF"), sent_to(&world, REPLICA_A, "ACL")), (count, 0));
+        assert!(refusals(&mut world).is_empty());
     }
 }

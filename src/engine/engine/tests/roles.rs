@@ -146,6 +146,23 @@ fn the_old_primary_is_demoted_at_its_first_reply() {
 }
 
 #[test]
+fn the_old_primary_is_demoted_at_once_also_after_a_second_failover() {
+    let mut world = failed_over();
+    world.fake(PRIMARY).history.1 = '8';
+    announce_switch(&mut world);
+    world.run(25_000);
+    world.peers_answer(&opinion(true, &id('a'), 2));
+    world.kill(REPLICA_A);
+    world.until("+switch-master mymaster 127.0.0.1 6380 127.0.0.1 6381");
+    world.peers_answer(&opinion(false, "*", 0));
+    world.peers_report(REPLICA_B, 2);
+    world.run(1_000);
+    world.revive(PRIMARY);
+    world.run(1_000);
+    assert_eq!(slaveof_count(&world, PRIMARY), 1, "{:#?}", world.events);
+}
+
+#[test]
 fn a_demotion_is_repeated_until_the_role_has_changed() {
     let mut world = failed_over();
     world.fake(PRIMARY).loading = true;
