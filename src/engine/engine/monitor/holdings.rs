@@ -3,6 +3,8 @@
 //! Sentinel looks at the priority first, and so promotes a replica that has never received the data. The other nodes
 //! then copy it.
 
+use std::time::Duration;
+
 use super::reboot;
 use crate::engine::select::{EMPTY_REPLICA_WAIT, Holding};
 use crate::engine::state::group::Group;
@@ -10,6 +12,10 @@ use crate::engine::state::instance::{DataNode, Instance};
 use crate::protocol::copy::{DataCopy, Excess, Relation};
 use crate::protocol::role::Role;
 use crate::types::time::Time;
+
+/// redis-sentinel can act this much later than this daemon. It sends PING only once a second, delays its elections, and a
+/// connection to a vanished host fails slowly.
+pub(crate) const SENTINELS_DELAY: Duration = Duration::from_secs(3);
 
 /// What is known of the group's data, to compare replicas with.
 #[derive(Debug)]
@@ -104,9 +110,9 @@ pub(crate) fn end_of_wait(group: &Group) -> Option<Time> {
         .max(Some(since + EMPTY_REPLICA_WAIT))
 }
 
-/// When redis-sentinel would try again if it had found no replica. A primary that returns until then keeps its data.
+/// When redis-sentinel would try again at the latest if it had found no replica. A primary that returns until then keeps its data.
 pub(crate) fn sentinels_next_attempt(group: &Group) -> Option<Time> {
-    Some(group.primary.down_since? + group.options.failover_timeout.saturating_mul(2))
+    Some(group.primary.down_since? + group.options.failover_timeout.saturating_mul(2) + SENTINELS_DELAY)
 }
 
 /// Whether the wait for a primary that is down is over, or an administrator has ended it by ACCEPT-LOSS.

@@ -222,6 +222,22 @@ fn a_replica_that_returns_late_waits_if_the_primary_went_on_without_it() {
 }
 
 #[test]
+fn the_wait_for_a_primary_outlasts_that_of_sentinel_and_ends_as_announced() {
+    let mut world = group(APPENDS);
+    world.kill(REPLICA_A);
+    world.kill(REPLICA_B);
+    world.run(600);
+    world.lose_primary();
+    world.until("+sdown master");
+    world.start_node(REPLICA_A, '0', 0, APPENDS);
+    // Twice failover-timeout is 20 s.
+    assert_eq!(world.primary_after(22, true), PRIMARY);
+    let announced = world.logs.iter().find_map(|line| line.split_once("is promoted in ")?.1.split_once(" s"));
+    assert!(announced.is_some_and(|(seconds, _)| seconds.parse::<u64>().unwrap() <= 23), "{:#?}", world.logs);
+    assert_eq!(world.primary_after(4, true), REPLICA_A);
+}
+
+#[test]
 fn a_replica_that_returns_just_before_the_primary_counts_as_down_waits_too() {
     for (away, primary) in [(500, REPLICA_A), (8_500, PRIMARY)] {
         let mut world = group(APPENDS);

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use crate::engine::monitor::holdings::{self, Known};
+use crate::engine::monitor::holdings::{self, Known, SENTINELS_DELAY};
 use crate::engine::monitor::rescue::{self, Ranked};
 use crate::engine::monitor::{changes, lineage, reboot, role, stand_in};
 use crate::engine::select::{Candidate, Holding, Origin, Standing};
@@ -33,9 +33,6 @@ const SAME_CUT: u64 = 2_000;
 
 /// A replica that has refused SLAVEOF is the last choice for this time.
 const REFUSAL_COUNTS_FOR: Duration = Duration::from_secs(60);
-
-/// redis-sentinel can take this long to notice a node that has returned: a connection to a vanished host fails slowly.
-const SENTINELS_DELAY: Duration = Duration::from_secs(3);
 
 /// How much of the data a candidate must hold.
 struct DataRule {
@@ -101,8 +98,13 @@ impl DataRule {
 pub(crate) fn awaited_end(group: &Group, cx: &Context<'_>) -> Option<Time> {
     let end = holdings::end_of_wait(group).filter(|end| cx.now < *end)?;
     let order = Order { accepts_loss: true, ..Order::default() };
-    (choose(group, false, cx).is_none() && choose_requested(group, &order, false, cx).is_some())
-        .then_some(end)
+    if choose(group, false, cx).is_some() || choose_requested(group, &order, false, cx).is_none() {
+        return None;
+    }
+    // The wait for a replica that has only returned late can be shorter.
+    let later = DataRule { awaits_primary: false, ..DataRule::new(group, false, cx) };
+    let is_only_late = choose_by(group, &Order::default(), false, &later, cx).is_some();
+    Some(if is_only_late { end.min(holdings::sentinels_next_attempt(group)?) } else { end })
 }
 
 /// The longest time for which a candidate may have been disconnected from the primary.

@@ -154,9 +154,10 @@ fn a_replica_whose_volume_was_full_first_does_not_replace_a_full_primary() {
     let mut group = Filling::start(&site);
     // The replica fails to save the fifth value, and exits at a later one.
     group.write(5);
-    eventually("the replica has failed to write", || {
-        let mut replica = site.connect("cache", &format!("cache-{}", group.small));
-        replica.call(&["INFO"]).text().contains("aof_last_write_status:err")
+    eventually("the replica has failed to write, or has exited already", || {
+        let replica = site.try_connect("cache", &format!("cache-{}", group.small));
+        let info = replica.and_then(|mut replica| replica.command(&["INFO"]));
+        info.ok().is_none_or(|info| info.text().contains("aof_last_write_status:err"))
     });
     group.write(6);
     group.let_replica_synchronize();
