@@ -81,7 +81,10 @@ fn the_documented_least_privilege_user_is_enough() {
     group.wait_until_settled();
     // These rights are also enough to demote a node that was promoted by mistake.
     let stray = group.nodes.iter().find(|node| node.port() != group.primary_port()).unwrap();
-    stray.call(&["REPLICAOF", "NO", "ONE"]);
+    let mut client = stray.connect().unwrap();
+    client.call(&["REPLICAOF", "NO", "ONE"]);
+    // CLIENT KILL is the last command of a demotion, and would also end a connection that reads the log.
+    eventually("its clients are disconnected", || client.command(&["PING"]).is_err());
     eventually("it is a replica again", || stray.info("role") == "slave");
     for node in &group.nodes {
         let denied = node.call(&["ACL", "LOG"]);

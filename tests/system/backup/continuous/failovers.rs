@@ -65,6 +65,30 @@ fn by_redis_sentinel() {
 }
 
 #[test]
+fn another_daemon_names_the_new_primary_if_the_first_one_has_died() {
+    let program = server_of_this_test();
+    let spec = Spec { programs: vec![Program::subject(); 3], ..spec(program, Program::subject(), 1) };
+    let (site, mut group) = (Site::new(), spec.start());
+    let follower = site.follow(&format!("{},127.0.0.1:{}", daemon_option(&group), group.sentinels[1].port()));
+    group.nodes[0].write_replicated("before", "kept", 1);
+    site.wait_until_stored();
+
+    let old = group.primary_port();
+    group.sentinels[0].kill();
+    group.node(old).kill();
+    let new = group.wait_for_switch_from(old);
+    send(group.node(new), "SET after kept");
+    // The new primary has no other replica, and closes the follower's connection if it has survived.
+    send(group.node(new), "CLIENT KILL TYPE replica");
+    eventually("the follower uses the new primary", || group.node(new).info("connected_slaves") == "1");
+    let last = site.stored_point(group.node(new));
+    follower.stop();
+
+    site.assert_unbroken();
+    site.assert_restores(program, "", &last);
+}
+
+#[test]
 fn the_writes_that_a_failover_lost_can_be_restored() {
     let program = server_of_this_test();
     // The test promotes the replica itself.
