@@ -42,7 +42,7 @@ pub(crate) struct Mode {
 }
 
 impl Mode {
-    /// The JSON object of a command. `fields` are those that only this command has.
+    /// Builds the JSON output: adds the common fields to the command's own `fields`.
     pub(crate) fn object(self, command: &str, mut fields: Value, is_ok: bool, error: Option<&str>) -> Value {
         fields["command"] = json!(command);
         fields["dry_run"] = json!(self.dry_run);

@@ -31,7 +31,7 @@ pub(super) fn parse(lines: &[impl AsRef<str>]) -> Users {
     lines.iter().filter_map(|line| parse_user(line.as_ref())).collect()
 }
 
-/// `None` for a user that nobody can log in as.
+/// Returns `None` if the user is off, or has neither a password nor `nopass`.
 fn parse_user(line: &str) -> Option<(String, User)> {
     let (name, text) = line.strip_prefix("user ")?.split_once(' ')?;
     let (mut user, mut is_on) = (User::default(), false);

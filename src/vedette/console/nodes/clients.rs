@@ -15,7 +15,7 @@ const MOST_NAMED: usize = 5;
 /// Most categories of commands that are read. Servers have about 30.
 const MOST_CATEGORIES: usize = 128;
 
-/// A data node, and what it has told about the clients that it accepts.
+/// A data node, with its users, its open logins and its settings for access.
 pub(super) struct Surveyed<'a> {
     pub(super) node: &'a Node,
     pub(super) probe: Probe,

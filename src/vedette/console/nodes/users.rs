@@ -18,7 +18,7 @@ pub(super) struct Difference {
     pub(super) is_outage: bool,
 }
 
-/// Whom a difference locks out, if they log in as this user.
+/// The kinds of connections that the replica would refuse for this user.
 #[derive(Clone, Copy, Default)]
 struct Victims {
     clients: bool,
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn a_difference_is_an_outage_if_it_locks_out_somebody_who_is_connected() {
+    fn a_difference_is_an_outage_if_a_connected_client_or_replica_would_be_refused() {
         let all = "on #1 ~* &* +@all";
         for (replica, how, for_clients, for_replicas) in [
             ("off #1 ~* &* +@all", "is missing or off", true, true),
