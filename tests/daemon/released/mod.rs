@@ -12,6 +12,7 @@ mod resp;
 mod rust;
 mod schema;
 mod stored_files;
+mod stored_marks;
 mod stored_objects;
 
 use std::fs;

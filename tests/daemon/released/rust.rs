@@ -10,6 +10,7 @@ fn any<T>() -> T {
 
 include!("../../released/offered/rust/9bb3922.rs");
 include!("../../released/offered/rust/8afec87.rs");
+include!("../../released/offered/rust/d2ae309.rs");
 
 // Callers of commit 096e3a9 write `..Default::default()` for these types, which a private field forbids.
 const _: fn() = || {

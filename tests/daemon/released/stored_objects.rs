@@ -193,6 +193,14 @@ fn a_lease_keeps_each_field_of_the_strict_record() {
     assert_contains(ANNOTATION, &written, &stored);
 }
 
+#[test]
+fn a_lease_keeps_its_list_of_linked_pods() {
+    let fields = group_fields("d2ae309/lease-group-linked");
+    let written = GroupLease::parse(&fields).unwrap().print();
+    assert_eq!(written.annotations["vedette.dev/linked"], r#"["redis-0","redis-1","redis-2"]"#);
+    assert_kept(&written, &fields);
+}
+
 /// Fails unless `read` has each value of `stored` at the same place. An object can have more fields.
 #[track_caller]
 pub(super) fn assert_contains(place: &str, read: &Value, stored: &Value) {

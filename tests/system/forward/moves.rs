@@ -117,16 +117,9 @@ fn workers_and_subscribers_notice_no_switchover_of_valkey_also_without_the_right
 }
 
 #[test]
-fn the_last_release_closes_only_subscribers() {
+fn workers_and_subscribers_notice_no_switchover_by_the_last_release() {
     let group = Spec { programs: vec![Program::last_release(); 3], ..patient() }.start();
-    let forwarder = holding(&group, &[]);
-    let (mut subscriber, mut worker) = (after(forwarder.connect(), "SUBSCRIBE a"), forwarder.connect());
-    worker.send(&["BRPOP", "jobs", "0"]).unwrap();
-    eventually("the worker waits", || group.nodes[0].info("blocked_clients") == "1");
-    switch_over(&group);
-    assert_eq!(last_words(&mut subscriber), "");
-    forwarder.connect().call(&["LPUSH", "jobs", "1"]);
-    assert_eq!(worker.read().unwrap().texts(), ["jobs", "1"]);
+    pass_numbers_through_switchovers(&group, &[&holding(&group, &[])]);
 }
 
 #[test]

@@ -7,6 +7,8 @@ mod file;
 mod fleet_conf;
 mod logins;
 mod paste;
+#[cfg(test)]
+mod released;
 mod settings;
 
 use std::io::Write as _;
