@@ -7,7 +7,6 @@ use std::time::Duration;
 use std::{env, fs, process, thread};
 
 use crate::Options;
-use crate::common::cleanup::Guard;
 
 /// Calls `judge` for each plan, with a folder for its logs. `judge` also says whether the plan has failed: the logs
 /// then stay. `usual` plans run at the same time, unless `--jobs` is given, and their starts are `gap` apart, because
@@ -20,7 +19,6 @@ pub(crate) fn for_each_plan<Plan: Send, Run: Send>(
 ) -> Vec<Run> {
     let temporary = env::temp_dir().join(format!("vedette-plans-{}", process::id()));
     let logs = options.logs.as_ref().unwrap_or(&temporary);
-    let guard = Guard::new(&env::temp_dir());
     let jobs = options.jobs.map_or(usual, NonZeroUsize::get).min(plans.size_hint().1.unwrap_or(usize::MAX));
     let (queue, all) = (Mutex::new(plans), Mutex::new(Vec::new()));
     let next = || queue.lock().unwrap().next();
@@ -41,7 +39,6 @@ pub(crate) fn for_each_plan<Plan: Send, Run: Send>(
             thread::sleep(gap);
         }
     });
-    drop(guard);
     // It stays if it has logs.
     let _ = fs::remove_dir(&temporary);
     all.into_inner().unwrap()

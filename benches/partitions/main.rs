@@ -97,6 +97,7 @@ fn main() -> ExitCode {
     let subjects = Subject::value_variants().iter().copied();
     let subjects: Vec<Subject> =
         subjects.filter(|one| options.subjects.is_empty() || options.subjects.contains(one)).collect();
+    let guard = Guard::new(&env::temp_dir());
     if options.matrix.is_wanted() {
         return matrix::compare(&program, &options);
     }
@@ -109,7 +110,6 @@ fn main() -> ExitCode {
     let jobs: Vec<Job> = SCENARIOS.iter().filter(is_wanted).flat_map(jobs_of).collect();
 
     let machine = common::document::machine();
-    let guard = Guard::new(&env::temp_dir());
     let queue = Mutex::new(jobs.iter());
     let next = || queue.lock().unwrap().next();
     thread::scope(|scope| {

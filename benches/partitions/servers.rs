@@ -14,6 +14,7 @@ use crate::support::{Network, Node, Program, Sentinel, Value};
 
 /// A shorter time costs CPU time for pings, and a restart on a busy machine could take longer.
 pub(crate) const DOWN_AFTER: Duration = Duration::from_secs(5);
+pub(crate) const FAILOVER_TIMEOUT: Duration = Duration::from_secs(8);
 pub(crate) const DAEMONS: usize = 3;
 /// For a client or a second fleet. The hosts of the daemons come before this one, and those of the data nodes after it.
 pub(crate) const SPARE_HOST: usize = DAEMONS;
@@ -101,12 +102,22 @@ impl Servers {
         let mut lines = vec![
             format!("sentinel monitor {name} {} {quorum}", self.address(primary).join(" ")),
             format!("sentinel down-after-milliseconds {name} {}", DOWN_AFTER.as_millis()),
-            format!("sentinel failover-timeout {name} 8000"),
+            format!("sentinel failover-timeout {name} {}", FAILOVER_TIMEOUT.as_millis()),
         ];
         if self.subject == Subject::Strict && name == NAME {
             lines.push(format!("vedette strict {name} 1"));
         }
         lines.extend(self.daemon_lines.iter().cloned());
+        self.start_daemon(host, lines);
+    }
+
+    /// Sets an environment variable for the daemons that are added next.
+    pub(crate) fn set_daemon_variable(&mut self, name: &'static str, value: &str) {
+        self.program = self.program.clone().with_variable(name, value);
+    }
+
+    /// Adds a daemon with only these lines of configuration.
+    pub(crate) fn start_daemon(&mut self, host: usize, lines: Vec<String>) {
         let place = self.network.host(host);
         let mut daemon = Sentinel::prepare(&SentinelSpec {
             program: self.program.clone(),

@@ -62,7 +62,7 @@ impl Drop for PortMap {
 }
 
 /// Passes bytes on in both directions, until one side closes its connection.
-pub(crate) fn join(one: TcpStream, other: TcpStream, delay: Duration) {
+pub fn join(one: TcpStream, other: TcpStream, delay: Duration) {
     let pair = (one.try_clone().unwrap(), other.try_clone().unwrap());
     thread::spawn(move || carry(one, other, delay));
     thread::spawn(move || carry(pair.1, pair.0, delay));

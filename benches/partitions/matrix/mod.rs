@@ -1,7 +1,11 @@
 //! Restarts real servers in each pair of ways, while a client writes, and compares the results with redis-sentinel's.
 
+mod accepted;
 mod client;
+mod contender;
 mod disk;
+mod kubelet;
+mod kubernetes;
 mod plan;
 mod player;
 mod replies;
@@ -10,16 +14,23 @@ mod verdict;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
+
+use clap::ValueEnum as _;
 
 use crate::common::document::machine;
 use crate::common::sheet::median;
 use crate::jobs;
 use crate::lab::Subject;
 use crate::servers::DAEMONS;
+use crate::support::k8s::ControlPlane;
 use crate::support::node::{REDIS, newest_valkey, redis_8_8};
-use plan::{Group, Plan};
-use verdict::Outcome;
+use accepted::{Case, KINDS, Kind};
+use contender::Contender;
+use plan::Plan;
+use player::Environment;
+use verdict::{Outcome, Shortfall};
 
 /// Plans at the same time, unless `--jobs` is given.
 const JOBS: usize = 5;
@@ -29,9 +40,16 @@ const REPEATS: usize = 3;
 #[derive(clap::Args)]
 #[group(id = "restarts")]
 pub(crate) struct Options {
-    /// Instead of the scenarios, play the matrix of restarts, and exit with 1 if a plan breaks a promise
+    /// Instead of the scenarios, play the matrix of restarts, and exit with 1 if redis-sentinel wins a plan for no accepted
+    /// reason, or if strict mode breaks its guarantee
     #[arg(long, conflicts_with_all = ["scenarios", "sequences", "subjects", "forward"])]
     matrix: bool,
+    /// Only these contenders of the matrix, separated by commas
+    #[arg(long, requires = "matrix", value_delimiter = ',')]
+    contenders: Vec<Contender>,
+    /// Print the names of the plans instead of playing them
+    #[arg(long, requires = "matrix")]
+    list_plans: bool,
     /// Only these plans of the matrix, by their names, separated by commas
     #[arg(long, requires = "matrix", value_delimiter = ',', value_parser = Plan::parse)]
     plans: Vec<Plan>,
@@ -61,65 +79,48 @@ enum Server {
     Valkey,
 }
 
-/// The daemons and their settings.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Variant {
-    Sentinel,
-    Default,
-    Marks,
-    Strict,
-}
-
-impl Variant {
-    const ALL: [Self; 4] = [Self::Sentinel, Self::Default, Self::Marks, Self::Strict];
-
-    const fn subject(self) -> Subject {
-        match self {
-            Self::Sentinel => Subject::RedisSentinel,
-            Self::Default | Self::Marks => Subject::Vedette,
-            Self::Strict => Subject::Strict,
-        }
-    }
-
-    const fn name(self) -> &'static str {
-        if matches!(self, Self::Marks) { "marks" } else { self.subject().name() }
-    }
-
-    /// Marks matter only with append-only files. Strict mode needs three nodes that can be promoted.
-    const fn plays(self, plan: Plan) -> bool {
-        match self {
-            Self::Sentinel | Self::Default => true,
-            Self::Marks => plan.appends(),
-            Self::Strict => matches!(plan.group, Group::Three | Group::CutOff),
-        }
-    }
-}
-
-/// One plan with one variant.
+/// One plan with one contender.
 struct Run {
     plan: Plan,
-    variant: Variant,
+    contender: Contender,
     /// `None` after a panic.
     outcome: Option<Outcome>,
-    failure: Option<String>,
-    /// It has lost writes that redis-sentinel has kept.
-    has_traded: bool,
+    defeats: Vec<Defeat>,
+}
+
+/// A way in which redis-sentinel has won a plan.
+struct Defeat {
+    shortfall: Shortfall,
+    /// `None` fails the bench.
+    accepted_as: Option<&'static Kind>,
 }
 
 pub(crate) fn compare(vedette: &Path, options: &crate::Options) -> ExitCode {
     let (machine, start, own) = (machine(), Instant::now(), &options.matrix);
     let mut plans = if own.plans.is_empty() { plan::all_pairs(options.seed) } else { own.plans.clone() };
     plans.truncate(own.sample.unwrap_or(usize::MAX));
+    if own.list_plans {
+        plans.iter().for_each(|plan| println!("{}", plan.name()));
+        return ExitCode::SUCCESS;
+    }
+    let mut contenders = Contender::value_variants().to_vec();
+    if !own.contenders.is_empty() {
+        contenders.retain(|contender| own.contenders.contains(contender));
+    }
+    plans.retain(|plan| contenders.iter().any(|contender| contender.plays(*plan)));
     let server = match own.server {
         Server::Redis8 => redis_8_8(),
         Server::Redis7 => REDIS,
         Server::Valkey => newest_valkey(),
     };
+    let needs_api_server = contenders.iter().any(|contender| contender.uses_leases());
+    let plane = needs_api_server.then(|| Arc::new(ControlPlane::start(None)));
+    let environment = Environment { server, vedette, plane };
     let named = plans.iter().map(|plan| (*plan, plan.name()));
     let mut all = jobs::for_each_plan(named, (JOBS, Duration::from_secs(5)), options, |plan, folder| {
-        let runs = judge(plan, (server, vedette), folder);
+        let runs = judge(plan, &contenders, &environment, folder);
         eprintln!("{}\n{}", plan.name(), runs.iter().map(Run::summary).collect::<Vec<_>>().join("\n"));
-        let has_failed = runs.iter().any(|run| run.failure.is_some());
+        let has_failed = runs.iter().any(|run| run.failure().is_some());
         (runs, has_failed)
     });
     all.sort_by_key(|run| run.plan.name());
@@ -127,98 +128,150 @@ pub(crate) fn compare(vedette: &Path, options: &crate::Options) -> ExitCode {
         fs::write(path, all.iter().filter_map(|run| run.replies(own.server)).collect::<String>()).unwrap();
     }
     print_table(&all);
+    print_defeats(&all);
     println!(
         "\n{} plans of seed {} in {} s; {machine}.",
         plans.len(),
         options.seed,
         start.elapsed().as_secs()
     );
-    let failed: Vec<&Run> = all.iter().filter(|run| run.failure.is_some()).collect();
+    let failed: Vec<&Run> = all.iter().filter(|run| run.failure().is_some()).collect();
     for run in &failed {
         eprintln!("FAILED: {}\n{}", run.plan.name(), run.summary());
     }
     if failed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn judge(plan: Plan, programs: (&'static str, &Path), logs: &Path) -> Vec<Run> {
-    let variants: Vec<Variant> = Variant::ALL.into_iter().filter(|variant| variant.plays(plan)).collect();
-    let play = |(variant, name): (Variant, String)| player::play(plan, variant, programs, logs.join(name));
-    let outcomes = jobs::at_once(variants.iter().map(|one| (*one, one.name().to_owned())), play);
-    let failure =
-        |variant: Variant, outcome: Option<&Outcome>, sentinels: &[Outcome]| match (variant, outcome) {
-            (_, None) => Some("has not completed the run".to_owned()),
-            (Variant::Sentinel, Some(_)) => None,
-            (Variant::Default | Variant::Marks, Some(outcome)) => outcome.worse_than(sentinels),
-            (Variant::Strict, Some(outcome)) => outcome.broken_promise(plan),
-        };
-    let mut sentinels: Vec<Outcome> = outcomes[0].iter().cloned().collect();
-    let is_in_doubt = |(variant, outcome): (&Variant, &Option<Outcome>)| {
-        variant.subject() == Subject::Vedette && failure(*variant, outcome.as_ref(), &sentinels).is_some()
-    };
-    if variants.iter().zip(&outcomes).any(is_in_doubt) {
-        let repeats = (1..=REPEATS).map(|number| (Variant::Sentinel, format!("redis-sentinel-{number}")));
-        sentinels.extend(jobs::at_once(repeats, play).into_iter().flatten());
+fn judge(plan: Plan, contenders: &[Contender], environment: &Environment<'_>, logs: &Path) -> Vec<Run> {
+    let playing = contenders.iter().copied().filter(|contender| contender.plays(plan));
+    let mut runs = Vec::new();
+    let mut sentinels = Vec::new();
+    let outcomes = jobs::at_once(playing.clone(), |contender| {
+        player::play(plan, contender, environment, logs.join(contender.name()))
+    });
+    for (contender, outcome) in playing.zip(outcomes) {
+        if contender == Contender::RedisSentinel {
+            sentinels.extend(outcome.clone());
+        }
+        runs.push(Run { plan, contender, outcome, defeats: Vec::new() });
     }
-    let run = |(variant, outcome): (Variant, Option<Outcome>)| {
-        let failure = failure(variant, outcome.as_ref(), &sentinels);
-        let is_compared = |_: &&Outcome| variant.subject() == Subject::Vedette;
-        let has_traded =
-            outcome.as_ref().filter(is_compared).is_some_and(|it| !it.own_losses(&sentinels).is_empty());
-        Run { plan, variant, outcome, failure, has_traded }
-    };
-    variants.into_iter().zip(outcomes).map(run).collect()
+    runs.iter_mut().for_each(|run| run.compare_with(&sentinels));
+
+    if runs.iter().any(|run| run.unaccepted_defeat().is_some()) {
+        let repeats = jobs::at_once(1..=REPEATS, |number| {
+            let logs = logs.join(format!("redis-sentinel-{number}"));
+            player::play(plan, Contender::RedisSentinel, environment, logs)
+        });
+        sentinels.extend(repeats.into_iter().flatten());
+        runs.iter_mut().for_each(|run| run.compare_with(&sentinels));
+    }
+    runs
 }
 
 impl Run {
+    /// Strict mode isn't compared, because it gives up availability for its guarantee.
+    fn compare_with(&mut self, sentinels: &[Outcome]) {
+        if self.contender.subject() != Subject::Vedette {
+            return;
+        }
+        let Some(outcome) = &self.outcome else { return };
+        self.defeats.clear();
+        for shortfall in outcome.shortfalls(sentinels) {
+            let case = Case {
+                plan: self.plan,
+                contender: self.contender,
+                outcome,
+                sentinels,
+                shortfall: &shortfall,
+            };
+            let accepted_as = case.accepted_kind();
+            self.defeats.push(Defeat { shortfall, accepted_as });
+        }
+    }
+
+    fn unaccepted_defeat(&self) -> Option<&Defeat> {
+        self.defeats.iter().find(|defeat| defeat.accepted_as.is_none())
+    }
+
+    /// Why this run fails the bench.
+    fn failure(&self) -> Option<String> {
+        let Some(outcome) = &self.outcome else { return Some("has not completed the run".to_owned()) };
+        if self.contender == Contender::Strict {
+            return outcome.broken_promise(self.plan);
+        }
+        self.unaccepted_defeat().map(|defeat| defeat.shortfall.to_string())
+    }
+
     fn summary(&self) -> String {
         let result = self.outcome.as_ref().map(|outcome| {
             let outage =
                 outcome.outage().map_or_else(|| "has no end".to_owned(), |time| format!("{time:.1?}"));
             let (discarded, reports) =
-                (outcome.discarded(self.variant == Variant::Strict).len(), outcome.reports);
+                (outcome.discarded(self.contender == Contender::Strict).len(), outcome.reports);
             let refused = if outcome.was_refused { ", refused" } else { "" };
             format!(
                 "outage {outage}, lost {:?}, {discarded} discarded, {reports} reports{refused}",
                 outcome.losses()
             )
         });
-        let failure = self.failure.as_ref().map(|text| format!("; FAILS: it {text}")).unwrap_or_default();
-        format!("  {}: {}{failure}", self.variant.name(), result.unwrap_or_default())
+        let failure = self.failure().map(|text| format!("; FAILS: it {text}")).unwrap_or_default();
+        format!("  {}: {}{failure}", self.contender.name(), result.unwrap_or_default())
     }
 
     /// Only runs with marks, and those without append-only files: a reader can ignore the marks.
     fn replies(&self, server: Server) -> Option<String> {
-        let wanted = if self.plan.appends() { Variant::Marks } else { Variant::Default };
-        let outcome = self.outcome.as_ref().filter(|_| [wanted, Variant::Strict].contains(&self.variant))?;
-        let title = format!("{server:?}-{}-{}", self.variant.name(), self.plan.name());
+        let wanted = if self.plan.appends() { Contender::Marks } else { Contender::Votes };
+        let outcome =
+            self.outcome.as_ref().filter(|_| [wanted, Contender::Strict].contains(&self.contender))?;
+        let title = format!("{server:?}-{}-{}", self.contender.name(), self.plan.name());
         Some(replies::print(&title, outcome.first_primary, &outcome.samples))
     }
 }
 
 fn print_table(all: &[Run]) {
     println!(
-        "\n| daemon | plans | discard writes | traded | refused | median outage, s | reports differ | failed |"
+        "\n| contender | plans | discard writes | won by redis-sentinel | refused | median outage, s | reports differ | failed |"
     );
     println!("| --- |{}", " ---: |".repeat(7));
-    for variant in Variant::ALL {
-        let runs = || all.iter().filter(|run| run.variant == variant);
+    for &contender in Contender::value_variants() {
+        let runs = || all.iter().filter(|run| run.contender == contender);
         let outcomes = || runs().filter_map(|run| run.outcome.as_ref());
         let count = |test: &dyn Fn(&Outcome) -> bool| outcomes().filter(|outcome| test(outcome)).count();
         let outages: Vec<f64> = outcomes().filter_map(|it| Some(it.outage()?.as_secs_f64())).collect();
-        if outages.is_empty() {
+        if runs().next().is_none() {
             continue;
         }
-        let is_strict = variant == Variant::Strict;
+        let median_outage = if outages.is_empty() { f64::INFINITY } else { median(&outages) };
+        let is_strict = contender == Contender::Strict;
         println!(
             "| {} | {} | {} | {} | {} | {:.1} | {} | {} |",
-            variant.name(),
+            contender.name(),
             runs().count(),
             count(&|it| !it.discarded(is_strict).is_empty() && (is_strict || !it.losses().is_empty())),
-            runs().filter(|run| run.has_traded).count(),
+            runs().filter(|run| !run.defeats.is_empty()).count(),
             count(&|it| it.was_refused),
-            median(&outages),
+            median_outage,
             count(&|it| it.reports % DAEMONS != 0),
-            runs().filter(|run| run.failure.is_some()).count(),
+            runs().filter(|run| run.failure().is_some()).count(),
         );
+    }
+}
+
+/// Lists each plan that redis-sentinel has won, and the reasons of the accepted kinds.
+fn print_defeats(all: &[Run]) {
+    if all.iter().all(|run| run.defeats.is_empty()) {
+        return;
+    }
+    println!("\n| plan that redis-sentinel wins | contender | result | kind |");
+    println!("| --- | --- | --- | --- |");
+    for run in all {
+        for defeat in &run.defeats {
+            let kind = defeat.accepted_as.map_or("NOT ACCEPTED", |kind| kind.name);
+            println!("| {} | {} | {} | {kind} |", run.plan.name(), run.contender.name(), defeat.shortfall);
+        }
+    }
+    println!("\nThe accepted kinds:");
+    for kind in &KINDS {
+        println!("- {}: {}", kind.name, kind.reason);
     }
 }

@@ -1,6 +1,7 @@
 //! The plans: few combinations that together have each pair of values.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
@@ -150,6 +151,22 @@ impl Plan {
 
     pub(super) fn nodes(self) -> usize {
         if self.group == Group::Two { 2 } else { 3 }
+    }
+
+    /// The replicas that may be promoted.
+    pub(super) fn candidates(self) -> Range<usize> {
+        if self.group == Group::PriorityZero { 1..2 } else { 1..self.nodes() }
+    }
+
+    pub(super) fn stops(self, node: usize) -> bool {
+        self.order().contains(&node)
+    }
+
+    /// Whether this replica loses its link before the primary stops.
+    pub(super) fn unlinks_early(self, node: usize) -> bool {
+        let is_cut_off = self.group == Group::CutOff && node == 2;
+        let replicas_stop_first = matches!(self.who, Who::ReplicaThenPrimary | Who::AllThenPrimary);
+        is_cut_off || (replicas_stop_first && self.stops(node))
     }
 
     /// The nodes in the order in which they stop. The primary is node 0.

@@ -1,23 +1,26 @@
-//! Plays one plan with one variant of the daemons.
+//! Plays one plan with one contender.
 
 use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::Variant;
 use super::client::{self, KEYS, Write, Writer, Writes};
+use super::contender::Contender;
 use super::disk::{self, Disk};
+use super::kubernetes::Namespace;
 use super::plan::{Daemons, Data, Files, Group, Persistence, Plan, Return, Stop};
 use super::replies::{Sample, ranges};
 use super::verdict::{AFTER_START, Outcome, Phase};
 use crate::lab::{PARKED, Subject};
 use crate::servers::{DAEMONS, DOWN_AFTER, Servers, host_of, within};
 use crate::support::group::NAME;
+use crate::support::k8s::ControlPlane;
 use crate::support::{Sentinel, Value, eventually, poll};
 
 /// The length of a phase in which only the client acts. It has a mark, and a replica's attempt to connect.
@@ -31,9 +34,21 @@ const SETTLE_LIMIT: Duration = Duration::from_secs(80);
 const STEADY: Duration = Duration::from_secs(3);
 const REPORT_TIME: Duration = Duration::from_secs(12);
 
+/// What all runs share.
+pub(super) struct Environment<'a> {
+    /// The binary of the Redis servers.
+    pub(super) server: &'static str,
+    pub(super) vedette: &'a Path,
+    /// Only if a contender uses Leases.
+    pub(super) plane: Option<Arc<ControlPlane>>,
+}
+
 struct Player {
     plan: Plan,
+    contender: Contender,
     servers: Servers,
+    /// Only with Leases.
+    namespace: Option<Namespace>,
     /// The nodes that have started without a file, and have not synchronized since.
     blank: Writes,
     /// The nodes whose stop is still to come.
@@ -44,11 +59,25 @@ struct Player {
     logs: PathBuf,
 }
 
-pub(super) fn play(plan: Plan, variant: Variant, programs: (&'static str, &Path), logs: PathBuf) -> Outcome {
-    let servers = Servers::new(variant.subject(), programs.0, programs.1);
-    let (blank, outcome, diary) = (Writes::new(), Outcome::default(), String::new());
-    let mut player = Player { plan, servers, blank, doomed: plan.order(), outcome, diary, logs };
-    player.set_up(variant);
+pub(super) fn play(
+    plan: Plan,
+    contender: Contender,
+    environment: &Environment<'_>,
+    logs: PathBuf,
+) -> Outcome {
+    let mut player = Player {
+        plan,
+        contender,
+        servers: Servers::new(contender.subject(), environment.server, environment.vedette),
+        namespace: None,
+        blank: Writes::new(),
+        doomed: plan.order(),
+        outcome: Outcome::default(),
+        diary: String::new(),
+        logs,
+    };
+    player.set_up_servers();
+    player.set_up_daemons(environment);
     let mut writer = Writer::start(&player.servers, plan.data);
     let disk = player.prepare(&writer);
     player.stop_all(disk.as_ref(), &writer);
@@ -64,10 +93,11 @@ impl Player {
 
     fn enter(&mut self, name: &str, is_fault: bool) {
         self.note(name);
-        self.outcome.phases.push(Phase { name: name.to_owned(), since: Instant::now(), is_fault });
+        let now = Instant::now();
+        self.outcome.phases.push(Phase { name: name.to_owned(), since: now, is_fault, first_step: now });
     }
 
-    fn set_up(&mut self, variant: Variant) {
+    fn set_up_servers(&mut self) {
         let servers = &mut self.servers;
         servers.node_lines = vec!["shutdown-timeout 1", "loading-process-events-interval-bytes 1024"];
         servers.node_lines.extend_from_slice(match self.plan.persistence {
@@ -76,20 +106,35 @@ impl Player {
             Persistence::EverySecond => &["appendonly yes"],
             Persistence::Always => &["appendonly yes", "appendfsync always"],
         });
-        servers.daemon_lines.extend((variant == Variant::Marks).then(|| format!("vedette marks {NAME} yes")));
+        servers.node_lines.extend(self.contender.server_lines(self.plan));
         servers.add_member(None);
         let (primary, needed) = (&servers.nodes[0], "min-replicas-to-write");
         let fill = format!("for n = 0, {} do redis.call('SET', 'key:' .. n, 0) end", KEYS - 1);
         primary.set(needed, "0");
         assert!(!primary.call(&["EVAL", &fill, "0"]).is_error());
-        primary.set(needed, if variant == Variant::Strict { "1" } else { "0" });
+        primary.set(needed, if self.contender == Contender::Strict { "1" } else { "0" });
         for node in 1..self.plan.nodes() {
             let is_reader = self.plan.group == Group::PriorityZero && node == 2;
             servers.node_lines.extend(is_reader.then_some("replica-priority 0"));
             servers.add_member(Some(0));
         }
         eventually("the replicas are linked", || (1..self.plan.nodes()).all(|node| servers.follows(node, 0)));
-        (0..DAEMONS).for_each(|host| servers.add_daemon(host, NAME, 0, 2));
+    }
+
+    fn set_up_daemons(&mut self, environment: &Environment<'_>) {
+        if self.contender == Contender::Marks {
+            self.servers.daemon_lines.push(format!("vedette marks {NAME} yes"));
+        }
+        if self.contender.uses_leases() {
+            let plane = environment.plane.as_ref().expect("an API server");
+            let annotations = self.contender.annotations(self.plan);
+            let mut namespace = Namespace::create(plane, &self.servers.nodes, &annotations);
+            namespace.start_daemons(&mut self.servers);
+            self.namespace = Some(namespace);
+        } else {
+            (0..DAEMONS).for_each(|host| self.servers.add_daemon(host, NAME, 0, 2));
+        }
+        eventually("node 0 is the primary", || self.whole() == Some(0));
         self.rewrite();
         eventually("the daemons know the group", || self.servers.is_known());
     }
@@ -228,6 +273,12 @@ impl Player {
         }
         self.servers.nodes[node].kill();
         self.outcome.phases.last_mut().unwrap().since = Instant::now();
+        // The kubelet of a machine that has vanished reports nothing.
+        if self.plan.stop != Stop::Vanished
+            && let Some(namespace) = &mut self.namespace
+        {
+            namespace.kubelet.report_exit(node);
+        }
     }
 
     fn start_all(&mut self, writer: &Writer) {
@@ -261,10 +312,15 @@ impl Player {
         let node = &mut self.servers.nodes[index];
         let mut text = fs::read_to_string(node.conf()).unwrap();
         text.extend(is_slow.then_some("key-load-delay 2500\n"));
-        text.extend([PARKED, "\n"].into_iter().filter(|_| self.servers.subject == Subject::Strict));
+        if self.contender.restarts_parked() {
+            writeln!(text, "{PARKED}").unwrap();
+        }
         fs::write(node.conf(), text).unwrap();
         self.blank.extend((!disk::has_files(node)).then_some(index));
         node.launch();
+        if let Some(namespace) = &mut self.namespace {
+            namespace.kubelet.report_restart(index);
+        }
         let start = Instant::now();
         // The first reply counts, because a daemon or the primary may change the node at any moment.
         while self.servers.nodes[index].connect().is_err() {
@@ -283,24 +339,40 @@ impl Player {
         }
     }
 
-    /// Reads a node's mark, INFO and writes in one transaction. Returns whether it has answered.
+    /// Reads a node's mark, its INFO and its writes below the number `end`, in one transaction.
+    fn read(&self, node: usize, end: &str) -> Option<[Value; 3]> {
+        let mut client = self.servers.nodes[node].connect().ok()?;
+        let listing = client::listing(self.plan.data);
+        // The operator's replicas refuse reads without a primary. No other client sees the change inside the transaction.
+        let serves_stale_data = if self.contender == Contender::Operator { "no" } else { "yes" };
+        let commands: [&[&str]; 6] = [
+            &["MULTI"],
+            &["FCALL_RO", "vedette_mark", "0"],
+            &["INFO"],
+            &["CONFIG", "SET", "replica-serve-stale-data", "yes"],
+            &["EVAL_RO", &listing, "0", end],
+            &["CONFIG", "SET", "replica-serve-stale-data", serves_stale_data],
+        ];
+        for words in commands {
+            client.command(words).ok()?;
+        }
+        let Value::Array(replies) = client.command(&["EXEC"]).ok()? else { return None };
+        let [mark, info, _, writes, _] = <[Value; 5]>::try_from(replies).ok()?;
+        Some([mark, info, writes])
+    }
+
+    /// Records what a node holds. Returns whether it has answered.
     fn sample(&mut self, node: usize, writer: &Writer) -> bool {
         // The client goes on meanwhile.
         let end = (writer.shared.next.load(Ordering::Relaxed) + 100).to_string();
-        let Ok(mut client) = self.servers.nodes[node].connect() else { return false };
-        let list = ["EVAL_RO", &client::listing(self.plan.data), "0", &end];
-        let all: [&[&str]; 5] = [&["MULTI"], &["FCALL_RO", "vedette_mark", "0"], &["INFO"], &list, &["EXEC"]];
-        let Some(Ok(Value::Array(replies))) = all.map(|words| client.command(words)).into_iter().next_back()
-        else {
-            return false;
-        };
-        let info = replies[1].text();
+        let Some([mark, info, writes]) = self.read(node, &end) else { return false };
+        let info = info.text();
         let is_blank =
             self.blank.contains(&node) && !info.contains("db0:") && !info.contains("master_link_status:up");
         let has_data = !is_blank && (self.plan.data == Data::Drained || info.contains("db0:keys="));
-        let writes = replies[2].text();
+        let writes = writes.text();
         let writes = writes.split_whitespace().filter(|_| has_data).map(|it| it.parse().unwrap()).collect();
-        let mark = Some(&replies[0]).filter(|reply| !reply.is_error()).map(Value::text);
+        let mark = Some(&mark).filter(|reply| !reply.is_error()).map(Value::text);
         self.note(&format!(
             "  node {node} has [{}] {}",
             ranges(&writes),
@@ -366,5 +438,8 @@ impl Player {
 impl Drop for Player {
     fn drop(&mut self) {
         self.servers.keep_logs(&self.logs, &self.diary);
+        if let Some(namespace) = &self.namespace {
+            namespace.keep_lease(&self.logs);
+        }
     }
 }

@@ -46,6 +46,12 @@ pub(super) struct Sample {
     pub(super) is_final: bool,
 }
 
+impl Sample {
+    pub(super) fn has_more_than(&self, other: &Self) -> bool {
+        (self.has_data && !other.has_data) || !self.writes.is_subset(&other.writes)
+    }
+}
+
 /// Such as `0-57,60`.
 pub(super) fn ranges(writes: &Writes) -> String {
     let all: Vec<usize> = writes.iter().copied().collect();

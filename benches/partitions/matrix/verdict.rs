@@ -1,6 +1,7 @@
 //! What a run has shown, and whether that breaks a promise.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::time::{Duration, Instant};
 
 use super::client::{Write, Writes};
@@ -10,7 +11,7 @@ use super::replies::{Sample, ranges};
 /// Writes within this time of a fault may be lost by chance.
 const AROUND: Duration = Duration::from_millis(100);
 /// Two outages may differ by this by chance: the client's timeout, or a replica's period for connections.
-const MARGIN: Duration = Duration::from_millis(1500);
+pub(super) const MARGIN: Duration = Duration::from_millis(1500);
 
 /// The names of the phases after the start of a node begin with this.
 pub(super) const AFTER_START: &str = "started: ";
@@ -22,6 +23,34 @@ pub(super) struct Phase {
     pub(super) since: Instant,
     /// It begins with a fault or a restart.
     pub(super) is_fault: bool,
+    /// When the first step began. A stop takes several steps, and `since` is the end of the last one.
+    pub(super) first_step: Instant,
+}
+
+impl Phase {
+    /// Whether a write at this time may be lost by chance, such as one between the last SAVE and the kill.
+    fn excuses(&self, write: Instant) -> bool {
+        self.is_fault && self.first_step < write + AROUND && write < self.since + AROUND
+    }
+}
+
+/// A way in which a run is worse than redis-sentinel's.
+pub(super) enum Shortfall {
+    LostWrites { phase: String, count: usize },
+    Outage(Duration),
+    NoPrimary,
+    NotWhole,
+}
+
+impl fmt::Display for Shortfall {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::LostWrites { phase, count } => write!(f, "has lost {count} writes of the phase '{phase}'"),
+            Self::Outage(outage) => write!(f, "accepts no write for {outage:.1?}"),
+            Self::NoPrimary => f.write_str("accepts no writes at the end"),
+            Self::NotWhole => f.write_str("doesn't end with one primary that all nodes follow"),
+        }
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -55,10 +84,8 @@ impl Outcome {
     pub(super) fn losses(&self) -> BTreeMap<&str, usize> {
         let mut losses = BTreeMap::new();
         for (_, Write { at, .. }) in self.lost() {
-            let is_near =
-                |phase: &Phase| phase.is_fault && phase.since.max(*at) - phase.since.min(*at) < AROUND;
             let phase = self.phases.iter().rfind(|phase| phase.since <= *at).unwrap_or(&self.phases[0]);
-            if !self.phases.iter().any(is_near) {
+            if !self.phases.iter().any(|phase| phase.excuses(*at)) {
                 *losses.entry(phase.name.as_str()).or_default() += 1;
             }
         }
@@ -76,44 +103,62 @@ impl Outcome {
 
     /// The longest time without a write since the first primary stopped. `None` if writes don't work at the end.
     pub(super) fn outage(&self) -> Option<Duration> {
-        let stopped_at = self.stopped_at.filter(|_| self.last.is_some())?;
-        let later = self.writes.iter().map(|write| write.at).filter(|at| *at > stopped_at);
-        let times: Vec<Instant> = [stopped_at].into_iter().chain(later).collect();
+        if self.last.is_some() { self.longest_pause_since(self.stopped_at?) } else { None }
+    }
+
+    fn longest_pause_since(&self, start: Instant) -> Option<Duration> {
+        let later = self.writes.iter().map(|write| write.at).filter(|at| *at > start);
+        let times: Vec<Instant> = [start].into_iter().chain(later).collect();
         times.windows(2).map(|pair| pair[1] - pair[0]).max()
     }
 
-    /// Whether no replica had any data after the faults. Then vedette waits for the primary.
-    fn had_no_candidate(&self) -> bool {
-        let is_candidate = |it: &&Sample| it.node != 0 && !it.info.contains("slave_priority:0");
-        !self.samples.iter().filter(is_candidate).any(|it| it.is_final && it.has_data)
+    pub(super) fn total_loss(&self) -> usize {
+        self.losses().values().sum()
     }
 
-    /// The losses in phases in which none of these runs of redis-sentinel has one.
-    pub(super) fn own_losses(&self, sentinels: &[Self]) -> BTreeMap<&str, usize> {
-        let mut losses = self.losses();
-        losses.retain(|phase, _| {
-            sentinels.iter().all(|it| it.last.is_some() && !it.losses().contains_key(phase))
-        });
-        losses
+    /// Whether the client never waited longer than this for a write after the plan's last step.
+    pub(super) fn recovers_within(&self, limit: Duration) -> bool {
+        let pause = self.phases.last().and_then(|phase| self.longest_pause_since(phase.since));
+        pause.is_some_and(|pause| pause <= limit)
     }
 
-    /// In which way the result is worse than each of these runs of redis-sentinel.
-    ///
-    /// A restarted primary accepts writes until a daemon reaches it. Losing these to save more earlier ones is a trade.
-    pub(super) fn worse_than(&self, sentinels: &[Self]) -> Option<String> {
-        let all = |test: &dyn Fn(&Self) -> bool| sentinels.iter().all(|it| it.last.is_some() && test(it));
-        let own = self.own_losses(sentinels);
-        let total = |outcome: &Self| outcome.losses().values().sum::<usize>();
-        let is_trade = |phase: &str| phase.starts_with(AFTER_START) && all(&|it| total(it) > total(self));
-        if let Some((phase, count)) = own.into_iter().find(|(phase, _)| !is_trade(phase)) {
-            return Some(format!("has lost {count} writes of the phase '{phase}'"));
+    /// What a node held just after the faults. `None` if it never returned.
+    fn after_faults(&self, node: usize) -> Option<&Sample> {
+        self.samples.iter().find(|sample| sample.node == node && sample.is_final)
+    }
+
+    /// Whether the faults left this node with less than the first primary had before it stopped.
+    pub(super) fn lacks_writes(&self, node: usize) -> bool {
+        let primary = self.samples.iter().rfind(|sample| sample.node == 0 && !sample.is_final);
+        primary.zip(self.after_faults(node)).is_some_and(|(primary, own)| primary.has_more_than(own))
+    }
+
+    /// Whether the faults left this node with data that the other one lacks.
+    pub(super) fn is_ahead(&self, node: usize, other: usize) -> bool {
+        let samples = self.after_faults(node).zip(self.after_faults(other));
+        samples.is_some_and(|(own, other)| own.has_more_than(other))
+    }
+
+    /// The ways in which the result is worse than each of these runs of redis-sentinel.
+    pub(super) fn shortfalls(&self, sentinels: &[Self]) -> Vec<Shortfall> {
+        let outages: Option<Vec<Duration>> = sentinels.iter().map(Self::outage).collect();
+        // redis-sentinel wins nothing if it hasn't played, or has ended without a primary.
+        let Some(longest_outage) = outages.into_iter().flatten().max() else { return Vec::new() };
+        let Some(outage) = self.outage() else { return vec![Shortfall::NoPrimary] };
+
+        let mut shortfalls = Vec::new();
+        for (phase, count) in self.losses() {
+            if sentinels.iter().all(|sentinel| !sentinel.losses().contains_key(phase)) {
+                shortfalls.push(Shortfall::LostWrites { phase: phase.to_owned(), count });
+            }
         }
-        if !self.is_whole && all(&|it| it.is_whole) {
-            return Some("doesn't end with one primary that all nodes follow".to_owned());
+        if !self.is_whole && sentinels.iter().all(|sentinel| sentinel.is_whole) {
+            shortfalls.push(Shortfall::NotWhole);
         }
-        let outage = self.outage().unwrap_or(Duration::MAX);
-        let is_slower = all(&|it| it.outage().is_some_and(|theirs| theirs + MARGIN < outage));
-        (is_slower && !self.had_no_candidate()).then(|| format!("accepts no write for {outage:.1?}"))
+        if outage > longest_outage + MARGIN {
+            shortfalls.push(Shortfall::Outage(outage));
+        }
+        shortfalls
     }
 
     /// For strict mode. A loss is allowed only if it is announced, and the marks couldn't show it.
@@ -132,6 +177,6 @@ impl Outcome {
         if !lost.is_empty() && !is_allowed {
             return Some(format!("has lost the confirmed writes {}", ranges(&lost)));
         }
-        (!self.is_whole).then(|| "doesn't end with one primary that all nodes follow".to_owned())
+        (!self.is_whole).then(|| Shortfall::NotWhole.to_string())
     }
 }
