@@ -21,12 +21,18 @@ const SINCE_1970: u64 = 1_000_000_000;
 const EMPTY_FILE: u64 = 128;
 /// A replication id that is not set.
 const NO_HISTORY: &str = "0000000000000000000000000000000000000000";
+/// Where the Pods of `vedette operator` have their file. The operator undoes CONFIG SET.
+pub(crate) const OPERATORS_FILE: &str = "/config/redis.conf";
 
 /// The lines of INFO that are used. Unknown lines are ignored, missing lines leave the default.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Info<'a> {
     /// Major and minor version of Redis. Valkey reports the Redis version that it is compatible with.
     pub version: Option<(u32, u32)>,
+    /// It reports the path of its binary, which a proxy doesn't.
+    pub has_executable: bool,
+    /// Its configuration file is where the operator puts it.
+    pub is_of_operator: bool,
     /// Empty if missing.
     pub run_id: &'a str,
     /// It loads its data set, and answers no queries.
@@ -211,6 +217,8 @@ impl<'a> Info<'a> {
             match key {
                 "redis_version" => info.version = version(value),
                 "valkey_version" => info.valkey = version(value),
+                "executable" => info.has_executable = true,
+                "config_file" => info.is_of_operator = value == OPERATORS_FILE,
                 "module" => info.has_lua_module |= value.starts_with("name=lua,"),
                 "uptime_in_seconds" => info.uptime = value.parse().ok(),
                 "server_time_usec" => info.files.now = value.parse::<u64>().ok().map(|time| time / 1_000_000),

@@ -1,7 +1,7 @@
 //! What INFO says about a server, for display only. No decision of the engine depends on it.
 
 use super::facts::Server;
-use crate::protocol::info::fields;
+use crate::protocol::info::{OPERATORS_FILE, fields};
 use crate::types::text::cut;
 
 /// The uptime, in seconds, after which a server should have saved its changes. The default `save` rules write a
@@ -10,8 +10,6 @@ const SAVES_BY_THEN: u64 = 3_700;
 
 /// Longest path that is kept, in bytes.
 const LONGEST_PATH: usize = 256;
-/// Where the Pods of `vedette operator` have their file. The operator undoes CONFIG SET.
-const OPERATORS_FILE: &str = "/config/redis.conf";
 
 impl Server {
     /// Whether the server seems to be one of the operator's.

@@ -51,7 +51,7 @@ pub(super) fn poll(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>)
     let (id, poll) = (conn.id, &data.rules_poll);
     let asks_config = is_due(poll.config_asked, poll.allows_config == Some(false), id, cx);
     let asks_logins = is_due(poll.questions_asked, poll.config.answers.has_refusal(), id, cx);
-    let asked = LastAsked { on: Some((id, cx.now)), is_outdated: false };
+    let asked = LastAsked::new(id, cx.now);
     if asks_config {
         ask_config(group, which, link, asked, cx);
     }
@@ -60,14 +60,12 @@ pub(super) fn poll(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>)
     }
 }
 
-/// A new connection is asked at once. The periods set no deadline: the next PING or INFO is early enough.
+/// The periods set no deadline: the next PING or INFO is early enough.
 fn is_due(last: LastAsked, was_refused: bool, conn: ConnId, cx: &mut Context<'_>) -> bool {
+    let period = if was_refused { PERIOD_AFTER_REFUSAL } else { PERIOD };
     match last.on {
         Some((on, at)) if on == conn && last.is_outdated => cx.due(at + PAUSE, "node settings"),
-        Some((on, at)) if on == conn => {
-            cx.now >= at + if was_refused { PERIOD_AFTER_REFUSAL } else { PERIOD }
-        }
-        Some(_) | None => true,
+        Some(_) | None => last.is_due(conn, cx.now, period),
     }
 }
 
@@ -108,7 +106,7 @@ fn ask_about_logins(
 }
 
 /// The daemon's user, with its present and its former password.
-fn asker(group: &Group, cx: &Context<'_>) -> Asker {
+pub(super) fn asker(group: &Group, cx: &Context<'_>) -> Asker {
     let text = |word: &Bytes| String::from_utf8_lossy(word).into_owned();
     let mut asker = Asker::default();
     for auth in

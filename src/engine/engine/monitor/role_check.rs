@@ -6,15 +6,15 @@
 
 use std::time::Duration;
 
-use super::{changes, requests};
+use super::{changes, node_settings};
 use crate::engine::state::context::{Context, words};
 use crate::engine::state::group::Group;
-use crate::engine::state::instance::{Instance, InstanceRef, Kind};
+use crate::engine::state::instance::{Instance, InstanceRef};
 use crate::engine::state::links::Tag;
 use crate::engine::state::refusals::{Change, RoleCheck, RoleProbe};
-use crate::protocol::info::{Info, fields};
+use crate::engine::state::strict::LastAsked;
+use crate::protocol::info::Info;
 use crate::protocol::resp::Reply;
-use crate::types::explanation::Server;
 
 const PERIOD: Duration = Duration::from_secs(10);
 /// The period of the invalid SLAVEOF, while the node allows the command.
@@ -31,33 +31,36 @@ pub(super) fn poll(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>)
     }
     let Some((node, data)) = group.get(which).and_then(|node| Some((node, node.data()?))) else { return };
     let Some(conn) = cx.shared.links.get(node.link).and_then(|link| link.command.as_ref()) else { return };
-    let is_due = |last: RoleCheck| {
+    if let Some(last) = data.role_check {
         let is_settled = last.has_run && changes::role_refusal(group, node, cx).is_none();
-        last.conn != conn.id || cx.now >= last.at + if is_settled { LONG_PERIOD } else { PERIOD }
-    };
-    if !data.role_check.is_none_or(is_due) || conn.pending.iter().any(|tag| matches!(tag, Tag::RoleCheck(_)))
-    {
+        let period = if is_settled { LONG_PERIOD } else { PERIOD };
+        if !last.asked.is_due(conn.id, cx.now, period) {
+            return;
+        }
+    }
+    if conn.pending.iter().any(|tag| matches!(tag, Tag::RoleCheck(_))) {
         return;
     }
     let Some(info) = &data.info_text else { return };
-    let (conn, probe) = (conn.id, probe(group, node, info, cx));
-    if let Some(probe) = probe {
+    let asked = LastAsked::new(conn.id, cx.now);
+    if let Some(probe) = probe(group, node, info, cx) {
         send(group, node, probe, cx);
     }
     if let Some(data) = group.get_mut(which).and_then(Instance::data_mut) {
-        data.role_check = Some(RoleCheck { conn, at: cx.now, has_run: false });
+        data.role_check = Some(RoleCheck { asked, has_run: false });
     }
 }
 
 /// How to ask this node. `None` for the operator's nodes, whose rights the operator sets, and for proxies and other
 /// servers whose INFO names no program: it is unknown what they make of an invalid SLAVEOF.
 fn probe(group: &Group, node: &Instance, info: &[u8], cx: &Context<'_>) -> Option<RoleProbe> {
-    if fields(info).all(|(name, _)| name != "executable") || Server::parse(info).is_of_operator() {
+    let info = Info::parse(info)?;
+    if !info.has_executable || info.is_of_operator {
         return None;
     }
-    let auth = requests::auth(group, Kind::Replica, false, cx);
-    let has_own_user = matches!(auth.as_deref(), Some([_, user, _]) if user != "default");
-    let has_dry_run = Info::parse(info)?.version >= Some(HAS_DRY_RUN);
+    let user = node_settings::asker(group, cx).user;
+    let has_own_user = !user.is_empty() && user != "default";
+    let has_dry_run = info.version >= Some(HAS_DRY_RUN);
     let may_dry_run = has_dry_run && !has_own_user && changes::role_refusal(group, node, cx).is_none();
     Some(if may_dry_run { RoleProbe::DryRun } else { RoleProbe::Invalid })
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::types::ids::ConnId;
+use super::strict::LastAsked;
 use crate::types::time::Time;
 
 /// A refusal is reported for this time, unless the node restarts or accepts the command.
@@ -118,8 +118,7 @@ pub(crate) enum RoleProbe {
 /// A node's last [`RoleProbe`].
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RoleCheck {
-    pub(crate) conn: ConnId,
-    pub(crate) at: Time,
+    pub(crate) asked: LastAsked,
     /// The node has run the invalid SLAVEOF, and has counted an error.
     pub(crate) has_run: bool,
 }

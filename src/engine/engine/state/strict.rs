@@ -1,6 +1,7 @@
 //! What a daemon knows about the strict mode of a group.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use super::addresses::Address;
 use crate::types::explanation::{ConfigReplies, LoginQuestion};
@@ -142,6 +143,17 @@ pub(crate) struct LastAsked {
     pub(crate) on: Option<(ConnId, Time)>,
     /// Since then a reply has shown that there is more to ask.
     pub(crate) is_outdated: bool,
+}
+
+impl LastAsked {
+    pub(crate) const fn new(conn: ConnId, now: Time) -> Self {
+        Self { on: Some((conn, now)), is_outdated: false }
+    }
+
+    /// Whether the period has passed. A new connection is asked at once, because the server may have restarted.
+    pub(crate) fn is_due(self, conn: ConnId, now: Time, period: Duration) -> bool {
+        self.on.is_none_or(|(on, at)| on != conn || now >= at + period)
+    }
 }
 
 /// Why a recorded node doesn't count in a failover.
