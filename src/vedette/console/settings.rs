@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use super::args::{GetArgs, Output};
+use super::group::Search;
 use super::source::Source;
 use super::table::Terminal;
 use super::{Exit, Failure, group};
@@ -82,23 +83,42 @@ pub(super) fn check(name: &str, value: &str) -> Result<(), String> {
 }
 
 impl GetArgs {
-    /// Whether the only argument is the name of a setting. It may also be the name of a group.
-    pub(super) fn may_name_setting(&self) -> bool {
-        self.name.is_none() && is_name(&self.group)
+    /// Selects the group and one of its daemons, also if the only argument is a setting, as in `vedette get quorum`.
+    pub(super) async fn select_group(&mut self) -> Result<(), Failure> {
+        let may_name_setting = self.name.is_none() && is_name(&self.group);
+        if may_name_setting {
+            match self.connect.filed_groups() {
+                Some((groups, file)) => self.interpret_argument(groups, &file)?,
+                None => return self.select_group_by_daemon().await,
+            }
+        }
+        group::select(&mut self.group, &mut self.connect, Search::Required).await
+    }
+
+    /// If no file lists the groups, the addresses don't depend on the group, so any daemon can list them.
+    async fn select_group_by_daemon(&mut self) -> Result<(), Failure> {
+        self.connect.choose().await?;
+        let mut source = Source::new(&self.connect)?;
+        let groups = group::names(&mut source).await.map_err(|failure| self.connect.explain(failure))?;
+        self.interpret_argument(groups, &source.at)?;
+        self.connect.select_group(&self.group);
+        Ok(())
+    }
+
+    /// The only argument is a group if `place` has one of that name, and otherwise a setting of its only group.
+    fn interpret_argument(&mut self, groups: Vec<String>, place: &str) -> Result<(), Failure> {
+        if !groups.contains(&self.group) {
+            self.name = Some(self.group.clone());
+            self.group = group::only(groups, place)?;
+        }
+        Ok(())
     }
 }
 
 pub(super) async fn get(args: &GetArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let mut source = Source::new(&args.connect)?;
-    let (mut group, mut name) = (args.group.clone(), args.name.clone());
-    if args.may_name_setting() {
-        let groups = group::names(&mut source).await?;
-        if !groups.contains(&group) {
-            name = Some(std::mem::replace(&mut group, group::only(groups, &source.at)?));
-        }
-    }
-    let mut all = read(&mut source, &group).await?;
-    if let Some(name) = name.as_deref().map(str::to_ascii_lowercase) {
+    let mut all = read(&mut source, &args.group).await?;
+    if let Some(name) = args.name.as_deref().map(str::to_ascii_lowercase) {
         if !all.contains_key(name.as_str()) {
             let known = all.keys().copied().collect::<Vec<_>>().join(", ");
             return Err(if is_name(&name) {
@@ -112,7 +132,9 @@ pub(super) async fn get(args: &GetArgs, terminal: &mut Terminal) -> Result<Exit,
     let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     match args.output {
         Output::Json => terminal.json(&all)?,
-        Output::Text if name.is_some() => all.values().try_for_each(|value| terminal.line(&text(value)))?,
+        Output::Text if args.name.is_some() => {
+            all.values().try_for_each(|value| terminal.line(&text(value)))?
+        }
         Output::Text => {
             let rows: Vec<_> =
                 all.iter().map(|(name, value)| vec![(*name).to_owned(), text(value)]).collect();

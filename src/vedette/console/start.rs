@@ -50,12 +50,13 @@ pub(crate) fn list(args: ListArgs) -> Ended {
     read(args, |args| (&mut args.connect, None), super::list::run)
 }
 
-pub(crate) fn get(args: GetArgs) -> Ended {
-    let parts: Parts<GetArgs> = |args| {
-        let is_group = !args.may_name_setting();
-        (&mut args.connect, is_group.then_some(&mut args.group))
-    };
-    read(args, parts, super::settings::get)
+pub(crate) fn get(mut args: GetArgs) -> Ended {
+    complete(async {
+        args.connect.settle()?;
+        args.select_group().await?;
+        let result = super::settings::get(&args, &mut terminal(&args.connect)).await;
+        result.map_err(|failure| args.connect.explain(failure))
+    })
 }
 
 pub(crate) fn watch(args: WatchArgs) -> Ended {

@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use crate::support::group::NAME;
 use crate::support::resp::Login;
 use crate::support::tls::Certs;
-use crate::support::{Group, Spec, eventually, poll};
+use crate::support::{Group, Port, Spec, eventually, poll};
 
 /// A fleet, and the home folder of its administrator with the files `daemons` and `nodes`.
 struct Desk {
@@ -151,6 +151,21 @@ fn the_file_of_a_daemon_has_the_logins_and_the_certificates() {
 }
 
 #[test]
+fn get_takes_the_group_from_the_file_when_another_daemon_answers() {
+    let mut desk = Desk::start(None);
+    eventually("the file has the other daemons", || {
+        desk.group.sentinels[0].conf_text().matches("known-sentinel").count() == 2
+    });
+    desk.group.sentinels[0].kill();
+    let unused = Port::reserve();
+    for daemon in &desk.group.sentinels[1..] {
+        daemon.ok(&["SENTINEL", "MONITOR", "other", "127.0.0.1", &unused.number().to_string(), "3"]);
+    }
+    let file = desk.group.sentinels[0].conf();
+    assert_eq!(desk.ok(&format!("vedette -c {} get quorum", file.display())), "2\n");
+}
+
+#[test]
 fn a_dry_run_changes_nothing_and_each_change_reports_as_json() {
     let desk = Desk::with_fleet_conf();
     let (old, first) = (desk.group.primary_port(), &desk.group.sentinels[0]);
@@ -163,7 +178,7 @@ fn a_dry_run_changes_nothing_and_each_change_reports_as_json() {
     });
     let before = files();
     fs::write(desk.home.path().join("high.conf"), "sentinel current-epoch 9223372036854775806\n").unwrap();
-    let port = crate::support::Port::reserve();
+    let port = Port::reserve();
     for line in [
         "switchover --yes".to_owned(),
         format!("promote {replica} --yes"),
