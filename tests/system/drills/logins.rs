@@ -86,3 +86,17 @@ fn doctor_finds_each_refusal_that_would_follow_a_failover() {
         shell(&group, &format!("VEDETTE_NODE_PASS=wrong vedette doctor --node-user app --at 127.0.0.1:{at}"));
     assert!(status == 0 && text.contains("A data node refused the login of this command"), "{text}");
 }
+
+#[test]
+fn a_forbidden_slaveof_is_reported_once() {
+    let group = Spec {
+        node_lines: vec!["user watcher on >secret ~* &* +@all -slaveof".to_owned()],
+        group_lines: vec![format!("auth-user {NAME} watcher"), format!("auth-pass {NAME} secret")],
+        ..Spec::default()
+    }
+    .start();
+    let refusal = "A data node has refused a command";
+    prints(&group, "doctor", 1, &[refusal]);
+    let text = prints(&group, DOCTOR, 1, &["lacks the right +slaveof on"]);
+    assert!(!text.contains(refusal), "{text}");
+}

@@ -42,6 +42,9 @@ pub struct Finding {
 impl Finding {
     /// The check that compares the primaries that the daemons report.
     pub const AGREEMENT: &str = "agreement";
+    /// The check that lists the commands that data nodes have refused to the daemon.
+    #[doc(hidden)]
+    pub const REFUSALS: &str = "refusals";
     /// The check that finds too few nodes for a strict failover.
     pub(super) const STRICT_FAILOVER: &str = "strict-failover";
 
@@ -89,7 +92,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("lone-quorum", lone_quorum),
     ("numbers", super::numbers::numbers),
     ("rights", rights),
-    ("refusals", refusals),
+    (Finding::REFUSALS, refusals),
     ("second-replica", second_replica),
     ("addresses", addresses::addresses),
     ("unreachable", addresses::unreachable),

@@ -38,7 +38,7 @@ pub(super) async fn check(explanation: &mut Explanation, connect: &ConnectArgs) 
     let mut results = Results::default();
     if let Some(login) = connect.group_login(&facts.group)? {
         let mut nodes = survey(&login, facts.nodes_up()).await;
-        check_rights(facts, &mut nodes, &mut results).await;
+        let refused = check_rights(facts, &mut nodes, &mut results).await;
         check_clients(facts, &mut nodes, &mut results).await;
         results.done.extend(
             [clients::old_password(facts, &nodes), refused_login(facts, &nodes)]
@@ -58,6 +58,10 @@ pub(super) async fn check(explanation: &mut Explanation, connect: &ConnectArgs) 
         if !readable.is_empty() {
             explanation
                 .check_with(read_rules(readable).await, login.user.is_none() && !login.passwords.is_empty());
+        }
+        // One fault gets one finding, and that about the permissions has the command that fixes it.
+        if rights::explain_all_refusals(facts, &refused) {
+            explanation.checkup.findings.retain(|finding| finding.check != Finding::REFUSALS);
         }
     } else {
         for node in facts.nodes_up() {
@@ -106,7 +110,12 @@ async fn survey<'a>(login: &Login, nodes: Vec<&'a Node>) -> Vec<Surveyed<'a>> {
     all
 }
 
-async fn check_rights(facts: &Facts, nodes: &mut [Surveyed<'_>], results: &mut Results) {
+/// Returns what each node would refuse.
+async fn check_rights(
+    facts: &Facts,
+    nodes: &mut [Surveyed<'_>],
+    results: &mut Results,
+) -> Vec<rights::Refused> {
     let mut all = Vec::new();
     for Surveyed { node, probe, logins, .. } in nodes {
         let refused =
@@ -118,6 +127,7 @@ async fn check_rights(facts: &Facts, nodes: &mut [Surveyed<'_>], results: &mut R
     }
     let is_checked = all.iter().any(|refused| refused.is_known);
     results.done.extend(rights::check(facts, &all).into_iter().filter(|found| is_checked || found.is_some()));
+    all
 }
 
 /// Compares each replica that can be promoted with the primary.

@@ -41,6 +41,22 @@ pub(super) struct Refused {
     pub(super) is_known: bool,
 }
 
+impl Refused {
+    /// Whether the daemon's user lacks the permission for a command, such as `CLIENT PAUSE`.
+    fn forbids(&self, command: &str) -> bool {
+        let right = command.to_ascii_lowercase().replace(' ', "|");
+        self.rights.contains(&right.as_str())
+    }
+}
+
+/// Whether a missing permission explains each command that a node has refused to the daemon.
+pub(super) fn explain_all_refusals(facts: &Facts, nodes: &[Refused]) -> bool {
+    facts
+        .refusals
+        .iter()
+        .all(|refusal| nodes.iter().any(|node| node.at == refusal.node && node.forbids(&refusal.command)))
+}
+
 /// `connected` is the user of the daemons' open connections.
 pub(super) async fn read(probe: &mut Probe, facts: &Facts, at: &str, connected: Option<&str>) -> Refused {
     let access = &facts.access;
