@@ -133,7 +133,7 @@ pub(super) async fn get(args: &GetArgs, terminal: &mut Terminal) -> Result<Exit,
     match args.output {
         Output::Json => terminal.json(&all)?,
         Output::Text if args.name.is_some() => {
-            all.values().try_for_each(|value| terminal.line(&text(value)))?
+            all.values().try_for_each(|value| terminal.line(&text(value)))?;
         }
         Output::Text => {
             let rows: Vec<_> =
