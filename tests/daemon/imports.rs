@@ -30,7 +30,7 @@ const FOLDERS: &[&[&str]] = &[
 ];
 /// The layers inside the engine. A part may import only parts in the rows above its own.
 const ENGINE: &[&[&str]] = &[
-    &["select", "switchover"],
+    &["policy", "switchover"],
     &["state"],
     &["fence"],
     &["strict"],

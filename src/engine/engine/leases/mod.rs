@@ -14,6 +14,7 @@
 //!   that it survives if the group's Lease is lost.
 
 mod actions;
+mod assessing;
 mod belonging;
 mod calls;
 mod clients;
@@ -54,8 +55,8 @@ use self::calls::Recipient;
 use self::failover::{Input, Listed};
 use self::state::{GroupPod, LeaseContext, LeaseGroup, Leases, with_group};
 use super::coordination::{Coordination, Plan};
+use super::monitor::former;
 use super::monitor::opinions::{Question, answer, ask_peers, asked, void_stale};
-use super::monitor::{former, stand_in};
 use super::state::addresses::{Address, parse_address};
 use super::state::context::{Context, Shared};
 use super::state::group::Group;
@@ -201,7 +202,7 @@ impl Coordination for Leases {
             let known = self.groups.get(&group.id).and_then(|leased| leased.primary_run_id.as_deref());
             let is_same_primary = known == question.run_id && question.epoch == group.config_epoch;
             // A member that has not seen the pause yet must not reach the quorum.
-            down && !stand_in::is_failover_paused(group, cx) && (is_same_primary || question.run_id.is_none())
+            down && !group.is_failover_paused(cx.now) && (is_same_primary || question.run_id.is_none())
         });
         cx.reply(client, answer(down, None));
     }
@@ -278,6 +279,7 @@ fn reconcile(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
     drain::note_pods(leased, cx);
     send_listed(leased, cx);
     strict::update(leased, cx);
+    assessing::update(leased, cx);
     opinions::gather(leased, cx);
     if !cx.group.duties.observe {
         roles::request_repair(leased, cx);

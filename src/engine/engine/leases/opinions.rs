@@ -4,16 +4,12 @@
 use std::time::Duration;
 
 use super::actions;
-use super::failover::{
-    Count, Fence, Gathered, Input, Needed, Opinion, Opinions, Primary, Rest, can_save, start_after,
-};
+use super::failover::{Count, Fence, Gathered, Input, Needed, Opinion, Opinions, Primary, Rest, start_after};
 use super::state::{LeaseContext, LeaseGroup};
-use crate::engine::fence::messages::Details;
-use crate::engine::fence::node_status;
-use crate::engine::monitor::{access, stand_in};
-use crate::engine::state::group::Group;
+use crate::engine::monitor::access;
+use crate::engine::monitor::requests;
+use crate::engine::state::assessment::DownEvidence;
 use crate::engine::state::instance::{Instance, InstanceRef};
-use crate::protocol::resp::Reply;
 use crate::types::action::{Level, Observation, Phase};
 use crate::types::ids::RunId;
 use crate::types::objects::Kind;
@@ -24,27 +20,24 @@ const FRESH: Duration = Duration::from_secs(5);
 /// A replica that still has contact with the primary can delay a failover for this long.
 const VETO: Duration = Duration::from_secs(5);
 
-/// Evidence that the committed process has ended, whatever answers at its address.
-const RESTARTED: &str = "restarted";
-const ENDED: &str = "ended";
-/// Evidence that the committed primary's Pod no longer exists. Its process may still run.
-const GONE: &str = "gone";
-
 /// Updates the evidence that the primary is down, apart from missing replies.
 pub(crate) fn update_evidence(leased: &LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
     let reason = leased.machine.committed().and_then(|primary| evidence(leased, primary, cx));
     if cx.group.down_evidence != reason {
         cx.group.down_evidence = reason;
+        if reason.is_some() {
+            requests::ask_replicas_info(cx.group, cx.base);
+        }
         cx.base.shared.marked.insert(cx.group.id);
     }
 }
 
-fn evidence(leased: &LeaseGroup, primary: &Primary, cx: &LeaseContext<'_, '_>) -> Option<&'static str> {
+fn evidence(leased: &LeaseGroup, primary: &Primary, cx: &LeaseContext<'_, '_>) -> Option<DownEvidence> {
     let instance = &primary.instance;
     if !leased.pods.contains_key(&instance.uid) {
         // Without any other Pod, no replica could take over.
         let known = cx.objects.is_listed(Kind::Pod) && !leased.pods.is_empty();
-        return known.then_some(GONE);
+        return known.then_some(DownEvidence::Gone);
     }
     let group = &*cx.group;
     if leased.which(&instance.uid, group) != Some(InstanceRef::Primary) {
@@ -56,10 +49,10 @@ fn evidence(leased: &LeaseGroup, primary: &Primary, cx: &LeaseContext<'_, '_>) -
         return None;
     }
     if !running.is_empty() && running != instance.run_id.as_str() {
-        return Some(RESTARTED);
+        return Some(DownEvidence::Restarted);
     }
     let silent = cx.base.shared.links.get(group.primary.link).is_none_or(|link| !link.is_established());
-    (silent && has_ended(primary, cx)).then_some(ENDED)
+    (silent && has_ended(primary, cx)).then_some(DownEvidence::Ended)
 }
 
 /// Whether the kubelet reports the data node's container as terminated, and no newer run of it.
@@ -82,7 +75,7 @@ fn fence(primary: &Primary, cx: &LeaseContext<'_, '_>) -> Fence {
     let pod = cx.objects.pods.get(&primary.instance.pod);
     let node = pod.and_then(|pod| cx.objects.nodes.get(&pod.node));
     match cx.group.down_evidence {
-        Some(RESTARTED | ENDED) => Fence::Dead,
+        Some(DownEvidence::Restarted | DownEvidence::Ended) => Fence::Dead,
         _ if node.is_some_and(|node| node.out_of_service) => Fence::Dead,
         _ if cx.group.fast.down() => Fence::Refused,
         _ => Fence::None,
@@ -100,7 +93,7 @@ pub(crate) fn gather(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
     let now = cx.base.now;
     let own = cx.group.primary.is_down()
         && !cx.base.shared.tilt.active()
-        && !stand_in::is_failover_paused(cx.group, cx.base)
+        && !cx.group.is_failover_paused(now)
         && !access::is_own_fault(cx.group, cx.base);
     let held = own && leased.machine.committed().is_some() && !vetoed(leased, cx);
     let held = leased.machine.committed().filter(|_| held).cloned();
@@ -112,7 +105,6 @@ pub(crate) fn gather(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
     if !enough {
         return set_gathered(leased, None, cx);
     }
-    leased.machine.lacks_room = lacks_room(cx.group, now);
     let fence = fence(&primary, cx);
     let start_after = start_after(cx.me, &count.alive, &cx.group.name, primary.epoch);
     let gathered = Gathered { about: primary, opinions: count.down, fence, start_after };
@@ -122,21 +114,6 @@ pub(crate) fn gather(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
     if !leased.gathered.as_ref().is_some_and(same) {
         set_gathered(leased, Some(gathered), cx);
     }
-}
-
-/// Whether the primary is down only because it can't save, and no replica could.
-fn lacks_room(group: &Group, now: Time) -> bool {
-    let could_save = |replica: &Instance| {
-        let info = replica.data().and_then(|data| data.info_text.clone()).filter(|_| !replica.is_down());
-        let report = info.and_then(|info| node_status::parse_all(&Reply::Bulk(info)));
-        report.is_some_and(|(status, details)| {
-            can_save(&status, &Details { cannot_save: replica.cannot_save(now), ..details })
-        })
-    };
-    group.primary.cannot_save(now)
-        && group.down_evidence.is_none()
-        && !group.is_strict()
-        && !group.replicas.values().any(could_save)
 }
 
 fn set_gathered(leased: &mut LeaseGroup, gathered: Option<Gathered>, cx: &mut LeaseContext<'_, '_>) {
@@ -156,7 +133,7 @@ fn publish_opinion(held: Option<&Primary>, cx: &mut LeaseContext<'_, '_>) {
         address: primary.instance.address.clone(),
         run_id: primary.instance.run_id.clone(),
         epoch: primary.epoch,
-        evidence: cx.group.down_evidence.unwrap_or(silent).to_owned(),
+        evidence: cx.group.down_evidence.map_or(silent, DownEvidence::word).to_owned(),
         rest: Rest::new(),
     });
     if !cx.membership.set_opinion(&cx.group.name, opinion, cx.base.now) {

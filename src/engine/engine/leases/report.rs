@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use super::failover::{FORCED, Failover, Fence, GroupLease, Outcome, SWITCHOVER, Step};
 use super::state::{LeaseContext, LeaseGroup, Progress};
-use crate::engine::monitor::holdings;
+use crate::engine::monitor::reasons;
+use crate::engine::policy::Lack;
 use crate::engine::state::instance::InstanceRef;
 use crate::engine::switchover::Order;
 use crate::types::action::{FailoverReason, FailoverResult, Level, Observation, Phase};
@@ -117,10 +118,18 @@ fn report_step(
     match failover.step {
         Step::Claimed => {}
         Step::Chosen => {
-            let replica = which.as_ref().and_then(|which| cx.group.get(which));
-            let is_alone = leased.machine.may_promote_empty;
-            if let Some(text) = replica.filter(|_| is_alone).and_then(|it| holdings::warning(cx.group, it)) {
-                warn(leased, "EmptyReplicaChosen", &text, cx);
+            if let Some(grounds) = leased.machine.hold.as_ref().and_then(|hold| hold.grounds) {
+                reasons::announce_rules(
+                    cx.group,
+                    which.as_ref().unwrap_or(&InstanceRef::Primary),
+                    grounds.rules,
+                    cx.base,
+                );
+                if let Some(lack) = grounds.lack {
+                    let reason =
+                        if lack == Lack::Everything { "EmptyReplicaChosen" } else { "StaleReplicaChosen" };
+                    warn(leased, reason, &reasons::of_loss(cx.group, pod, lack), cx);
+                }
             }
             let passed_over =
                 uid.as_ref().and_then(|uid| super::rescue::priority_warning(leased, uid, cx.group));

@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use super::role::ReportedRole;
 use super::{changes, fast_down, former, lineage, requests, rescue, returned, role, sightings};
+use crate::engine::fence::node_status;
 use crate::engine::state::addresses::{Address, Lookup, address};
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
@@ -43,6 +44,8 @@ pub(crate) fn on_info_reply(
     data.info_text = (bytes.len() <= MAX_KEPT_INFO).then(|| Bytes::copy_from_slice(bytes));
     let was_loading = std::mem::replace(&mut data.loading, info.loading);
     data.lacks_functions = info.lacks_functions();
+    data.is_in_full_sync = info.synchronizes;
+    data.disk = node_status::disk(&info);
     note_write_refusal(data, &info);
     data.replication.report(links(&info), cx.now);
     if let Some(count) = info.full_syncs {
@@ -174,7 +177,7 @@ fn note_run_id(group: &mut Group, which: &InstanceRef, run_id: &str, cx: &mut Co
         if *which != InstanceRef::Primary {
             returned::note_possible_return(group, cx);
         }
-        if watch_reboots || (*which == InstanceRef::Primary && group.duties.compare_data) {
+        if *which == InstanceRef::Primary {
             // The replicas' INFO shows whether the primary has lost its data.
             requests::ask_replicas_info(group, cx);
         }

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use super::addresses::Address;
 use super::life::{Earlier, Life};
 use super::reports::Reports;
-use crate::protocol::copy::DataCopy;
+use crate::engine::policy::Data;
+use crate::protocol::copy::{DataCopy, Place};
 use crate::protocol::info::Info;
 use crate::protocol::mark::Mark;
 use crate::protocol::role::Role;
@@ -69,6 +70,8 @@ pub(crate) struct Sighting {
     pub(crate) life: Life,
     /// Its machine has closed the connection, so the machine outlived the process.
     pub(crate) has_closed: bool,
+    /// This process first reported during a pause.
+    pub(crate) started_in_pause: bool,
 }
 
 impl Sighting {
@@ -100,6 +103,14 @@ pub(crate) struct Line {
     pub(crate) run_id: String,
     pub(crate) at: Time,
     pub(crate) appends: bool,
+    /// See [`Life::quiet_since`].
+    pub(crate) quiet_since: Option<Place>,
+}
+
+impl Line {
+    pub(crate) const fn data(&self) -> Data {
+        Data { copy: self.copy, quiet_since: self.quiet_since }
+    }
 }
 
 /// The group has a new primary process, whose data are being compared with those of the one before.
@@ -110,8 +121,6 @@ pub(crate) struct Succession {
     pub(crate) since: Time,
     /// The new process has the address of the old one.
     pub(crate) is_restart: bool,
-    /// It began during a pause, so an administrator has chosen its data.
-    pub(crate) is_intended: bool,
     /// It has started from a snapshot, and has sent a replica all its data.
     pub(crate) has_sent_all: bool,
     /// Whether it lacks writes, if a replica that kept running has shown that.
@@ -206,8 +215,10 @@ pub(crate) struct Promotion {
     pub(crate) is_in_pause: bool,
     /// The primary has gone on working since, so both have writes of their own.
     pub(crate) is_apart: bool,
-    /// Set if it has taken over from a primary that was away: when that was last the case.
-    pub(crate) stood_in_at: Option<Time>,
+    /// When the primary was last seen not to serve, since this promotion.
+    pub(crate) primary_away_at: Option<Time>,
+    /// The primary had stopped before the promotion, or a pause shows that both were planned.
+    pub(crate) is_takeover: bool,
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::assessment::{Assessment, DownEvidence};
 use super::ballot;
 use super::ballot::Ballot;
 use super::copies::Copies;
@@ -123,8 +124,7 @@ pub(crate) struct Group {
     pub(crate) refuses_write_pause: bool,
     /// The pause of automatic failovers.
     pub(crate) pause: Pause,
-    /// The node to promote, while the primary and all other running nodes are replicas without a primary.
-    pub(crate) stranded: Option<InstanceRef>,
+    pub(crate) assessment: Assessment,
     pub(crate) decisions: Decisions,
     /// Commands of clients that wait for the replies of other instances.
     pub(crate) rounds: Rounds,
@@ -165,8 +165,7 @@ pub(crate) struct Group {
     pub(crate) configured_primary: HostPort,
     /// The primary's Pod doesn't exist. Whatever replies at its address is another instance.
     pub(crate) primary_is_absent: bool,
-    /// Why the primary counts as down, whatever replies at its address.
-    pub(crate) down_evidence: Option<&'static str>,
+    pub(crate) down_evidence: Option<DownEvidence>,
 }
 
 impl Group {
@@ -184,9 +183,9 @@ impl Group {
         !self.duties.observe && self.options.durability.marks.unwrap_or(self.is_strict_or_wanted())
     }
 
-    /// With Leases: whether the Lease says which Pods are linked to the primary. Strict mode has its own record.
-    pub(crate) fn records_links(&self) -> bool {
-        self.has_marks() && !self.is_strict_or_wanted()
+    /// Whether a pause prevents a failover. The policy makes exceptions, and strict mode has its own.
+    pub(crate) fn is_failover_paused(&self, now: Time) -> bool {
+        self.pause.holds(now) && (self.is_strict() || !self.assessment.can_promote())
     }
 
     /// The nodes of a strict group that people have made primaries.

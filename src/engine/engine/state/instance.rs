@@ -16,12 +16,15 @@ use super::refusals::{RefusedWrites, RoleCheck};
 use super::replication::Replication;
 use super::signs::Sign;
 use super::strict::{RulesPoll, WriteRules};
+use crate::engine::policy::Disk;
 use crate::protocol::copy::DataCopy;
 use crate::protocol::history::{History, ReplId};
 use crate::protocol::mark::Mark;
 use crate::protocol::role::Role;
 use crate::types::explanation::WriteRefusal;
 use crate::types::ids::ConnId;
+use crate::types::strict::PARKED;
+use crate::types::text::with_port;
 use crate::types::time::Time;
 
 /// A node that replies with an error does so again within this time, as long as it runs.
@@ -59,6 +62,16 @@ pub(crate) enum Reconf {
     Done,
 }
 
+/// Whether a replica has been missing the primary's writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Absence {
+    None,
+    /// It was down or had no link at the primary's last report, but the primary has been idle since it left.
+    Harmless,
+    /// The primary has accepted a write without it. This is when that was first seen.
+    MissedWrites(Time),
+}
+
 /// What only data nodes have.
 #[derive(Debug)]
 pub(crate) struct DataNode {
@@ -91,6 +104,8 @@ pub(crate) struct DataNode {
     pub(crate) return_reported_at: Option<Time>,
     /// Replicas: they received something from their primary at this time or later.
     pub(crate) primary_contact_at: Option<Time>,
+    /// Replicas: for how long they had received nothing at their last INFO.
+    pub(crate) silent_for: Duration,
     pub(crate) priority: u32,
     pub(crate) offset: u64,
     pub(crate) announced: bool,
@@ -111,8 +126,13 @@ pub(crate) struct DataNode {
     /// The run id that it had when it entered the record of a strict group. Empty if this daemon didn't see that.
     pub(crate) joined_run_id: String,
     pub(crate) promotion: Option<Promotion>,
-    /// The primary has worked without it, and it has not been linked since.
-    pub(crate) was_outlived: bool,
+    pub(crate) absence: Absence,
+    /// Replicas: the link is reported as up, but what the primary has sent doesn't arrive.
+    pub(crate) is_stalled: bool,
+    pub(crate) is_in_full_sync: bool,
+    pub(crate) disk: Disk,
+    /// When it last replied in the role of a primary, with its data loaded.
+    pub(crate) served_at: Option<Time>,
     /// Its last INFO came during a pause.
     pub(crate) reported_in_pause: bool,
     /// The history that it held when it last reported itself as a replica.
@@ -150,6 +170,12 @@ pub(crate) struct DataNode {
 }
 
 impl DataNode {
+    /// Whether it is the replica of a closed port, and waits for its role.
+    pub(crate) fn is_parked(&self) -> bool {
+        self.role == Role::Replica
+            && self.primary_host.as_deref().is_some_and(|host| with_port(host, self.primary_port) == PARKED)
+    }
+
     pub(crate) fn new(role: Role, now: Time) -> Self {
         Self {
             info_at: None,
@@ -189,7 +215,12 @@ impl DataNode {
             lacks_functions: false,
             joined_run_id: String::new(),
             promotion: None,
-            was_outlived: false,
+            absence: Absence::None,
+            is_stalled: false,
+            is_in_full_sync: false,
+            disk: Disk::Works,
+            served_at: None,
+            silent_for: Duration::ZERO,
             reported_in_pause: false,
             replica_history: None,
             loading: false,

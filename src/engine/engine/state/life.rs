@@ -1,6 +1,4 @@
 //! What all reports of one server process show together.
-//!
-//! None of this ranks copies. It keeps the daemons from a failover or a report for which they have no reason.
 
 use crate::protocol::copy::Place;
 use crate::protocol::info::Info;
@@ -27,6 +25,8 @@ pub(crate) struct Life {
     pub(crate) is_as_loaded: bool,
     /// After this place it has received only pings and hellos.
     pub(crate) quiet_since: Option<Place>,
+    /// It may have received a write since its previous report.
+    pub(crate) has_changed: bool,
     /// It has written a snapshot.
     pub(crate) has_saved: bool,
     /// It has been writing its append-only file ever since it synchronized. So its disk has only the file from before.
@@ -50,6 +50,7 @@ impl Life {
             // The commands of an append-only file count as changes.
             is_as_loaded: info.is_unchanged() || info.has_append_base(),
             quiet_since: end,
+            has_changed: false,
             has_saved: info.has_saved(),
             lacks_file: is_young && info.link_up && info.appends && info.rewrites,
             counters: counters(info),
@@ -70,6 +71,7 @@ impl Life {
             keys: info.keys,
             is_as_loaded: self.is_as_loaded && (has_no_write || has_synchronized),
             quiet_since: self.quiet_since.filter(is_quiet).or(end),
+            has_changed: !has_no_write,
             has_saved: info.has_saved(),
             lacks_file: (self.lacks_file || info.link_up && !self.is_linked) && info.appends && info.rewrites,
             counters: now,

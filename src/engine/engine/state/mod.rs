@@ -2,6 +2,7 @@
 //! decisions.
 
 pub(crate) mod addresses;
+pub(crate) mod assessment;
 pub mod ballot;
 pub(crate) mod context;
 pub(crate) mod copies;

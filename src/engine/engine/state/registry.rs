@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use super::addresses::{Address, address};
+use super::assessment::Assessment;
 use super::ballot::Ballot;
 use super::context::Context;
 use super::copies::Copies;
@@ -109,7 +110,7 @@ pub(crate) fn add_group(state: &mut State, settings: GroupSettings, now: Time) -
         missing_rights: MissingRights::new(),
         refuses_write_pause: false,
         pause: Pause::restored(settings.pause, state.shared.node.began_at, now),
-        stranded: None,
+        assessment: Assessment::default(),
         decisions: Decisions::default(),
         rounds: Rounds::default(),
         syncs: super::syncs::Syncs::default(),
@@ -363,6 +364,7 @@ pub(crate) fn forget_primary_process(group: &mut Group, cx: &mut Context<'_>) {
     }
     group.odown_since = None;
     group.fast.contradict();
+    group.assessment = Assessment::default();
     if !cx.shared.faults.makes(Mistake::OldOpinions) {
         group.void_opinions();
     }
@@ -372,8 +374,8 @@ pub(crate) fn forget_primary_process(group: &mut Group, cx: &mut Context<'_>) {
     group.primary.last_up_at = None;
     if let Some(data) = group.primary.data_mut() {
         let fresh = DataNode::new(Role::Primary, cx.now);
-        let (info_at, alive_at) = (data.info_at, data.alive_at);
-        *data = DataNode { info_at, info_text: data.info_text.take(), alive_at, ..fresh };
+        let DataNode { info_at, alive_at, served_at, .. } = *data;
+        *data = DataNode { info_at, info_text: data.info_text.take(), alive_at, served_at, ..fresh };
     }
 }
 
@@ -405,7 +407,14 @@ pub(crate) fn switch(group: &mut Group, to: Address, cx: &mut Context<'_>) {
         let promotion = data.promotion.filter(|promotion| promotion.is_apart);
         Some((
             node.address.clone(),
-            DataNode { displaced, linked_run_id, announced, promotion, ..DataNode::new(Role::Replica, now) },
+            DataNode {
+                displaced,
+                linked_run_id,
+                announced,
+                promotion,
+                absence: data.absence,
+                ..DataNode::new(Role::Replica, now)
+            },
         ))
     };
     let known = group.replicas.values().filter_map(|replica| {

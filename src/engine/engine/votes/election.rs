@@ -4,9 +4,10 @@
 
 use std::time::Duration;
 
-use super::{attempt, candidates, epochs, newer_config, share, turns};
+use super::{attempt, epochs, newer_config, share, turns};
 use crate::engine::monitor::opinions::{self, Question};
-use crate::engine::monitor::{access, requests, returned, stand_in};
+use crate::engine::monitor::{access, requests, returned};
+use crate::engine::policy::{Trouble, Verdict};
 use crate::engine::state::Groups;
 use crate::engine::state::ballot::{self, votes};
 use crate::engine::state::context::{Context, Deferred, Saved};
@@ -18,6 +19,7 @@ use crate::engine::state::jitter::DESYNC_MS;
 use crate::engine::state::switchover::Switchover;
 use crate::engine::switchover::Order;
 use crate::protocol::hello::ABSURD_EPOCH;
+use crate::protocol::role::Role;
 use crate::types::action::{FailoverResult, Level, Observation, Phase};
 use crate::types::ids::{ClientId, SaveNo};
 use crate::types::time::Time;
@@ -30,7 +32,7 @@ pub(crate) fn count_opinions(group: &mut Group, cx: &mut Context<'_>) {
     let opinions =
         1 + group.peers.values().filter_map(Instance::peer).filter(|peer| peer.reports_down).count();
     let quorum = usize::try_from(group.quorum()).unwrap_or(usize::MAX);
-    let is_agreed = opinions >= quorum || stand_in::is_only_witness(group);
+    let is_agreed = opinions >= quorum || is_only_witness(group);
     let down = group.primary.is_down() && is_agreed && !access::is_own_fault(group, cx);
     if down && group.odown_since.is_none() {
         group.odown_since = Some(cx.now);
@@ -48,12 +50,26 @@ pub(crate) fn count_opinions(group: &mut Group, cx: &mut Context<'_>) {
     }
 }
 
+/// Whether this daemon asks for votes without a quorum of opinions, because it has seen a manual promotion. The other
+/// daemons may have been stopped together with the primary, and then know nothing of it. No election has made that
+/// promotion, and the primary's earlier process wrote nothing that the promoted replica is known to lack.
+fn is_only_witness(group: &Group) -> bool {
+    let (Some(restart), Some(primary)) = (group.copies.restart(), group.primary.copy()) else { return false };
+    let promoted = group.assessment.verdict().and_then(Verdict::promoted);
+    let Some(own) = promoted.and_then(|name| group.replicas.get(name)?.copy()) else { return false };
+    group.assessment.trouble() == Some(Trouble::Superseded)
+        && group.primary.data().is_some_and(|data| data.role == Role::Primary)
+        && group.ballot.epoch
+            <= group.config_epoch.max(group.failover.as_ref().map_or(0, |failover| failover.epoch))
+        && !primary.beyond_on(&restart.before.copy, &own).is_certain()
+}
+
 pub(crate) fn start_if_due(group: &mut Group, cx: &mut Context<'_>) {
     let Some(turn_at) = group.turn_at else { return };
     if group.failover.is_some() || group.odown_since.is_none() || attempt::is_adopting(group, cx) {
         return;
     }
-    if stand_in::is_failover_paused(group, cx) {
+    if group.is_failover_paused(cx.now) {
         return;
     }
     // Without its own vote this daemon can't be elected.
@@ -68,7 +84,13 @@ pub(crate) fn start_if_due(group: &mut Group, cx: &mut Context<'_>) {
         if !cx.due(end, "next attempt") {
             if group.delay_logged_for != Some(attempt_at) {
                 group.delay_logged_for = Some(attempt_at);
-                let seconds = candidates::awaited_end(group, cx).unwrap_or(end).since(cx.now).as_secs();
+                let seconds = group
+                    .assessment
+                    .verdict()
+                    .and_then(Verdict::deadline)
+                    .unwrap_or(end)
+                    .since(cx.now)
+                    .as_secs();
                 let text =
                     format!("Next failover delay: I will not start a failover before {seconds} s from now");
                 cx.log(Level::Notice, Some(group), text);
@@ -181,7 +203,7 @@ pub(crate) fn asked(question: &Question<'_>, client: ClientId, groups: &mut Grou
         group.peers.contains(run_id) || cx.shared.introductions.names(run_id) || run_id == cx.shared.my_id;
     // If the fleet has a key, only signed requests get a vote. During a pause the candidate has missed the pause.
     // In a strict group it doesn't know the record.
-    if is_known && question.is_signed && !stand_in::is_failover_paused(group, cx) && !group.is_strict() {
+    if is_known && question.is_signed && !group.is_failover_paused(cx.now) && !group.is_strict() {
         vote(group, question.epoch, run_id, cx);
     }
     // After a restart only the epoch of the last vote is known.

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use super::{confirm, newer_config, outvoted};
-use crate::engine::monitor::{lineage, requests, rescue, role, stand_in, stranded};
+use crate::engine::monitor::promotions;
+use crate::engine::monitor::{lineage, requests, rescue, role};
 use crate::engine::state::context::Context;
 use crate::engine::state::faults::Mistake;
 use crate::engine::state::group::Group;
@@ -52,7 +53,7 @@ pub(crate) fn on_replica_reports_primary(group: &mut Group, name: &str, cx: &mut
         lineage::leave_unchanged(group, name, &reason, cx);
         return;
     }
-    if stand_in::is_left_alone(group, replica, cx) {
+    if promotions::is_left_alone(group, replica, cx) {
         return;
     }
     if may_demote_now(group, name, cx) {
@@ -157,7 +158,7 @@ pub(crate) fn on_replica_reports_replica(group: &mut Group, name: &str, cx: &mut
                 return;
             }
             // Nodes start parked for strict mode, and its first record needs them as replicas.
-            let is_new = group.options.strict > 0 && stranded::is_parked(data);
+            let is_new = group.options.strict > 0 && data.is_parked();
             let wait =
                 if is_new { cx.shared.periods.publish_period() } else { group.options.failover_timeout };
             let quiet = group.replicas.get(name).is_some_and(|replica| replica.no_recent_down(wait, cx.now));

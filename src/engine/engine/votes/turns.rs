@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::{candidates, epochs, newer_config};
+use super::{epochs, newer_config};
 use crate::engine::state::ballot;
 use crate::engine::state::context::Context;
 use crate::engine::state::failover::Failover;
@@ -49,7 +49,7 @@ fn rank(group: &Group, cx: &Context<'_>) -> u32 {
     let weight = |run_id: &str| jitter::hash(&[run_id, group.name.as_str()], epoch);
     let own = weight(&cx.shared.my_id);
     let before = group.peers.values().filter(|peer| !peer.is_down() && weight(&peer.run_id) < own).count();
-    let last = if candidates::choose(group, false, cx).is_some() { 0 } else { group.peers.len() };
+    let last = if group.assessment.can_promote() { 0 } else { group.peers.len() };
     // Another daemon may reach that replica, which may have more than those that this one would choose from.
     let is_missed = |node: &Instance| {
         let silent_since = cx.shared.links.get(node.link).and_then(Link::silent_since);
@@ -118,7 +118,7 @@ fn end_of_votes_delay(group: &Group, attempt_at: Time) -> Time {
 /// be the next to try, even if it knows no replica to promote. Such a daemon waits longer, to let the others
 /// go first.
 pub(super) fn next_attempt_at(group: &Group, attempt_at: Time, cx: &Context<'_>) -> Time {
-    let usable = candidates::choose(group, false, cx).is_some();
+    let usable = group.assessment.can_promote();
     let can_succeed = usable && can_elect(group, cx);
     let spacing = group.options.failover_timeout * 2;
     let pause = doubled(FIRST_PAUSE, group.failed_attempts.saturating_sub(1), LONGEST_PAUSE);

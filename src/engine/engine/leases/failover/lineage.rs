@@ -151,3 +151,8 @@ fn add_name(replicas: &mut Replicas, pod: &str, nodes: &BTreeMap<PodUid, Listed>
         replicas.names.insert(pod.to_owned());
     }
 }
+
+/// Whether a node is the recorded primary, or a recreated Pod of the same name.
+pub(crate) fn is_recorded_primary(primary: &Primary, uid: &PodUid, node: &Listed) -> bool {
+    *uid == primary.instance.uid || node.pod == primary.instance.pod
+}

@@ -292,7 +292,7 @@ fn an_empty_replica_is_promoted_after_the_wait_if_no_node_has_data() {
             (status.linked, status.was_linked) = (false, !empty);
         }
         let mut member = world.member("m");
-        member.may_promote_empty = has_waited;
+        member.set_wait_over(has_waited);
         world.feed(&mut member, world.gathered());
         assert_eq!(world.lease().primary.as_ref().unwrap().instance.pod, primary);
     }
@@ -317,7 +317,7 @@ fn before_the_first_strict_record_the_priority_costs_no_write() {
         world.down.push("a");
         world.nodes.get_mut(&PodUid::from("c")).unwrap().priority = 1;
         let mut member = world.member("m");
-        member.strict.is_set = is_set;
+        member.knows().limits.wants_strict = is_set;
         world.feed(&mut member, world.gathered());
         assert_eq!(world.lease().primary.as_ref().unwrap().instance.pod, primary);
     }

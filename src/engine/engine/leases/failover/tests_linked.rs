@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::linked::LinkList;
 use super::tests_world::{NOWHERE, World, status};
 use super::{Input, NodeStatus};
 use crate::engine::fence::messages::{Details, Lag};
@@ -15,7 +16,10 @@ impl World {
         let mut world = Self::new();
         let lease = world.lease.as_mut().unwrap();
         lease.replicas.names = ["a", "b", "c"].map(str::to_owned).into();
-        lease.set_linked(linked.map(|pods| pods.iter().map(ToString::to_string).collect()));
+        lease.set_linked(
+            Some(LinkList::WithMarks),
+            linked.map(|pods| pods.iter().map(ToString::to_string).collect()),
+        );
         world
     }
 
@@ -29,7 +33,8 @@ impl World {
     /// The primary's Pod after a new member has acted on the opinions that it is down.
     fn fail_over(&mut self, has_waited: bool) -> String {
         let mut member = self.member("m");
-        (member.records_links, member.may_promote_empty) = (true, has_waited);
+        member.link_list = Some(LinkList::WithMarks);
+        member.set_wait_over(has_waited);
         self.feed(&mut member, self.gathered());
         self.pass(&mut member, Duration::from_secs(31));
         self.lease().primary.as_ref().unwrap().instance.pod.clone()
@@ -37,7 +42,7 @@ impl World {
 
     fn repair(&mut self, records_links: bool) {
         let mut member = self.member("n");
-        member.records_links = records_links;
+        member.link_list = records_links.then_some(LinkList::WithMarks);
         self.feed(&mut member, Input::RolesDiffer(true));
         self.pass(&mut member, Duration::from_secs(2));
     }

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use super::tests_world::{World, config, instance, primary, status};
 use super::*;
+use crate::engine::fence::messages::Details;
+use crate::engine::policy::Disk;
 use crate::types::ids::{ClaimId, PodUid};
 use crate::types::time::Time;
 
@@ -252,7 +254,7 @@ fn a_primary_with_a_full_disk_is_not_replaced_by_a_node_without_a_file() {
         [(vec![], vec!["b"], "c"), (vec![], vec!["b", "c"], "a"), (vec!["a"], vec!["b", "c"], "b")]
     {
         let mut world = World { down, rewriting, ..World::new() };
-        world.nodes.get_mut(&PodUid::from("a")).unwrap().busy = true;
+        world.details.insert("a", Details { disk: Disk::Fails, ..Details::default() });
         let mut member = world.member("m");
         let gathered = world.gathered();
         world.feed(&mut member, gathered);
@@ -266,7 +268,7 @@ fn replicas_without_a_file_that_answer_before_the_full_primary_do_not_replace_it
     for (rewriting, primary) in [(vec!["b"], "c"), (vec!["b", "c"], "a")] {
         let mut world = World { down: vec!["a"], rewriting, ..World::new() };
         let mut member = world.member("m");
-        member.primary_cannot_save = true;
+        member.knows().primary.serves_only_reads = true;
         let gathered = world.gathered();
         let is_for_a = |output: &Output| matches!(output, Output::Fence { node, .. } if node.as_str() == "a");
         world.feed_except(&mut member, gathered, is_for_a);
@@ -280,7 +282,7 @@ fn a_replica_without_a_link_replaces_a_full_primary_only_when_that_has_ended() {
         let mut world = World { down, rewriting: vec!["c"], ..World::new() };
         world.nodes.get_mut(&PodUid::from("b")).unwrap().linked = false;
         let mut member = world.member("m");
-        member.primary_cannot_save = true;
+        member.knows().primary.serves_only_reads = true;
         let gathered = world.gathered();
         world.feed(&mut member, gathered);
         assert_eq!(world.lease().primary.as_ref().unwrap().instance, instance(primary));
@@ -288,17 +290,14 @@ fn a_replica_without_a_link_replaces_a_full_primary_only_when_that_has_ended() {
 }
 
 #[test]
-fn a_failover_that_found_no_room_is_repeated_only_when_a_replica_has_some() {
-    let mut world = World { rewriting: vec!["b", "c"], ..World::new() };
+fn the_lease_is_claimed_only_when_the_policy_has_a_candidate() {
+    let mut world = World { down: vec!["a"], ..World::new() };
     let mut member = world.member("m");
-    (member.primary_cannot_save, member.lacks_room) = (true, true);
+    member.has_no_candidate = true;
     world.feed(&mut member, world.gathered());
-    let outcomes = |world: &World| world.lease().history.iter().map(|past| past.outcome).collect::<Vec<_>>();
-    for _ in 0..6 {
-        world.pass(&mut member, Duration::from_secs(10));
-    }
-    assert_eq!(outcomes(&world), [Outcome::Undone]);
-    member.lacks_room = false;
+    world.pass(&mut member, Duration::from_secs(60));
+    assert_eq!(world.lease().transitions, 0);
+    member.has_no_candidate = false;
     world.pass(&mut member, Duration::from_secs(1));
-    assert_eq!(outcomes(&world).len(), 2);
+    assert_eq!(world.lease().primary.as_ref().unwrap().instance, instance("b"));
 }

@@ -15,7 +15,8 @@ pub(crate) mod steps;
 
 use std::time::Duration;
 
-use super::{attempt, candidates, election};
+use super::choice;
+use super::{attempt, election};
 use crate::engine::manual::{self, NO_SUITABLE_REPLICA};
 use crate::engine::monitor::changes;
 use crate::engine::monitor::requests;
@@ -30,7 +31,6 @@ use crate::engine::switchover::{HandOver, Order};
 use crate::protocol::resp::Reply;
 use crate::protocol::role::Role;
 use crate::types::action::{Action, FailoverResult};
-use crate::types::explanation::Obstacle;
 
 /// OVERWRITE skips this many epochs, so that it also replaces failovers of daemons that this one doesn't reach.
 const HEAD_START: u64 = 100;
@@ -55,8 +55,8 @@ pub(crate) fn manual_failover(
     // Whether a replica is linked to the primary is checked again later: the last INFO may be as old as its
     // period.
     if !order.overwrites
-        && !candidates::may_be_found(group, &order, cx)
-        && !is_report_awaited(group, &order, cx)
+        && !choice::may_be_found(group, &order, cx)
+        && !choice::is_report_awaited(group, &order, cx)
     {
         return Err(NO_SUITABLE_REPLICA);
     }
@@ -79,17 +79,6 @@ pub(crate) fn manual_failover(
         }
     }
     Ok(())
-}
-
-/// Whether a replica that the order allows lacks only a recent INFO, and has been asked for one.
-pub(super) fn is_report_awaited(group: &Group, order: &Order, cx: &Context<'_>) -> bool {
-    candidates::ranking(group, cx).iter().any(|(candidate, obstacle)| {
-        let data = group.replicas.get(&candidate.name).and_then(Instance::data);
-        *obstacle == Some(Obstacle::Silent)
-            && data.is_some_and(|data| data.info_pending > 0 && data.alive_at.or(data.info_at).is_some())
-            && order.to.as_ref().is_none_or(|to| *to == candidate.name)
-            && (candidate.priority != 0 || order.accepts_loss)
-    })
 }
 
 /// Stop hooks often pause the writes themselves before they request the switchover. A hello then blocks the

@@ -92,8 +92,20 @@ fn a_primary_that_is_restored_during_a_pause_stays() {
 }
 
 #[test]
+fn a_parked_primary_that_is_restored_during_a_pause_regains_its_role_in_the_default_mode() {
+    in_both(3, 1, |fleet| {
+        fleet.leave_strict_mode();
+        let damage = fleet.stop_for_restore(0);
+        (0..3).for_each(|pod| fleet.world.start_container(pod, false));
+        fleet.expect_primary(Some(0));
+        fleet.resume();
+        fleet.expect("the restore lasts", fleet.primary() == Some(0) && fleet.holders(damage) == 0);
+    });
+}
+
+#[test]
 fn a_parked_primary_with_older_data_waits_for_overwrite() {
-    in_all(|fleet| {
+    in_both(3, 1, |fleet| {
         let damage = fleet.stop_for_restore(0);
         (0..3).for_each(|pod| fleet.world.start_container(pod, false));
         fleet.wait(30);
