@@ -67,9 +67,6 @@ pub enum Refusal {
 impl Refusal {
     /// The kind of an error reply. Only its start counts, because the rest may repeat arguments.
     pub fn of(reply: &str) -> Self {
-        if Reply::NO_SUCH_GROUP.text().is_some_and(|text| reply.starts_with(text)) {
-            return Self::UnknownGroup;
-        }
         let starts = [
             ("noauth", Self::NoLogin),
             ("wrongpass", Self::WrongLogin),
@@ -81,6 +78,7 @@ impl Refusal {
             ("err max number of clients", Self::TooManyClients),
             ("moved ", Self::Moved),
             ("ask ", Self::Ask),
+            ("err no such master with that name", Self::UnknownGroup),
             ("err unknown command", Self::UnknownCommand),
             ("err unknown subcommand", Self::UnknownSubcommand),
             ("err unknown sentinel subcommand", Self::UnknownSubcommand),
@@ -388,7 +386,8 @@ mod tests {
             ("ERR max number of clients reached", Refusal::TooManyClients),
             ("MOVED 1 a:1", Refusal::Moved),
             ("ASK 1 a:1", Refusal::Ask),
-            ("ERR No such master with that name", Refusal::UnknownGroup),
+            (Reply::NO_SUCH_GROUP.text().unwrap(), Refusal::UnknownGroup),
+            ("ERR no such master with that name", Refusal::UnknownGroup),
             ("ERR unknown command 'subcommand'", Refusal::UnknownCommand),
             ("ERR unknown subcommand 'x'", Refusal::UnknownSubcommand),
             ("ERR Unknown sentinel subcommand 'x'", Refusal::UnknownSubcommand),
