@@ -5,7 +5,7 @@ use crate::lab::Subject;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(super) enum Contender {
-    /// The reference. Without it, only strict mode is judged
+    /// The reference. Without it, losses and outages aren't compared
     RedisSentinel,
     /// vedette with votes and default settings
     Votes,

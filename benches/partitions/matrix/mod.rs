@@ -41,7 +41,7 @@ const REPEATS: usize = 3;
 #[group(id = "restarts")]
 pub(crate) struct Options {
     /// Instead of the scenarios, play the matrix of restarts, and exit with 1 if redis-sentinel wins a plan for no accepted
-    /// reason, or if strict mode breaks its guarantee
+    /// reason, if vedette ends without a primary for no such reason, or if strict mode breaks its guarantee
     #[arg(long, conflicts_with_all = ["scenarios", "sequences", "subjects", "forward"])]
     matrix: bool,
     /// Only these contenders of the matrix, separated by commas
@@ -86,9 +86,11 @@ struct Run {
     /// `None` after a panic.
     outcome: Option<Outcome>,
     defeats: Vec<Defeat>,
+    /// redis-sentinel hasn't played this plan, or has ended without a primary.
+    lacks_reference: bool,
 }
 
-/// A way in which redis-sentinel has won a plan.
+/// A way in which redis-sentinel has won a plan. Without a reference, it can only be an end without a primary.
 struct Defeat {
     shortfall: Shortfall,
     /// `None` fails the bench.
@@ -129,6 +131,12 @@ pub(crate) fn compare(vedette: &Path, options: &crate::Options) -> ExitCode {
     }
     print_table(&all);
     print_defeats(&all);
+    let uncompared = all.iter().filter(|run| run.lacks_reference).count();
+    if uncompared > 0 {
+        println!(
+            "\nRuns not compared, because redis-sentinel didn't play or ended without a primary: {uncompared}."
+        );
+    }
     println!(
         "\n{} plans of seed {} in {} s; {machine}.",
         plans.len(),
@@ -153,11 +161,11 @@ fn judge(plan: Plan, contenders: &[Contender], environment: &Environment<'_>, lo
         if contender == Contender::RedisSentinel {
             sentinels.extend(outcome.clone());
         }
-        runs.push(Run { plan, contender, outcome, defeats: Vec::new() });
+        runs.push(Run { plan, contender, outcome, defeats: Vec::new(), lacks_reference: false });
     }
     runs.iter_mut().for_each(|run| run.compare_with(&sentinels));
 
-    if runs.iter().any(|run| run.unaccepted_defeat().is_some()) {
+    if runs.iter().any(|run| run.is_won_by_sentinel() && run.unaccepted_defeat().is_some()) {
         let repeats = jobs::at_once(1..=REPEATS, |number| {
             let logs = logs.join(format!("redis-sentinel-{number}"));
             player::play(plan, Contender::RedisSentinel, environment, logs)
@@ -175,6 +183,7 @@ impl Run {
             return;
         }
         let Some(outcome) = &self.outcome else { return };
+        self.lacks_reference = Outcome::reference_outage(sentinels).is_none();
         self.defeats.clear();
         for shortfall in outcome.shortfalls(sentinels) {
             let case = Case {
@@ -187,6 +196,10 @@ impl Run {
             let accepted_as = case.accepted_kind();
             self.defeats.push(Defeat { shortfall, accepted_as });
         }
+    }
+
+    const fn is_won_by_sentinel(&self) -> bool {
+        !self.lacks_reference && !self.defeats.is_empty()
     }
 
     fn unaccepted_defeat(&self) -> Option<&Defeat> {
@@ -215,7 +228,8 @@ impl Run {
             )
         });
         let failure = self.failure().map(|text| format!("; FAILS: it {text}")).unwrap_or_default();
-        format!("  {}: {}{failure}", self.contender.name(), result.unwrap_or_default())
+        let remark = if self.lacks_reference { "; not compared with redis-sentinel" } else { "" };
+        format!("  {}: {}{remark}{failure}", self.contender.name(), result.unwrap_or_default())
     }
 
     /// Only runs with marks, and those without append-only files: a reader can ignore the marks.
@@ -248,7 +262,7 @@ fn print_table(all: &[Run]) {
             contender.name(),
             runs().count(),
             count(&|it| !it.discarded(is_strict).is_empty() && (is_strict || !it.losses().is_empty())),
-            runs().filter(|run| !run.defeats.is_empty()).count(),
+            runs().filter(|run| run.is_won_by_sentinel()).count(),
             count(&|it| it.was_refused),
             median_outage,
             count(&|it| it.reports % DAEMONS != 0),
@@ -259,12 +273,12 @@ fn print_table(all: &[Run]) {
 
 /// Lists each plan that redis-sentinel has won, and the reasons of the accepted kinds.
 fn print_defeats(all: &[Run]) {
-    if all.iter().all(|run| run.defeats.is_empty()) {
+    if !all.iter().any(Run::is_won_by_sentinel) {
         return;
     }
     println!("\n| plan that redis-sentinel wins | contender | result | kind |");
     println!("| --- | --- | --- | --- |");
-    for run in all {
+    for run in all.iter().filter(|run| run.is_won_by_sentinel()) {
         for defeat in &run.defeats {
             let kind = defeat.accepted_as.map_or("NOT ACCEPTED", |kind| kind.name);
             println!("| {} | {} | {} | {kind} |", run.plan.name(), run.contender.name(), defeat.shortfall);

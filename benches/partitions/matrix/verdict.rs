@@ -139,12 +139,17 @@ impl Outcome {
         samples.is_some_and(|(own, other)| own.has_more_than(other))
     }
 
-    /// The ways in which the result is worse than each of these runs of redis-sentinel.
-    pub(super) fn shortfalls(&self, sentinels: &[Self]) -> Vec<Shortfall> {
+    /// The longest outage of these runs of redis-sentinel. `None` if it hasn't played, or has ended without a primary.
+    pub(super) fn reference_outage(sentinels: &[Self]) -> Option<Duration> {
         let outages: Option<Vec<Duration>> = sentinels.iter().map(Self::outage).collect();
-        // redis-sentinel wins nothing if it hasn't played, or has ended without a primary.
-        let Some(longest_outage) = outages.into_iter().flatten().max() else { return Vec::new() };
+        outages?.into_iter().max()
+    }
+
+    /// The ways in which the result is worse than each of these runs of redis-sentinel. Ending without a primary counts
+    /// whatever redis-sentinel did, because every plan leaves node 1 running with a priority other than 0.
+    pub(super) fn shortfalls(&self, sentinels: &[Self]) -> Vec<Shortfall> {
         let Some(outage) = self.outage() else { return vec![Shortfall::NoPrimary] };
+        let Some(longest_outage) = Self::reference_outage(sentinels) else { return Vec::new() };
 
         let mut shortfalls = Vec::new();
         for (phase, count) in self.losses() {
