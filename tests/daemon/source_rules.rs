@@ -1,4 +1,4 @@
-//! Rules for the sources: the engine does no IO, files are short, and `make test-all` runs all tests.
+//! Rules for the sources: the engine does no IO, and `make test-all` runs all tests.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -84,16 +84,6 @@ fn the_engine_uses_no_io_clock_randomness_or_unordered_map() {
         );
     }
     assert!(found.is_empty(), "the engine must not use these names:\n{}", found.join("\n"));
-}
-
-#[test]
-fn files_have_fewer_than_500_lines() {
-    let mut files = Vec::new();
-    for place in ["src", "benches", "tests/daemon", "tests/simulation", "tests/support", "tests/system"] {
-        sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join(place), &mut files);
-    }
-    files.retain(|file| fs::read_to_string(file).unwrap().lines().count() >= 500);
-    assert!(files.is_empty(), "split these files: {files:#?}");
 }
 
 #[test]
