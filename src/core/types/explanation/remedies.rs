@@ -303,10 +303,13 @@ fn for_unfit_replicas(facts: &Facts) -> Vec<Remedy> {
     }
     if let Some(replica) = least_behind(|obstacle| matches!(obstacle, Obstacle::LinkBroken { .. })) {
         found.push(accept_loss(facts, replica, "with its old data").losing(loss(replica)));
-    } else if let Some(replica) = least_behind(|obstacle| *obstacle == Obstacle::LacksData) {
+    } else if let Some(replica) = least_behind(|obstacle| *obstacle == Obstacle::LacksData)
+// The replica with priority 0 is the better choice, and an empty one would be refused beside it.
+&& least_behind(|obstacle| *obstacle == Obstacle::PriorityZero).is_none()
+    {
         found.push(
-            accept_loss(facts, replica, "without the data")
-                .losing("May lose all data: the other nodes copy it"),
+            accept_loss(facts, replica, "with the data that it has")
+                .losing("Loses what it lacks, or all data if it is empty: the other nodes copy it"),
         );
     }
     found
@@ -329,9 +332,8 @@ fn restart(facts: &Facts) -> Remedy {
         return Remedy::new(format!("Bring {at} back"), because, text);
     }
     if primary.replies_with_errors || !matches!(facts.writes, Writes::Down { .. }) {
-        let text = format!(
-            "{at} runs, but doesn't work as a primary. Its reply and its log say why; it may want another password."
-        );
+        let hint = if primary.replies_with_errors { "; it may want another password" } else { "" };
+        let text = format!("{at} runs, but doesn't work as a primary. Its reply and its log say why{hint}.");
         return Remedy::new(format!("See why {at} doesn't work"), because, text)
             .by(facts.on_node(primary, &["role"]));
     }

@@ -19,6 +19,9 @@ impl Facts {
             Some(behind) if behind > usual => Some(size(behind)),
             _ if replica.linked => None,
             Some(behind) if behind > 0 => Some(format!("at least {}", size(behind))),
+            Some(_) | None if self.writes.lacks_primary() => {
+                Some("any writes that only the primary has".to_owned())
+            }
             Some(_) | None => Some("all further writes".to_owned()),
         }
     }
