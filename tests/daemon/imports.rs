@@ -30,13 +30,14 @@ const FOLDERS: &[&[&str]] = &[
 ];
 /// The layers inside the engine. A part may import only parts in the rows above its own.
 const ENGINE: &[&[&str]] = &[
-    &["select", "switchover"],
+    &["policy", "switchover"],
     &["state"],
     &["fence"],
     &["strict"],
     &["monitor"],
-    &["scripts", "snapshot", "manual"],
+    &["scripts", "snapshot"],
     &["coordination"],
+    &["manual"],
     &["explain", "holds"],
     &["votes", "leases", "commands", "connections"],
     &["mod"],

@@ -130,6 +130,7 @@ fn answered(
         Tag::Publish(about)
         | Tag::IsDown(about, _)
         | Tag::Coordination(about, _)
+        | Tag::LastSeen(about)
         | Tag::Pause(about)
         | Tag::Wish(about)
         | Tag::Report(about)
@@ -195,6 +196,10 @@ fn answered(
                 }
                 is_about_present_primary
             }
+            Tag::LastSeen(_) => {
+                opinions::on_last_seen(group, reply, cx.now);
+                true
+            }
             Tag::Coordination(_, request) => {
                 coordination.on_reply(group, &which, request, reply, &mut cx);
                 false
@@ -223,7 +228,7 @@ fn answered(
             Tag::Role(asked_at) => {
                 let reported = role::on_role_reply(group, &which, asked_at, reply, &mut cx);
                 on_role(coordination, group, &which, reported, &mut cx);
-                true
+                !role::is_polled(group, &which) || reported.is_none_or(|reported| reported.changed)
             }
         };
         if may_change_more {

@@ -3,7 +3,7 @@
 //! The rest of the engine knows only this trait.
 
 use super::monitor::opinions::Question;
-use super::select::Candidate;
+use super::policy::Situation;
 use super::state::context::{Context, Saved, Shared};
 use super::state::group::Group;
 use super::state::instance::InstanceRef;
@@ -13,7 +13,7 @@ use super::switchover::{HandOver, Order};
 use crate::protocol::resp::Reply;
 use crate::protocol::role::Role;
 use crate::types::action::{Action, Actions};
-use crate::types::explanation::{Activity, KubernetesNames, Obstacle, WriteRefusal};
+use crate::types::explanation::{Activity, KubernetesNames, WriteRefusal};
 use crate::types::history::FailoverRecord;
 use crate::types::ids::{ClientId, ConnId, GroupId};
 use crate::types::objects::{Answered, Seen, Service};
@@ -23,8 +23,8 @@ use crate::types::time::Time;
 
 /// What a coordination knows about a group, for its explanation.
 pub(crate) struct Plan {
-    /// The replicas in the order in which they would be promoted, with what prevents the promotion of each.
-    pub(crate) ranking: Vec<(Candidate, Option<Obstacle>)>,
+    /// The facts from which it would decide now.
+    pub(crate) situation: Situation,
     /// The current step for the group, or what the coordination waits for.
     pub(crate) activity: Activity,
     /// Number of daemons that a failover needs.
@@ -146,6 +146,9 @@ pub(crate) trait Coordination: std::fmt::Debug {
         now: Time,
         out: &mut Actions,
     ) -> Result<(), &'static str>;
+
+    /// Carries the last SENTINEL FAILOVER out without the primary's help. Returns false if that isn't possible now.
+    fn force_request(&mut self, group: &mut Group, cx: &mut Context<'_>) -> bool;
 
     /// SENTINEL RESET: ends a failover that this daemon leads.
     fn end_failover(&mut self, _group: &mut Group, _cx: &mut Context<'_>) {}

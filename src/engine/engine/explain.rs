@@ -1,14 +1,15 @@
 //! Explains groups: whether clients can write, the current step and its deadline, and which replica would be
 //! promoted. Each answer comes from the function that decides it.
 
+mod forecast;
 mod strict;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use self::forecast::{Forecast, Prospect};
 use super::coordination::{Coordination, Plan};
 use super::monitor::{changes, fleet_key, node_settings, password, reports, requests};
-use super::select::Candidate;
 use super::state::State;
 use super::state::addresses::Address;
 use super::state::ballot::Ballot;
@@ -21,8 +22,7 @@ use crate::protocol::info::Info;
 use crate::protocol::role::Role;
 use crate::types::explanation::{
     Access, Activity, ConfigReplies, Daemon, Explanation, Facts, KubernetesNames, NoVote, Node, NodeRules,
-    Observations, Obstacle, Preference, Refusal, Replica, Requested, RulesReader, Server, Uncounted,
-    WriteRefusal, Writes,
+    Observations, Refusal, Replica, Requested, RulesReader, Server, Uncounted, WriteRefusal, Writes,
 };
 use crate::types::ids::GroupId;
 use crate::types::input::Secret;
@@ -55,7 +55,9 @@ pub(crate) fn explain(
     let groups = ids.iter().filter_map(|id| groups.get(id));
     groups
         .map(|group| {
-            let explanation = Explanation::new(facts(group, coordination, &cx));
+            let plan = coordination.explain(group, &cx);
+            let Forecast { replicas, reason } = forecast::forecast(group, plan.situation.clone(), &cx);
+            let explanation = Explanation::new(facts(group, plan, replicas, &cx)).with_rule(reason);
             reports::explain(explanation.with_observations(&observations(group, &cx)), group, &cx)
         })
         .collect()
@@ -70,9 +72,8 @@ fn observations(group: &Group, cx: &Context<'_>) -> Observations {
     Observations { pings, late_pings, refuses_password, disk_hangs: cx.shared.disk.hangs(cx.now) }
 }
 
-fn facts(group: &Group, coordination: &dyn Coordination, cx: &Context<'_>) -> Facts {
-    let Plan { ranking, mut activity, majority, problems, kubernetes, no_route } =
-        coordination.explain(group, cx);
+fn facts(group: &Group, plan: Plan, ranking: Vec<Prospect<'_>>, cx: &Context<'_>) -> Facts {
+    let Plan { mut activity, majority, problems, kubernetes, no_route, .. } = plan;
     if let Some(since) = cx.shared.tilt.since().filter(|_| activity != Activity::Observing) {
         activity = Activity::Tilt { until: (since + cx.shared.periods.tilt_period()).as_millis() };
     } else if let Some(since) = silent_since(&group.primary, cx).filter(|_| !group.primary.is_down())
@@ -222,6 +223,9 @@ fn writes(group: &Group, no_route: Option<WriteRefusal>, cx: &Context<'_>) -> Wr
         return Writes::Yes { since: Some(state_at.as_millis()), exact: true };
     }
     let Some(data) = current.data() else { return Writes::Unknown };
+    if data.loading && !current.is_down() && cx.local_ip(current.link).is_some() {
+        return Writes::Loading { since: data.loading_since.map(Time::as_millis) };
+    }
     // It counts as down after a while, but it still replies.
     let replies = cx
         .shared
@@ -251,36 +255,26 @@ fn writes(group: &Group, no_route: Option<WriteRefusal>, cx: &Context<'_>) -> Wr
 }
 
 /// The data nodes that are not the primary, in the order of `ranking`.
-fn replicas(group: &Group, ranking: Vec<(Candidate, Option<Obstacle>)>, cx: &Context<'_>) -> Vec<Replica> {
-    let preferences: Vec<Option<Preference>> = ranking
-        .iter()
-        .zip(ranking.iter().skip(1).map(Some).chain([None]))
-        .map(|((candidate, _), next)| {
-            let next = next.filter(|(next, _)| next.is_eligible() && candidate.is_eligible())?;
-            Some(candidate.preference(&next.0))
-        })
-        .collect();
+fn replicas(group: &Group, ranking: Vec<Prospect<'_>>, cx: &Context<'_>) -> Vec<Replica> {
     let acknowledged = Acknowledged::of(group);
-    let replica = |((candidate, obstacle), preferred): ((Candidate, Option<Obstacle>), _)| {
-        let instance = group.replicas.get(&candidate.name)?;
-        if Some(candidate.name.as_str()) == group.promoted() && std::ptr::eq(instance, group.current()) {
+    let replica = |Prospect { instance, obstacle, preferred }: Prospect<'_>| {
+        if std::ptr::eq(instance, group.current()) {
             return None;
         }
-        let never = (candidate.priority == 0).then_some(Obstacle::PriorityZero);
         let mut node = node(instance, cx);
         node.offset = instance.data().map(|data| data.offset);
         Some(Replica {
             behind: acknowledged.behind(instance, cx),
             online: acknowledged.has(instance, cx),
             node,
-            priority: candidate.priority,
+            priority: instance.data()?.priority,
             linked: instance.data().is_some_and(|data| data.link_up),
             contact_at: instance.data().and_then(|data| data.primary_contact_at).map(Time::as_millis),
-            obstacle: obstacle.or(never),
+            obstacle,
             preferred,
         })
     };
-    ranking.into_iter().zip(preferences).filter_map(replica).collect()
+    ranking.into_iter().filter_map(replica).collect()
 }
 
 /// The replication offsets in the primary's last INFO: the primary's own, and what each replica had acknowledged.

@@ -9,6 +9,10 @@ use super::state::group::Group;
 use super::state::instance::{DataNode, Instance, InstanceRef};
 use super::state::links::Link;
 use super::switchover::{Order, Wanted};
+use crate::engine::coordination::Coordination;
+use crate::engine::monitor::returned;
+use crate::engine::monitor::situation;
+use crate::engine::policy::{self, Request, Verdict};
 use crate::protocol::info::Info;
 use crate::protocol::resp::Reply;
 use crate::protocol::role::Role;
@@ -31,13 +35,18 @@ pub(crate) const PAUSES_WRITES: (u32, u32) = (6, 2);
 /// A primary that has owed a reply for this long is replaced without a hand-over, even before it counts as down.
 const HUNG_AFTER: Duration = Duration::from_secs(2);
 
+/// After a request, the primary has at least this time to answer on a new connection.
+const LAST_CHANCE: Duration = Duration::from_millis(500);
+/// After this time, an administrator no longer expects a request to have an effect.
+const REQUEST_VALIDITY: Duration = Duration::from_secs(10);
+
 /// Whether the primary may be able to hand its role over. This is assumed of one that this daemon has only begun to
 /// ask, after its own start or a switch: replacing it by force would lose writes.
 pub(crate) fn primary_may_answer(group: &Group, shared: &Shared, now: Time) -> bool {
     let Some(link) = shared.links.get(group.primary.link) else { return false };
     let is_lost = link.was_ok && !link.is_established();
     let hangs = link.owed_since.is_some_and(|since| now.since(since) >= HUNG_AFTER);
-    let is_primary = group.primary.data().is_some_and(|data| data.role == Role::Primary);
+    let is_primary = group.primary.data().is_some_and(|data| data.role == Role::Primary && !data.loading);
     is_primary && !group.primary.is_down() && !is_lost && !hangs
 }
 
@@ -104,7 +113,7 @@ pub(crate) fn overwriting_node(group: &Group, to: &str, cx: &Context<'_>) -> Res
 }
 
 /// Records that SENTINEL FAILOVER is executed.
-pub(crate) fn record_request(group: &mut Group, order: Order, cx: &mut Context<'_>) {
+pub(crate) fn record_request(group: &mut Group, order: Order, is_planned: bool, cx: &mut Context<'_>) {
     let mut text = format!("Executing user requested FAILOVER of '{}'", group.name);
     if !order.requested.by.is_empty() {
         text = format!("{text} by '{}'", order.requested.by);
@@ -114,7 +123,59 @@ pub(crate) fn record_request(group: &mut Group, order: Order, cx: &mut Context<'
     }
     cx.log(Level::Notice, Some(group), text);
     group.failover_ordered_at = Some(cx.now);
+    group.forceable_epoch = (is_planned && order.wanted == Wanted::Plain).then_some(group.config_epoch);
     group.order = order;
+}
+
+/// A plain SENTINEL FAILOVER is tried as a planned switchover. If the primary then turns out to be frozen, gone or busy
+/// with a script, the failover is forced, as redis-sentinel would have done at once.
+pub(crate) fn force_if_unanswered(
+    group: &mut Group,
+    coordination: &mut dyn Coordination,
+    cx: &mut Context<'_>,
+) {
+    let (Some(epoch), Some(ordered_at)) = (group.forceable_epoch, group.failover_ordered_at) else { return };
+    // If this process was delayed, the reply may be waiting in a socket.
+    if cx.shared.tilt.active()
+        || !cx.due((ordered_at + LAST_CHANCE).max(cx.shared.no_sdown_before), "the primary's reply")
+    {
+        return;
+    }
+    let Some(link) = cx.shared.links.get(group.primary.link) else { return };
+    let is_closed =
+        !link.is_established() && group.primary.data().is_some_and(|data| data.refused_at > Some(link.ok_at));
+    let silent_since = link.silent_since();
+    let has_ended = silent_since.is_none() && !coordination.leads(group);
+    if has_ended || epoch != group.config_epoch || cx.now >= ordered_at + REQUEST_VALIDITY {
+        group.forceable_epoch = None;
+        return;
+    }
+    let Some(since) = silent_since else { return };
+    if !is_closed && !cx.due(since + HUNG_AFTER, "the primary's reply") {
+        return;
+    }
+    // If a replica still receives data, the fault is in this daemon's own network.
+    if returned::is_heard_by_replica(group, since, cx) {
+        return;
+    }
+    // Whoever asks while the primary still works expects no loss.
+    let had_failed_before = since + HUNG_AFTER <= ordered_at;
+    if (had_failed_before || has_connected_successor(group, cx)) && coordination.force_request(group, cx) {
+        group.forceable_epoch = None;
+        let text = format!(
+            "The primary of '{}' doesn't answer, so the requested failover is forced. Writes that the replica lacks are lost",
+            group.name
+        );
+        cx.log(Level::Warning, Some(group), text);
+        cx.shared.marked.insert(group.id);
+    }
+}
+
+fn has_connected_successor(group: &Group, cx: &Context<'_>) -> bool {
+    let mut situation = situation::of(group, cx).without_primary();
+    situation.request = Some(Request { to: group.order.to.clone(), accepts_loss: group.order.accepts_loss });
+    let Verdict::Promote { node, lack: None } = policy::decide(&situation).verdict else { return false };
+    situation.replica(&node).is_some_and(|node| policy::stayed_connected(&situation, node))
 }
 
 pub(crate) fn primary_is_too_old(group: &Group) -> bool {

@@ -12,8 +12,8 @@ mod holds;
 pub mod leases;
 mod manual;
 mod monitor;
+pub(crate) mod policy;
 mod scripts;
-mod select;
 pub(crate) mod snapshot;
 pub mod state;
 pub(crate) mod strict;
@@ -284,7 +284,7 @@ impl Engine {
         monitor::former::search(group, &mut cx);
         monitor::by_hand::update(group, &mut cx);
         monitor::starved::update(group, &cx);
-        monitor::stand_in::decide(group, &mut cx);
+        monitor::promotions::update(group, &mut cx);
         for which in group.instance_refs() {
             monitor::poll(group, &which, &mut cx);
         }
@@ -294,10 +294,12 @@ impl Engine {
         monitor::wishes::ask_peers(group, &mut cx);
         commands::maintenance::advance(group, &mut *self.coordination, &mut cx);
         self.coordination.evaluate(group, &mut cx);
+        manual::force_if_unanswered(group, &mut *self.coordination, &mut cx);
         holds::advance(group, &mut *self.coordination, &mut cx);
         monitor::rescue::report(group, &mut cx);
         monitor::losses::settle(group, &mut cx);
         monitor::reports::share(group, &mut cx);
+        group.check_invariants();
         cx.shared.timers.set(Key::Group(id), cx.wake);
     }
 

@@ -287,7 +287,7 @@ fn a_reset_after_the_primary_died_does_not_prevent_a_failover() {
 /// The primary replies to PING while it loads. Before the restart all daemons have seen that its replicas are
 /// connected.
 #[test]
-fn a_primary_that_loads_for_long_is_replaced() {
+fn a_primary_that_loads_for_long_keeps_its_role() {
     let figures = run_all(|plan| {
         plan.steps.push(step(
             11.0,
@@ -301,7 +301,7 @@ fn a_primary_that_loads_for_long_is_replaced() {
             },
         ));
     });
-    assert!(figures.iter().all(|figures| figures.promotions == 1), "{figures:?}");
+    assert!(figures.iter().all(|figures| figures.promotions == 0 && figures.lost == 0), "{figures:?}");
 }
 
 /// Clocks whose speeds differ by a third, and daemons that react as slowly as redis-sentinel.

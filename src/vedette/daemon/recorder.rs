@@ -104,6 +104,10 @@ impl Recorder {
                     FailoverRecord::OWN.clone_into(&mut running.record.leader);
                 }
             }
+            "+failover-rule" => {
+                let rules = event.payload.rsplit_once(" #").map_or("", |(_, rules)| rules);
+                self.close(name, now, format!("{}, by rule {rules}", address(&words)));
+            }
             "+selected-slave" => {
                 let chosen = address(&words);
                 self.close(name, now, chosen.clone());

@@ -19,6 +19,17 @@ impl World {
         })
     }
 
+    /// Kills the primary's container. It restarts only when it has been replaced, because it would otherwise keep its role.
+    pub fn crash_primary(&self, pod: &str) {
+        self.kubelet.kill_and_hold(pod);
+        self.release_when_replaced(pod);
+    }
+
+    pub fn release_when_replaced(&self, pod: &str) {
+        poll("the Service selects another Pod", || self.selects_another_than(pod));
+        self.kubelet.release(pod);
+    }
+
     /// The Pod of the primary if all agree on it. An error says what differs.
     pub fn agreed(&self) -> Result<String, String> {
         let service = self.service();

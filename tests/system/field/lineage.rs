@@ -90,7 +90,7 @@ fn a_primary_that_died_while_no_daemon_ran_is_replaced() {
     });
     group.sentinels.iter_mut().for_each(Sentinel::restart);
     group.wait_for_switch_from(old);
-    group.wait_for_log("although it had no link to the primary");
+    group.wait_for_log("although it may lack writes");
 }
 
 #[test]
@@ -127,8 +127,13 @@ fn a_primary_that_restarts_empty_at_once_is_replaced() {
 }
 
 #[test]
-fn a_primary_that_loads_its_data_for_minutes_is_replaced() {
-    let mut group = Spec { node_lines: vec!["appendonly yes".to_owned()], ..Spec::default() }.start();
+fn a_primary_that_loads_its_data_for_minutes_is_replaced_only_with_a_reboot_period() {
+    let mut group = Spec {
+        node_lines: vec!["appendonly yes".to_owned()],
+        down_after: Duration::from_secs(3),
+        ..Spec::default()
+    }
+    .start();
     let old = group.primary_port();
     group.node(old).call(&["DEBUG", "POPULATE", "20000"]);
     group.node(old).call(&["BGREWRITEAOF"]);
@@ -139,6 +144,16 @@ fn a_primary_that_loads_its_data_for_minutes_is_replaced() {
     group.node(old).call(&["CONFIG", "REWRITE"]);
     group.node(old).kill();
     group.node(old).launch();
+    eventually("the explanation names the setting", || {
+        group.sentinels[0]
+            .call(&["SENTINEL", "EXPLAIN", NAME])
+            .text()
+            .contains("master-reboot-down-after-period")
+    });
+    holds_for(Duration::from_secs(4), "the primary stays", || group.primary_port() == old);
+    for sentinel in group.running() {
+        sentinel.ok(&["SENTINEL", "SET", NAME, "master-reboot-down-after-period", "1000"]);
+    }
     group.wait_for_switch_from(old);
     assert_eq!(group.node(old).info("loading"), "1");
 }

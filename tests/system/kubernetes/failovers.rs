@@ -19,7 +19,7 @@ fn a_primary_whose_container_is_killed_is_replaced() {
     by_service.wait_for_writes();
     by_sentinel.wait_for_writes();
     let (switches, epoch) = (world.switches(), world.epoch());
-    world.kubelet.signal(&first, Signal::KILL);
+    world.crash_primary(&first);
     let second = world.wait_for_other_primary(&first);
     by_service.wait_for_writes();
     by_sentinel.wait_for_writes();
@@ -95,7 +95,7 @@ fn a_service_whose_endpoints_are_outdated_is_touched() {
     let world = World::new(0);
     let first = world.wait_for_primary();
     world.plane.pause_controllers();
-    world.kubelet.signal(&first, Signal::KILL);
+    world.crash_primary(&first);
     let own = format!(" Pod '{first}' ");
     let touches = |member: &Member| {
         member.lines(" changing an annotation of the Service").into_iter().filter(|line| !line.contains(&own))
@@ -268,7 +268,7 @@ fn check_failovers(family: Family) {
     by_service.wait_for_writes();
     by_sentinel.wait_for_writes();
     let switches = world.switches();
-    world.kubelet.signal(&first, Signal::KILL);
+    world.crash_primary(&first);
     let second = world.wait_for_other_primary(&first);
     world.wait_for_switches(&switches, 1);
     // The Pod that replaces it has another address.

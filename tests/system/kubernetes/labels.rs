@@ -1,6 +1,5 @@
 //! Labels and ports in unusual configurations: copied Services, Pods of other applications, named ports.
 
-use rustix::process::Signal;
 use serde_json::json;
 
 use crate::k8s::layout::REDIS;
@@ -26,7 +25,7 @@ fn a_copied_service_also_follows_the_primary() {
             selector => Err(format!("{selector:?}")),
         });
     };
-    world.kubelet.signal(&first, Signal::KILL);
+    world.crash_primary(&first);
     let second = world.wait_for_other_primary(&first);
     leads_to(&world, &second);
     // After a restart of all members, the options still come from the first Service.
@@ -35,7 +34,7 @@ fn a_copied_service_also_follows_the_primary() {
         member.launch();
     }
     world.wait_for_primary();
-    world.kubelet.signal(&second, Signal::KILL);
+    world.crash_primary(&second);
     leads_to(&world, &world.wait_for_other_primary(&second));
 }
 

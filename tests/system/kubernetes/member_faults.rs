@@ -94,7 +94,7 @@ fn a_rolling_restart_of_the_members_changes_nothing() {
 fn members_that_were_all_killed_know_the_primary_after_the_restart() {
     let mut world = World::new(0);
     let first = world.wait_for_primary();
-    world.kubelet.signal(&first, Signal::KILL);
+    world.crash_primary(&first);
     let second = world.wait_for_other_primary(&first);
     let epoch = world.epoch();
     world.members.iter_mut().for_each(|member| member.kill());

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use rustix::process::Signal;
 use serde_json::{Value as Json, json};
 
 use crate::k8s::world::{GROUP, POD, World};
@@ -104,7 +103,7 @@ fn outside_clients_follow_the_primary_by_its_outside_address() {
     });
 
     world.put_a_key_everywhere(&first);
-    world.kubelet.signal(&first, Signal::KILL);
+    world.crash_primary(&first);
     let second = world.wait_for_other_primary(&first);
     let expected = format!("{GROUP} node.example.org {} node.example.org {}", port(&first), port(&second));
     assert_eq!(next_switch(&mut events, &hidden), expected);

@@ -75,7 +75,7 @@ fn replicas_that_had_stopped_earlier_wait_for_the_volume_of_the_primary() {
     let are_parked =
         || replicas.iter().all(|pod| world.role(pod).is_ok_and(|role| role.starts_with("slave")));
     eventually("the replicas are back", are_parked);
-    assert!(world.event("FailoverUndone").contains(&format!("the last writes: '{first}'")));
+    assert!(world.event("FailoverWaits").contains(&format!("the last writes: '{first}'")));
     holds_for(Duration::from_secs(6), "no replica is promoted", are_parked);
     world.kubelet.release(&first);
     assert_eq!(world.wait_for_primary(), first);
@@ -137,7 +137,7 @@ fn a_primary_that_restarts_empty_does_not_overwrite_its_replicas() {
 }
 
 #[test]
-fn an_emptied_primary_is_reported_and_replaced_when_it_restarts() {
+fn an_emptied_primary_is_reported_and_replaced_on_request() {
     let world = World::new(0);
     let first = world.wait_for_primary();
     world.put_a_key_everywhere(&first);
@@ -148,7 +148,14 @@ fn an_emptied_primary_is_reported_and_replaced_when_it_restarts() {
     let note = world.event("PrimaryEmpty");
     assert!(note.contains(&format!("Primary '{first}' is empty, but '{away}' holds data")), "{note}");
     assert_eq!(world.kubelet.connect(&away).unwrap().call(&["GET", "key"]).text(), "kept");
-    world.kubelet.signal(&first, Signal::KILL);
+    let to = format!("{}:6379", world.kubelet.address(&away).unwrap());
+    assert!(note.contains(&format!("vedette promote {GROUP} {to}")), "{note}");
+    poll("the member accepts the request", || {
+        match world.members[0].command(&["SENTINEL", "FAILOVER", GROUP, "TO", &to, "OVERWRITE"]) {
+            Ok(reply) if !reply.is_error() => Ok(()),
+            other => Err(other),
+        }
+    });
     assert_eq!(world.wait_for_other_primary(&first), away);
     for (pod, ..) in world.pods() {
         assert_eq!(world.kubelet.connect(&pod).unwrap().call(&["GET", "key"]).text(), "kept", "{pod}");
@@ -189,7 +196,10 @@ fn the_last_primary_is_awaited_if_the_service_asks_for_that() {
     replicas.iter().for_each(|pod| world.kubelet.release(pod));
     let are_replicas =
         || replicas.iter().all(|pod| world.role(pod).is_ok_and(|role| role.starts_with("slave")));
-    eventually("the fleet looks for a primary", || are_replicas() && world.holder().is_some());
+    eventually("the fleet waits", || {
+        are_replicas()
+            && world.events("FailoverWaits").iter().any(|note| note.contains("wait-for-last-primary"))
+    });
     holds_for(Duration::from_secs(4), "no replica is promoted", are_replicas);
     world.kubelet.release(&first);
     assert_eq!(world.wait_for_primary(), first);
@@ -246,4 +256,22 @@ fn an_unknown_server_at_the_address_of_a_deleted_pod_is_left_alone() {
     assert_eq!(unknown.call(&["GET", "whose"]).text(), "mine");
     let stats = unknown.call(&["INFO", "commandstats"]).text();
     assert!(!stats.contains("cmdstat_slaveof") && !stats.contains("cmdstat_replicaof"), "{stats}");
+}
+
+#[test]
+fn a_primary_that_restarts_with_its_data_is_committed_again_exactly_once() {
+    let world = World::new(0);
+    let first = world.wait_for_primary();
+    annotate(&world, &json!({"vedette.dev/down-after-milliseconds": "600000"}));
+    eventually("the members have the setting", || {
+        world.running().all(|member| member.master(GROUP)["down-after-milliseconds"] == "600000")
+    });
+    world.put_a_key_everywhere(&first);
+    for _ in 0..3 {
+        let epoch = world.epoch();
+        world.kubelet.signal(&first, Signal::KILL);
+        eventually("a new epoch", || world.epoch() > epoch);
+        assert_eq!(world.wait_for_primary(), first);
+        holds_for(Duration::from_secs(1), "no further failover", || world.epoch() == epoch + 1);
+    }
 }

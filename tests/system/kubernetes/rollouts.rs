@@ -71,6 +71,6 @@ fn data_nodes_that_still_have_the_old_password_get_their_roles() {
         assert_eq!(changed.text(), "OK");
     }
     world.put_a_key_everywhere(&first);
-    world.kubelet.signal(&first, rustix::process::Signal::KILL);
+    world.crash_primary(&first);
     world.wait_for_other_primary(&first);
 }

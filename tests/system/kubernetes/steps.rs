@@ -62,7 +62,7 @@ fn wait_for_step(world: &World, first: &str, point: &Point) -> usize {
     let gate = world.gate.as_ref().unwrap();
     let before = gate.stalled().len();
     gate.rule_where(point.at, Fault::Stall { arrives: point.arrives }, Some(1));
-    world.kubelet.signal(first, Signal::KILL);
+    world.kubelet.kill_and_hold(first);
     let from = poll(point.done, || match gate.stalled().get(before) {
         Some(from) => Ok(from.to_string()),
         None => Err("no member has reached it yet"),
@@ -79,6 +79,7 @@ fn another_member_continues_if_the_claimant_is_killed_at_any_step() {
         let first = world.wait_for_primary();
         let member = wait_for_step(&world, &first, point);
         world.members[member].kill();
+        world.release_when_replaced(&first);
         let second = world.wait_for_other_primary(&first);
         writer.wait_for_writes();
         world.members[member].start();
@@ -95,7 +96,7 @@ fn a_claimant_that_is_stopped_at_any_step_does_no_harm_when_it_resumes() {
         let member = wait_for_step(&world, &first, point);
         world.members[member].process().pause();
         let resumes_at = Instant::now() + STOPPED;
-        poll(point.done, || world.selects_another_than(&first));
+        world.release_when_replaced(&first);
         thread::sleep(resumes_at.saturating_duration_since(Instant::now()));
         let (epoch, second) = (world.epoch(), world.primary());
         world.members[member].process().signal(Signal::CONT);
@@ -119,7 +120,7 @@ fn a_watch_that_is_five_seconds_late_prevents_no_failover() {
         member.start();
     }
     assert_eq!(world.wait_for_primary(), first);
-    world.kubelet.signal(&first, Signal::KILL);
+    world.crash_primary(&first);
     let second = world.wait_for_other_primary(&first);
     writer.wait_for_writes();
     world.gate.as_ref().unwrap().heal();

@@ -2,8 +2,6 @@
 
 use std::path::Path;
 
-use rustix::process::Signal;
-
 use crate::k8s::Member;
 use crate::k8s::world::{GROUP, World};
 use crate::support::{Program, poll};
@@ -31,7 +29,7 @@ fn replace(world: &mut World, member: usize, program: &Path) {
     }
 
     let epoch = world.epoch();
-    world.kubelet.signal(&second, Signal::KILL);
+    world.crash_primary(&second);
     world.wait_for_other_primary(&second);
     assert!(world.epoch() > epoch, "epoch {epoch}, then {}", world.epoch());
 }

@@ -178,17 +178,15 @@ fn a_minority_does_not_fail_over() {
 }
 
 #[test]
-fn a_primary_that_says_it_is_a_replica_is_replaced() {
+fn a_primary_that_follows_a_closed_port_regains_its_role() {
     let mut group = Group::start();
     let old = group.primary_port();
-    let elsewhere = group.nodes[1].port();
-    // The primary was turned into a replica of an address where nothing listens.
     group.node(old).call(&["REPLICAOF", "127.0.0.1", "1"]);
-    let new = group.wait_for_switch_from(old);
-    assert_ne!(new, old);
-    let _ = elsewhere;
-    group.wait_for_replicas(new);
+    group.wait_for_log("#returning-primary");
+    eventually("it is a primary again", || group.node(old).info("role") == "master");
+    group.wait_for_replicas(old);
     group.wait_until_settled();
+    assert_eq!(group.primary_port(), old);
 }
 
 #[test]

@@ -459,10 +459,10 @@ fn the_group_recovers_if_the_daemon_ends_after_demoting_the_primary() {
     client.call(&["CLIENT", "UNPAUSE"]);
     drop(client);
     group.sentinels[0].kill();
-    let new = group.wait_for_switch_from(old);
+    eventually("the primary regains its role", || group.node(old).info("role") == "master");
     load.wait_for_writes();
-    group.wait_for_replicas(new);
-    assert_eq!(load.lost(&group, new), 0);
+    group.wait_for_replicas(old);
+    assert_eq!(load.lost(&group, old), 0);
 }
 
 #[test]

@@ -67,3 +67,13 @@ fn the_daemons_follow_the_failover_command_of_the_server() {
     });
     group.wait_for_replicas(expect_new_primary(&group, old));
 }
+
+#[test]
+fn sentinel_failover_replaces_a_frozen_primary_before_it_counts_as_down() {
+    let mut group = planned(2).start_after(fill);
+    let old = group.primary_port();
+    group.node(old).pause();
+    request_switchover(&group);
+    expect_new_primary(&group, old);
+    group.wait_for_log("the requested failover is forced");
+}

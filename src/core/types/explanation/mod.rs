@@ -164,6 +164,17 @@ impl Explanation {
         self.update_answers();
     }
 
+    /// Adds why the failover policy departs from redis-sentinel's decision. `reason` lacks its last full stop.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_rule(mut self, reason: Option<String>) -> Self {
+        if let Some(reason) = reason {
+            self.doing.detail = self.doing.detail.and(format!(" {reason}."));
+            self.doing.line = self.doing.line.and(format!(". {reason}"));
+        }
+        self
+    }
+
     /// Adds the checks of the daemon's own links and disk.
     #[doc(hidden)]
     #[must_use]

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::engine::policy::{Disk, Fitness};
 use crate::engine::state::copies::Evidence;
 use crate::engine::state::life::Earlier;
 use crate::protocol::copy::DataCopy;
@@ -72,6 +73,10 @@ pub(crate) struct Details {
     pub(crate) evidence: Option<Evidence>,
     pub(crate) mark: Option<Mark>,
     pub(crate) earlier: Option<Earlier>,
+    pub(crate) has_persisted: Option<bool>,
+    /// That is unknown, and monitoring is about to ask for its save points.
+    pub(crate) is_persistence_pending: bool,
+    pub(crate) keys: Option<u64>,
     pub(crate) lag: Lag,
     /// It reports a link, but has received nothing for longer than a primary waits between two pings.
     pub(crate) is_silent: bool,
@@ -79,19 +84,25 @@ pub(crate) struct Details {
     pub(crate) has_just_joined: bool,
     /// `appendfsync always`. Only known in strict groups.
     pub(crate) syncs_always: bool,
-    /// It was promoted while the primary was away.
-    pub(crate) stands_in: bool,
     /// It was promoted during a pause, and keeps its role until a person decides.
     pub(crate) is_left_alone: bool,
     /// It has given up its data for a full synchronization, although it still reports their replication id.
     pub(crate) is_emptied: bool,
-    /// It writes its append-only file anew, or has failed to. After a full synchronization it has no other.
-    pub(crate) rewrites: bool,
-    /// It answers PING with MISCONF, because it can't write its append-only file or its snapshot.
-    pub(crate) cannot_save: bool,
+    pub(crate) disk: Disk,
+    /// For how long its link has been down, or has been up and silent.
+    pub(crate) link_age: Duration,
 }
 
 impl Details {
+    /// Its fitness for a promotion. `is_ready` is false if something else has to finish first.
+    pub(crate) const fn fitness(&self, is_ready: bool) -> Fitness {
+        match self.disk {
+            Disk::Fails => Fitness::CannotSave,
+            Disk::Works | Disk::Rewriting if is_ready => Fitness::Fit,
+            Disk::Works | Disk::Rewriting => Fitness::NotYet,
+        }
+    }
+
     /// Whether a node without keys has the data of the primary whose copy is `line`, because clients have deleted the
     /// keys. A snapshot with a mark can be from before the first key.
     pub(crate) fn has_deleted_its_keys(&self, status: &NodeStatus, line: &DataCopy) -> bool {

@@ -1,6 +1,9 @@
 //! The reply of a data node to INFO, as a claim needs it.
 
+use std::time::Duration;
+
 use super::messages::{Details, NodeStatus, Role};
+use crate::engine::policy::Disk;
 use crate::engine::state::addresses::{Address, literal};
 use crate::engine::state::copies::Evidence;
 use crate::protocol::info::Info;
@@ -12,11 +15,6 @@ use crate::types::ids::RunId;
 const LONGEST_SILENCE: u64 = 12;
 
 /// `None` if the run id or the role is missing.
-pub(crate) fn parse(reply: &Reply) -> Option<NodeStatus> {
-    parse_all(reply).map(|(status, _)| status)
-}
-
-/// The same, with what strict mode needs.
 pub(crate) fn parse_all(reply: &Reply) -> Option<(NodeStatus, Details)> {
     let Reply::Bulk(text) = reply else { return None };
     let info = Info::parse(text).filter(|info| !info.run_id.is_empty())?;
@@ -36,7 +34,9 @@ pub(crate) fn parse_all(reply: &Reply) -> Option<(NodeStatus, Details)> {
         evidence: Evidence::of(&info),
         is_emptied,
         is_silent: info.silent_seconds > Some(LONGEST_SILENCE),
-        rewrites: info.appends && (info.rewrites || info.has_failed_rewrite),
+        disk: disk(&info),
+        keys: Some(info.keys),
+        link_age: Duration::from_secs(info.link_down_seconds.or(info.silent_seconds).unwrap_or(0)),
         ..Details::default()
     };
     let status = NodeStatus {
@@ -57,6 +57,17 @@ pub(crate) fn parse_all(reply: &Reply) -> Option<(NodeStatus, Details)> {
     Some((status, details))
 }
 
+/// A failed RDB file shows in the reply to PING instead, if it makes the server refuse writes.
+pub(crate) const fn disk(info: &Info<'_>) -> Disk {
+    if info.has_failed_write || info.appends && info.has_failed_rewrite {
+        Disk::Fails
+    } else if info.appends && info.rewrites {
+        Disk::Rewriting
+    } else {
+        Disk::Works
+    }
+}
+
 /// Whether a host and a port from INFO are this address.
 pub(crate) fn is_at(host: &str, port: u16, at: &Address) -> bool {
     match host.parse() {
@@ -75,7 +86,7 @@ mod tests {
     use super::*;
 
     fn parse(text: &str) -> Option<NodeStatus> {
-        super::parse(&Reply::bulk(text.to_owned()))
+        parse_all(&Reply::bulk(text.to_owned())).map(|(status, _)| status)
     }
 
     #[test]
@@ -109,11 +120,13 @@ mod tests {
 
     #[test]
     fn a_failed_rewrite_counts_until_one_succeeds_or_the_file_is_turned_off() {
-        for (appends, result, rewrites) in [(1, "err", true), (1, "ok", false), (0, "err", false)] {
+        for (appends, result, disk) in
+            [(1, "err", Disk::Fails), (1, "ok", Disk::Works), (0, "err", Disk::Works)]
+        {
             let text = format!(
                 "run_id:r1\r\nrole:slave\r\naof_enabled:{appends}\r\naof_last_bgrewrite_status:{result}\r\n"
             );
-            assert_eq!(parse_all(&Reply::bulk(text)).unwrap().1.rewrites, rewrites, "{appends} {result}");
+            assert_eq!(parse_all(&Reply::bulk(text)).unwrap().1.disk, disk, "{appends} {result}");
         }
     }
 

@@ -4,20 +4,20 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use super::assessing;
 use super::calls::{CallKind, LIMIT, Recipient};
+use super::failover::LinkList;
 use super::failover::{Basis, GroupLease, Input, Output, Service, Shown, Written, machine};
 use super::labels::{EPOCH, epoch_of};
-use super::service::leading_service;
 use super::state::{LeaseContext, LeaseGroup};
 use super::{closing, report, rescue, service};
 use crate::engine::fence::connection::{FencedConnection, ReplyOutcome};
-use crate::engine::monitor::{fencing, holdings, requests, stand_in};
+use crate::engine::monitor::{fencing, requests};
 use crate::engine::state::instance::InstanceRef;
 use crate::engine::state::refusals::is_wrong_password;
 use crate::protocol::resp::Reply;
 use crate::types::action::{Action, Level};
 use crate::types::ids::{CallNo, PodUid};
-use crate::types::objects::AWAIT_PRIMARY;
 use crate::types::objects::{self, About, Answer, Call, Lease, Object, POD_KEY};
 use crate::types::time::Time;
 
@@ -396,19 +396,18 @@ const MOST_INPUTS: usize = 10_000;
 
 /// Sends an input to the state machine, and carries out its outputs.
 pub(crate) fn process_input(leased: &mut LeaseGroup, input: Input, cx: &mut LeaseContext<'_, '_>) {
-    let asked =
-        leading_service(leased, cx.objects).and_then(|service| service.annotations.get(AWAIT_PRIMARY));
-    leased.machine.awaits_last_primary = asked.is_some_and(|value| value == "yes");
-    leased.machine.records_links = cx.group.records_links();
-    leased.machine.is_paused = stand_in::is_failover_paused(cx.group, cx.base);
-    leased.machine.primary_cannot_save = cx.group.primary.cannot_save(cx.base.now);
+    leased.machine.link_list = LinkList::of(cx.group);
     let mut inputs = VecDeque::from([input]);
     for _ in 0..MOST_INPUTS {
         let Some(input) = inputs.pop_front() else { return };
         let mut outputs = Vec::new();
         leased.machine.set_admission(cx.calls.admission());
-        leased.machine.may_promote_empty = holdings::is_wait_over(cx.group, cx.base.now);
+        if leased.machine.claimed().is_some() {
+            leased.machine.monitored =
+                Some(Box::new(assessing::monitored(leased, cx.group, cx.objects, cx.base)));
+        }
         machine::handle(&mut leased.machine, input, cx.base.now, &mut outputs);
+        leased.machine.monitored = None;
         for output in outputs {
             inputs.extend(carry_out(leased, output, cx));
         }

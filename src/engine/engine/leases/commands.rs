@@ -10,6 +10,7 @@ use super::{actions, drain, members};
 use crate::engine::manual::{self, NO_SUITABLE_REPLICA};
 use crate::engine::monitor::opinions::quorum_reply;
 use crate::engine::state::State;
+use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::Instance;
 use crate::engine::switchover::{Order, Wanted};
@@ -163,15 +164,10 @@ pub(crate) fn start_failover(
     {
         return Err(NO_SUITABLE_REPLICA);
     }
-    let pod = |name: &String| leased.pods.iter().find(|(_, place)| place.shown == *name).map(|(uid, _)| uid);
-    let target = match order.to.as_ref().map(pod) {
-        None => None,
-        Some(None) => return Err(NO_SUITABLE_REPLICA),
-        Some(Some(uid)) => Some(Target { uid: uid.clone(), accepts_loss: order.accepts_loss }),
-    };
+    let target = target(leased, &order)?;
     with_group(fleet, state, id, now, out, |leased, cx| {
         leased.machine.is_coordinated = order.wanted == Wanted::Coordinated;
-        manual::record_request(cx.group, order, cx.base);
+        manual::record_request(cx.group, order, planned, cx.base);
         let pause = planned.then(|| manual::write_pause(cx.group, cx.base));
         let input = match (target, pause) {
             (Some(target), _) if overwrites => {
@@ -186,4 +182,22 @@ pub(crate) fn start_failover(
     });
     state.shared.marked.insert(id);
     Ok(())
+}
+
+/// The Pod that the request names, if it names one.
+fn target(leased: &LeaseGroup, order: &Order) -> Result<Option<Target>, &'static str> {
+    let Some(name) = &order.to else { return Ok(None) };
+    let (uid, _) = leased.pods.iter().find(|(_, place)| place.shown == *name).ok_or(NO_SUITABLE_REPLICA)?;
+    Ok(Some(Target { uid: uid.clone(), accepts_loss: order.accepts_loss }))
+}
+
+/// Repeats the last SENTINEL FAILOVER as a forced failover, once the claim for its switchover has ended.
+pub(super) fn force_request(fleet: &mut Leases, group: &mut Group, cx: &mut Context<'_>) -> bool {
+    let Some(leased) = fleet.groups.get(&group.id).filter(|leased| leased.machine.claimed().is_none()) else {
+        return false;
+    };
+    let Ok(target) = target(leased, &group.order) else { return false };
+    let input = target.map_or(Input::FailoverRequested, |target| Input::FailoverTo(target, None));
+    fleet.on_group(group, cx, |leased, cx| actions::process_input(leased, input, cx));
+    true
 }

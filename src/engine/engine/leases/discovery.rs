@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::labels::{Scope, annotation, group_of, is_observed, labelled};
 use super::state::{GroupPod, LeaseGroup, Leases, Problems, with_group};
 use super::{actions, belonging, members, service_repair};
-use crate::engine::select::EMPTY_REPLICA_WAIT;
+use crate::engine::policy::EMPTY_REPLICA_WAIT;
 use crate::engine::state::duties::Duties;
 use crate::engine::state::group::{Group, Options};
 use crate::engine::state::timers::Key;

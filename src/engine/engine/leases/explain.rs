@@ -1,22 +1,21 @@
 //! What the coordination by Leases knows about a group, for its explanation.
 
+use super::assessing;
 use super::commands;
-use super::failover::{Step, preview};
+use super::failover::Step;
 use super::service::leading_service;
 use super::state::Leases;
 use crate::engine::coordination::Plan;
-use crate::engine::fence::node_status;
 use crate::engine::monitor::access;
-use crate::engine::select::Candidate;
+use crate::engine::monitor::situation;
+use crate::engine::policy::Verdict;
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
-use crate::protocol::resp::Reply;
-use crate::types::explanation::{Activity, KubernetesNames, Obstacle, WriteRefusal};
+use crate::types::explanation::{Activity, KubernetesNames, WriteRefusal};
 use crate::types::objects::POD_KEY;
+use crate::types::time::Time;
 
 pub(super) fn explain(fleet: &Leases, group: &Group, cx: &Context<'_>) -> Plan {
-    let ranking = ranking(fleet, group);
-    let could_promote = ranking.iter().any(|(candidate, _)| candidate.is_eligible());
     let leased = fleet.groups.get(&group.id);
     let pods = leased.into_iter().flat_map(|leased| leased.pods.values());
     let names = KubernetesNames {
@@ -27,8 +26,11 @@ pub(super) fn explain(fleet: &Leases, group: &Group, cx: &Context<'_>) -> Plan {
         fleet_size: fleet.config.size,
     };
     Plan {
-        ranking,
-        activity: activity(fleet, group).unwrap_or_else(|| without_claim(group, could_promote, cx)),
+        situation: match leased {
+            Some(leased) => assessing::situation(leased, group, &fleet.objects, cx),
+            None => situation::of(group, cx),
+        },
+        activity: activity(fleet, group).unwrap_or_else(|| without_claim(group, cx)),
         majority: fleet.config.size / 2 + 1,
         problems: commands::obstacles(fleet, group, cx.now).1,
         kubernetes: Some(names),
@@ -37,17 +39,19 @@ pub(super) fn explain(fleet: &Leases, group: &Group, cx: &Context<'_>) -> Plan {
 }
 
 /// What the member waits for while no member holds the group's Lease.
-fn without_claim(group: &Group, could_promote: bool, cx: &Context<'_>) -> Activity {
+fn without_claim(group: &Group, cx: &Context<'_>) -> Activity {
     if !group.primary.is_down() {
         Activity::Watching
     } else if access::is_own_fault(group, cx) {
         Activity::Refused
     } else if group.odown_since.is_none() {
         Activity::Agreeing { agree: group.daemons_reporting_down() }
-    } else if could_promote {
+    } else if group.assessment.can_promote() {
         Activity::Running { step: "Waiting for the group's Lease".to_owned() }
     } else {
-        Activity::NoReplica { until: None }
+        Activity::NoReplica {
+            until: group.assessment.verdict().and_then(Verdict::deadline).map(Time::as_millis),
+        }
     }
 }
 
@@ -76,27 +80,4 @@ fn activity(fleet: &Leases, group: &Group) -> Option<Activity> {
         Some(Step::Committed) => "Making the replicas follow the new primary",
     };
     Some(Activity::Running { step: step.to_owned() })
-}
-
-/// The group's replicas in the order in which they would be promoted if all of them could be fenced now.
-fn ranking(fleet: &Leases, group: &Group) -> Vec<(Candidate, Option<Obstacle>)> {
-    let lease = fleet.groups.get(&group.id).and_then(|leased| leased.machine.observed());
-    let Some(lease) = lease.map(|observed| &observed.lease) else { return Vec::new() };
-    let status = |name: &String| {
-        let text = group.replicas.get(name)?.data()?.info_text.clone()?;
-        Some((name.clone(), node_status::parse(&Reply::Bulk(text))?))
-    };
-    let statuses: Vec<_> = group.replicas.names().filter_map(status).collect();
-    let mut all = preview(&statuses, lease);
-    // A former primary that is down has sent no INFO since it was replaced.
-    let unreported = group.replicas.names().filter(|name| statuses.iter().all(|(known, _)| known != *name));
-    all.extend(unreported.map(|name| (Candidate::unknown(name.clone()), Some(Obstacle::Silent))));
-    for (candidate, obstacle) in &mut all {
-        if let Some(down_since) = group.replicas.get(&candidate.name).and_then(|replica| replica.down_since) {
-            *obstacle = Some(Obstacle::Down { since: Some(down_since.as_millis()) });
-            candidate.is_excluded = true;
-        }
-    }
-    all.sort_by_cached_key(|(candidate, _)| (!candidate.is_eligible(), candidate.rank()));
-    all
 }

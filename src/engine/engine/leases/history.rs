@@ -39,7 +39,10 @@ fn record(lease: &GroupLease, past: &Past) -> Option<FailoverRecord> {
             phase,
             at_us: from_ms.saturating_mul(1000),
             took_us,
-            detail: String::new(),
+            detail: match past.rules() {
+                Some(rules) if phase == StepName::Select => format!("rule {rules}"),
+                Some(_) | None => String::new(),
+            },
         });
         from_ms = to_ms;
     }

@@ -14,6 +14,7 @@
 //!   that it survives if the group's Lease is lost.
 
 mod actions;
+mod assessing;
 mod belonging;
 mod calls;
 mod clients;
@@ -54,8 +55,8 @@ use self::calls::Recipient;
 use self::failover::{Input, Listed};
 use self::state::{GroupPod, LeaseContext, LeaseGroup, Leases, with_group};
 use super::coordination::{Coordination, Plan};
+use super::monitor::former;
 use super::monitor::opinions::{Question, answer, ask_peers, asked, void_stale};
-use super::monitor::{former, stand_in};
 use super::state::addresses::{Address, parse_address};
 use super::state::context::{Context, Shared};
 use super::state::group::Group;
@@ -201,7 +202,7 @@ impl Coordination for Leases {
             let known = self.groups.get(&group.id).and_then(|leased| leased.primary_run_id.as_deref());
             let is_same_primary = known == question.run_id && question.epoch == group.config_epoch;
             // A member that has not seen the pause yet must not reach the quorum.
-            down && !stand_in::is_failover_paused(group, cx) && (is_same_primary || question.run_id.is_none())
+            down && !group.is_failover_paused(cx.now) && (is_same_primary || question.run_id.is_none())
         });
         cx.reply(client, answer(down, None));
     }
@@ -231,6 +232,10 @@ impl Coordination for Leases {
         out: &mut Actions,
     ) -> Result<(), &'static str> {
         commands::start_failover(self, state, id, order, now, out)
+    }
+
+    fn force_request(&mut self, group: &mut Group, cx: &mut Context<'_>) -> bool {
+        commands::force_request(self, group, cx)
     }
 
     fn is_on_kubernetes(&self) -> bool {
@@ -278,6 +283,7 @@ fn reconcile(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
     drain::note_pods(leased, cx);
     send_listed(leased, cx);
     strict::update(leased, cx);
+    assessing::update(leased, cx);
     opinions::gather(leased, cx);
     if !cx.group.duties.observe {
         roles::request_repair(leased, cx);
@@ -333,8 +339,9 @@ fn apply_committed_primary(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_
         return;
     }
     leased.primary_run_id = Some(run_id.to_owned());
-    // The primary was restarted. What is known about the old process doesn't apply to the new one.
-    let has_restarted = !group.primary.run_id.is_empty() && group.primary.run_id != run_id;
+    // If the same Pod is committed again, what was held against it belongs to the earlier epoch.
+    let was_in_doubt =
+        group.primary.is_down() || !group.primary.run_id.is_empty() && group.primary.run_id != run_id;
     let was_absent = std::mem::replace(&mut group.primary_is_absent, absent);
     let gone = absent && !was_absent;
     if news && leased.machine.successor.as_ref().is_some_and(|(at, id)| (*at, id.as_str()) == (epoch, run_id))
@@ -356,8 +363,8 @@ fn apply_committed_primary(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_
         registry::switch(group, address.clone(), base);
         registry::queue_reconfig_script(group, "observer", &old, &address, base);
     } else if news {
-        if has_restarted {
-            registry::forget_primary_process(group, base);
+        if was_in_doubt {
+            registry::end_outage(group, base);
         } else {
             group.void_opinions();
         }

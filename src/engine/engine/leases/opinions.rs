@@ -4,16 +4,13 @@
 use std::time::Duration;
 
 use super::actions;
-use super::failover::{
-    Count, Fence, Gathered, Input, Needed, Opinion, Opinions, Primary, Rest, can_save, start_after,
-};
+use super::failover::{Count, Fence, Gathered, Input, Needed, Opinion, Opinions, Primary, Rest, start_after};
 use super::state::{LeaseContext, LeaseGroup};
-use crate::engine::fence::messages::Details;
-use crate::engine::fence::node_status;
-use crate::engine::monitor::{access, stand_in};
-use crate::engine::state::group::Group;
-use crate::engine::state::instance::{Instance, InstanceRef};
-use crate::protocol::resp::Reply;
+use crate::engine::monitor::access;
+use crate::engine::monitor::requests;
+use crate::engine::monitor::returned;
+use crate::engine::state::assessment::DownEvidence;
+use crate::engine::state::instance::InstanceRef;
 use crate::types::action::{Level, Observation, Phase};
 use crate::types::ids::RunId;
 use crate::types::objects::Kind;
@@ -24,27 +21,34 @@ const FRESH: Duration = Duration::from_secs(5);
 /// A replica that still has contact with the primary can delay a failover for this long.
 const VETO: Duration = Duration::from_secs(5);
 
-/// Evidence that the committed process has ended, whatever answers at its address.
-const RESTARTED: &str = "restarted";
-const ENDED: &str = "ended";
-/// Evidence that the committed primary's Pod no longer exists. Its process may still run.
-const GONE: &str = "gone";
+/// A member that has never seen the primary knows the least, so it lets the others claim first.
+const NEWCOMER_DELAY: Duration = Duration::from_millis(500);
 
 /// Updates the evidence that the primary is down, apart from missing replies.
 pub(crate) fn update_evidence(leased: &LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
     let reason = leased.machine.committed().and_then(|primary| evidence(leased, primary, cx));
     if cx.group.down_evidence != reason {
         cx.group.down_evidence = reason;
+        if reason.is_some() {
+            requests::ask_replicas_info(cx.group, cx.base);
+        }
         cx.base.shared.marked.insert(cx.group.id);
     }
 }
 
-fn evidence(leased: &LeaseGroup, primary: &Primary, cx: &LeaseContext<'_, '_>) -> Option<&'static str> {
+fn evidence(leased: &LeaseGroup, primary: &Primary, cx: &LeaseContext<'_, '_>) -> Option<DownEvidence> {
     let instance = &primary.instance;
     if !leased.pods.contains_key(&instance.uid) {
         // Without any other Pod, no replica could take over.
         let known = cx.objects.is_listed(Kind::Pod) && !leased.pods.is_empty();
-        return known.then_some(GONE);
+        let mut namesakes = leased.pods.iter().filter(|(_, place)| place.pod == instance.pod);
+        let answered_at =
+            namesakes.find_map(|(uid, _)| cx.group.get(&leased.which(uid, cx.group)?)?.data()?.info_at);
+        return known.then_some(if answered_at.is_some() {
+            DownEvidence::Recreated
+        } else {
+            DownEvidence::Gone
+        });
     }
     let group = &*cx.group;
     if leased.which(&instance.uid, group) != Some(InstanceRef::Primary) {
@@ -56,10 +60,10 @@ fn evidence(leased: &LeaseGroup, primary: &Primary, cx: &LeaseContext<'_, '_>) -
         return None;
     }
     if !running.is_empty() && running != instance.run_id.as_str() {
-        return Some(RESTARTED);
+        return Some(DownEvidence::Restarted);
     }
     let silent = cx.base.shared.links.get(group.primary.link).is_none_or(|link| !link.is_established());
-    (silent && has_ended(primary, cx)).then_some(ENDED)
+    (silent && has_ended(primary, cx)).then_some(DownEvidence::Ended)
 }
 
 /// Whether the kubelet reports the data node's container as terminated, and no newer run of it.
@@ -82,7 +86,7 @@ fn fence(primary: &Primary, cx: &LeaseContext<'_, '_>) -> Fence {
     let pod = cx.objects.pods.get(&primary.instance.pod);
     let node = pod.and_then(|pod| cx.objects.nodes.get(&pod.node));
     match cx.group.down_evidence {
-        Some(RESTARTED | ENDED) => Fence::Dead,
+        Some(DownEvidence::Restarted | DownEvidence::Ended) => Fence::Dead,
         _ if node.is_some_and(|node| node.out_of_service) => Fence::Dead,
         _ if cx.group.fast.down() => Fence::Refused,
         _ => Fence::None,
@@ -100,7 +104,7 @@ pub(crate) fn gather(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
     let now = cx.base.now;
     let own = cx.group.primary.is_down()
         && !cx.base.shared.tilt.active()
-        && !stand_in::is_failover_paused(cx.group, cx.base)
+        && !cx.group.is_failover_paused(now)
         && !access::is_own_fault(cx.group, cx.base);
     let held = own && leased.machine.committed().is_some() && !vetoed(leased, cx);
     let held = leased.machine.committed().filter(|_| held).cloned();
@@ -112,9 +116,11 @@ pub(crate) fn gather(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
     if !enough {
         return set_gathered(leased, None, cx);
     }
-    leased.machine.lacks_room = lacks_room(cx.group, now);
     let fence = fence(&primary, cx);
-    let start_after = start_after(cx.me, &count.alive, &cx.group.name, primary.epoch);
+    let mut start_after = start_after(cx.me, &count.alive, &cx.group.name, primary.epoch);
+    if cx.group.copies.line.is_none() {
+        start_after += NEWCOMER_DELAY;
+    }
     let gathered = Gathered { about: primary, opinions: count.down, fence, start_after };
     let same = |known: &Gathered| {
         known.about == gathered.about && known.opinions == gathered.opinions && known.fence == gathered.fence
@@ -122,21 +128,6 @@ pub(crate) fn gather(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
     if !leased.gathered.as_ref().is_some_and(same) {
         set_gathered(leased, Some(gathered), cx);
     }
-}
-
-/// Whether the primary is down only because it can't save, and no replica could.
-fn lacks_room(group: &Group, now: Time) -> bool {
-    let could_save = |replica: &Instance| {
-        let info = replica.data().and_then(|data| data.info_text.clone()).filter(|_| !replica.is_down());
-        let report = info.and_then(|info| node_status::parse_all(&Reply::Bulk(info)));
-        report.is_some_and(|(status, details)| {
-            can_save(&status, &Details { cannot_save: replica.cannot_save(now), ..details })
-        })
-    };
-    group.primary.cannot_save(now)
-        && group.down_evidence.is_none()
-        && !group.is_strict()
-        && !group.replicas.values().any(could_save)
 }
 
 fn set_gathered(leased: &mut LeaseGroup, gathered: Option<Gathered>, cx: &mut LeaseContext<'_, '_>) {
@@ -156,7 +147,7 @@ fn publish_opinion(held: Option<&Primary>, cx: &mut LeaseContext<'_, '_>) {
         address: primary.instance.address.clone(),
         run_id: primary.instance.run_id.clone(),
         epoch: primary.epoch,
-        evidence: cx.group.down_evidence.unwrap_or(silent).to_owned(),
+        evidence: cx.group.down_evidence.map_or(silent, DownEvidence::word).to_owned(),
         rest: Rest::new(),
     });
     if !cx.membership.set_opinion(&cx.group.name, opinion, cx.base.now) {
@@ -191,7 +182,8 @@ fn set_objectively_down(count: Option<&Count>, now: Time, cx: &mut LeaseContext<
 /// is limited in time, because the replica may not have noticed the failure.
 fn vetoed(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) -> bool {
     let group = &*cx.group;
-    let is_certain = group.down_evidence.is_some() || group.fast.down();
+    let is_certain =
+        group.down_evidence.is_some() || group.fast.down() || group.primary.cannot_save(cx.base.now);
     let since = group.primary.down_since.filter(|_| !is_certain);
     let owed = cx.base.shared.links.get(group.primary.link).and_then(|link| link.silent_since());
     let (Some(since), Some(owed)) = (since, owed) else {
@@ -199,15 +191,7 @@ fn vetoed(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) -> bool {
         return false;
     };
     let until = since + VETO.min(group.options.down_after);
-    let has_contact = |replica: &Instance| {
-        let Some(data) = replica.data().filter(|data| data.link_up && !replica.is_down()) else {
-            return false;
-        };
-        let host = data.primary_host.as_deref().unwrap_or_default();
-        let follows = cx.base.shared.names.equals(&group.primary.address, host, data.primary_port);
-        follows && data.primary_contact_at.is_some_and(|at| at > owed)
-    };
-    let vetoed = cx.base.now < until && group.replicas.values().any(has_contact);
+    let vetoed = cx.base.now < until && returned::is_heard_by_replica(group, owed, cx.base);
     leased.veto_until = vetoed.then_some(until);
     vetoed
 }

@@ -3,14 +3,13 @@
 use super::discovery::number;
 use super::service::leading_service;
 use super::state::Leases;
-use crate::engine::monitor::{pause, stranded};
+use crate::engine::monitor::pause;
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
-use crate::engine::state::instance::InstanceRef;
 use crate::types::objects::PAUSED_UNTIL;
 use crate::types::time::Time;
 
-/// Makes the group's pause equal to the annotation, and finds out whether it leaves running nodes without a primary.
+/// Makes the group's pause equal to the annotation.
 pub(super) fn follow_service(fleet: &mut Leases, group: &mut Group, cx: &mut Context<'_>) {
     let service = fleet.groups.get(&group.id).and_then(|leased| leading_service(leased, &fleet.objects));
     // Sentinels decide about an observed group, and they don't read the annotation.
@@ -22,13 +21,4 @@ pub(super) fn follow_service(fleet: &mut Leases, group: &mut Group, cx: &mut Con
         seconds.map(|seconds| Time::from_millis((seconds * 1000).saturating_sub(began_at))),
         cx,
     );
-    let home = fleet.groups.get(&group.id).and_then(|leased| {
-        let pod = &leased.machine.committed()?.instance.pod;
-        leased
-            .pods
-            .iter()
-            .filter(|(_, place)| place.pod == *pod)
-            .find_map(|(uid, _)| leased.which(uid, group))
-    });
-    stranded::update(group, &home.unwrap_or(InstanceRef::Primary), cx);
 }

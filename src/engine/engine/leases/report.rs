@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use super::failover::{FORCED, Failover, Fence, GroupLease, Outcome, SWITCHOVER, Step};
 use super::state::{LeaseContext, LeaseGroup, Progress};
-use crate::engine::monitor::holdings;
+use crate::engine::monitor::reasons;
+use crate::engine::policy::Lack;
 use crate::engine::state::instance::InstanceRef;
 use crate::engine::switchover::Order;
 use crate::types::action::{FailoverReason, FailoverResult, Level, Observation, Phase};
@@ -117,10 +118,18 @@ fn report_step(
     match failover.step {
         Step::Claimed => {}
         Step::Chosen => {
-            let replica = which.as_ref().and_then(|which| cx.group.get(which));
-            let is_alone = leased.machine.may_promote_empty;
-            if let Some(text) = replica.filter(|_| is_alone).and_then(|it| holdings::warning(cx.group, it)) {
-                warn(leased, "EmptyReplicaChosen", &text, cx);
+            if let Some(grounds) = leased.machine.hold.as_ref().and_then(|hold| hold.grounds) {
+                reasons::announce_rules(
+                    cx.group,
+                    which.as_ref().unwrap_or(&InstanceRef::Primary),
+                    grounds.rules,
+                    cx.base,
+                );
+                if let Some(lack) = grounds.lack {
+                    let reason =
+                        if lack == Lack::Everything { "EmptyReplicaChosen" } else { "StaleReplicaChosen" };
+                    warn(leased, reason, &reasons::of_loss(cx.group, pod, lack), cx);
+                }
             }
             let passed_over =
                 uid.as_ref().and_then(|uid| super::rescue::priority_warning(leased, uid, cx.group));
@@ -189,11 +198,7 @@ fn report_end(leased: &LeaseGroup, before: &Progress, lease: &GroupLease, cx: &m
             cx.base.observe(Observation::Failover { reason, result: FailoverResult::NoGoodReplica });
             let note = "failover ended without a promotion: the primary is reachable again, or no replica \
                         could be promoted";
-            let linked = lease.linked().filter(|_| cx.group.primary.is_down()).map(|pods| {
-                let pods = Vec::from_iter(pods).join("', '");
-                format!(". Only these Pods are known to have the last writes: '{pods}'")
-            });
-            write_event(leased, true, "FailoverUndone", &format!("{note}{}", linked.unwrap_or_default()), cx);
+            write_event(leased, true, "FailoverUndone", note, cx);
         }
         Purpose::Missing => {
             let primary = lease.primary.as_ref().map(|primary| primary.instance.pod.as_str());
@@ -208,6 +213,22 @@ fn report_end(leased: &LeaseGroup, before: &Progress, lease: &GroupLease, cx: &m
             write_event(leased, false, "FailoverEnded", note, cx);
         }
     }
+}
+
+/// The primary is down, and no claim is made because the policy would promote no server yet.
+pub(super) fn report_wait(leased: &LeaseGroup, reason: &str, cx: &mut LeaseContext<'_, '_>) {
+    cx.base.event(Level::Warning, "-failover-abort-no-good-slave", cx.group, &InstanceRef::Primary, "");
+    cx.base.observe(Observation::Failover {
+        reason: FailoverReason::Down,
+        result: FailoverResult::NoGoodReplica,
+    });
+    let linked = leased.machine.observed().and_then(|observed| observed.lease.linked()).map(|pods| {
+        format!(
+            ". Only these Pods are known to have the last writes: '{}'",
+            Vec::from_iter(pods).join("', '")
+        )
+    });
+    write_event(leased, true, "FailoverWaits", &format!("{reason}{}", linked.unwrap_or_default()), cx);
 }
 
 /// Warns the administrator in the log and with a Kubernetes Event.
@@ -258,8 +279,9 @@ pub(crate) fn report_kept_data(leased: &mut LeaseGroup, node: PodUid, cx: &mut L
     let (pod, primary) = (&place.pod, &primary.instance.pod);
     let text = format!(
         "Primary '{primary}' is empty, but '{pod}' holds data. '{pod}' becomes a replica, and loses its data, \
-         as soon as '{primary}' holds data, too. To keep the data of '{pod}', stop the process of '{primary}'. \
-         To discard them, delete them from '{pod}'"
+         as soon as '{primary}' holds data, too. To keep the data of '{pod}', run 'vedette promote {} {}'. \
+         To discard them, delete them from '{pod}'",
+        cx.group.name, place.shown
     );
     leased.data_kept.retain(|uid| leased.pods.contains_key(uid));
     if leased.data_kept.insert(node) {

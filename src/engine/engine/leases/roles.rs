@@ -3,13 +3,15 @@
 
 use std::time::Duration;
 
+use super::failover::LinkList;
 use super::failover::{GroupLease, Input, is_recorded, start_after};
 use super::repairs::{Repair, WrongRoles};
 use super::state::{LeaseContext, LeaseGroup};
 use super::{actions, opinions};
 use crate::engine::fence::node_status;
-use crate::engine::monitor::stand_in;
+use crate::engine::monitor::promotions;
 use crate::engine::state::group::Group;
+use crate::engine::state::instance::Absence;
 use crate::engine::state::instance::{Instance, InstanceRef};
 use crate::engine::state::links::Link;
 use crate::protocol::history::repl_id;
@@ -117,7 +119,7 @@ fn roles_are_wrong(leased: &LeaseGroup, cx: &LeaseContext<'_, '_>) -> Option<Rep
         let which @ InstanceRef::Replica(_) = leased.which(uid, group)? else { return None };
         let data = group
             .get(&which)
-            .filter(|replica| fresh(replica) && !stand_in::was_promoted_in_pause(replica))?
+            .filter(|replica| fresh(replica) && !promotions::was_promoted_in_pause(replica))?
             .data()?;
         match data.role {
             Role::Primary => Some(format!("Pod '{}' is a second primary", place.pod)),
@@ -141,10 +143,16 @@ fn links_differ(
     group: &Group,
     fresh: impl Fn(&Instance) -> bool,
 ) -> bool {
-    let mut recorded = match (lease.linked(), group.records_links()) {
-        (Some(recorded), true) => recorded,
-        (recorded, is_wanted) => return is_wanted != recorded.is_some() && !group.is_strict_or_wanted(),
-    };
+    let Some(list) = LinkList::of(group) else { return false };
+    let Some(mut recorded) = lease.linked_in(list) else { return true };
+    // A Pod stays on the list until the primary accepts a write without it. With marks, its loss causes such a write.
+    let absences = || group.replicas.values().filter_map(Instance::data).map(|data| data.absence);
+    let is_idle = list == LinkList::WithoutMarks
+        && absences().any(|absence| absence == Absence::Harmless)
+        && !absences().any(|absence| matches!(absence, Absence::MissedWrites(_)));
+    if is_idle && group.marker.replicas < recorded.len() {
+        return false;
+    }
     // A Pod that only this member can't reach still receives the writes. The primary's count shows that.
     let count = (group.marker.replicas + 1).cmp(&recorded.len());
     let differs = leased.pods.iter().any(|(uid, place)| {

@@ -11,7 +11,6 @@ use crate::types::lease::Purpose;
 
 /// Takes the record from the Lease, and gives the state machine what monitoring knows.
 pub(crate) fn update(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
-    leased.machine.strict.is_set = cx.group.options.strict > 0;
     let observed = leased.machine.observed();
     let group = &mut *cx.group;
     if leased.record_version.as_ref() != leased.machine.seen() {

@@ -126,9 +126,7 @@ fn see(
             && primary.info_at >= Some(last.at)
             && !is_open(group, cx.now)
     };
-    let host = primary.primary_host.as_deref().filter(|_| primary.role == Role::Replica);
-    let is_followed =
-        host.is_some_and(|host| cx.shared.names.equals(&node.address, host, primary.primary_port));
+    let is_followed = primary.follows(&node.address, &cx.shared.names);
     let is_apart = is_primary && !is_followed && last.is_some_and(|last| last.is_apart || has_gone_on(last));
     let was_open =
         stays_open || !is_apart && is_open(group, cx.now) && (is_paused || !was_paused || is_restored);

@@ -12,7 +12,7 @@ use crate::engine::state::links::{Channel, LinkId, Tag};
 use crate::engine::state::retry::Retry;
 use crate::types::action::{Action, LinkRole};
 
-/// The period of INFO from replicas while it must be decided whether a restarted primary has lost its data.
+/// The period of INFO from replicas while a failover waits for their reports.
 pub(super) const REBOOT_INFO: Duration = Duration::from_millis(100);
 /// No instance is sent PING more often than this, however short its down-after.
 const MIN_PING: Duration = Duration::from_millis(10);

@@ -14,7 +14,6 @@ use crate::engine::state::fast_down::{Evidence, gap};
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef, Kind};
 use crate::engine::state::links::{Conn, Tag};
-use crate::protocol::role::Role;
 use crate::types::action::Observation;
 
 /// The evidence is checked this many times in the period for which it must hold, within the bounds below.
@@ -43,9 +42,8 @@ pub(crate) fn evidence_pace(group: &Group, instance: &Instance, cx: &Context<'_>
 
 /// A connection was refused.
 pub(crate) fn refused(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>) {
-    if *which != InstanceRef::Primary {
-        return;
-    }
+    let (InstanceRef::Primary, Some(data)) = (which, group.primary.data_mut()) else { return };
+    data.refused_at = Some(cx.now);
     let Some(pace) = pace(group, cx) else { return };
     let asked = cx
         .shared
@@ -67,10 +65,7 @@ pub(crate) fn reported(group: &mut Group, which: &InstanceRef, cx: &mut Context<
     let Some(pace) = pace(group, cx).filter(|_| group.fast.refused.is_some()) else { return };
     let Some(replica) = group.replicas.get(name) else { return };
     let (link, Some(data)) = (replica.link, replica.data()) else { return };
-    let host = data.primary_host.as_deref().unwrap_or_default();
-    let follows =
-        data.role == Role::Replica && cx.shared.names.equals(&group.primary.address, host, data.primary_port);
-    if !follows {
+    if !data.follows(&group.primary.address, &cx.shared.names) {
         group.fast.lost.remove(name);
         return;
     }

@@ -3,7 +3,7 @@
 //! for INFO, and are not shown until it connects them with the group.
 
 use super::strict::address_in;
-use super::{lineage, requests, stranded};
+use super::{lineage, requests};
 use crate::engine::state::addresses::{Address, literal};
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
@@ -34,7 +34,7 @@ fn sought(group: &Group, cx: &Context<'_>) -> Vec<Address> {
         let ip: std::net::IpAddr = data.primary_host.as_deref()?.parse().ok()?;
         // A loopback address is on the node's own host.
         let is_valid = !ip.is_loopback() || group.primary.address.ip?.is_loopback();
-        (is_valid && !stranded::is_parked(data)).then(|| literal(ip, data.primary_port))
+        (is_valid && !data.is_parked()).then(|| literal(ip, data.primary_port))
     };
     recorded.filter(|at| at.is_literal() || cx.shared.names.enabled).chain(followed()).collect()
 }
@@ -75,7 +75,7 @@ pub(crate) fn on_info_reply(group: &mut Group, name: &str, cx: &mut Context<'_>)
     let follows = is_replica && names.equals(&group.primary.address, host, port);
     let is_within = lineage::has_node(group, host, port, names)
         || group.former.values().any(|node| names.equals(&node.address, host, port));
-    let waits = is_replica && (stranded::is_parked(data) || is_within);
+    let waits = is_replica && (data.is_parked() || is_within);
     let mut recorded = group.strict.record.iter().flat_map(|record| &record.nodes);
     let recorded = recorded.find(|(name, _)| address_in(name, cx.shared).is_some_and(|at| at.same(&address)));
     let lacks_primary = !group.primary_works();

@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use super::role::ReportedRole;
 use super::{changes, fast_down, former, lineage, requests, rescue, returned, role, sightings};
+use crate::engine::fence::node_status;
 use crate::engine::state::addresses::{Address, Lookup, address};
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
@@ -24,6 +25,9 @@ use crate::types::time::Time;
 
 /// Longest INFO that is kept for SENTINEL INFO-CACHE. A server with many replicas and databases has 10 kB.
 const MAX_KEPT_INFO: usize = 1 << 15;
+
+/// How many replicas of a replica are remembered.
+const MAX_SUB_REPLICAS: usize = 16;
 
 /// The reply to INFO. The caller acts on the role that it returns.
 pub(crate) fn on_info_reply(
@@ -43,6 +47,8 @@ pub(crate) fn on_info_reply(
     data.info_text = (bytes.len() <= MAX_KEPT_INFO).then(|| Bytes::copy_from_slice(bytes));
     let was_loading = std::mem::replace(&mut data.loading, info.loading);
     data.lacks_functions = info.lacks_functions();
+    data.is_in_full_sync = info.synchronizes;
+    data.disk = node_status::disk(&info);
     note_write_refusal(data, &info);
     data.replication.report(links(&info), cx.now);
     if let Some(count) = info.full_syncs {
@@ -137,9 +143,10 @@ fn note_links(group: &mut Group, which: &InstanceRef, info: &Info<'_>, cx: &Cont
     let followed = info.primary.filter(|_| info.role == Some(Role::Replica) && info.link_up);
     let linked = followed.is_some_and(|(host, port)| names.equals(&group.primary.address, host, port));
     let in_group = followed.is_some_and(|(host, port)| lineage::has_node(group, host, port, names));
-    let mut replicas = info.replicas.iter().filter(|_| info.role == Some(Role::Primary));
-    let other = replicas.find(|other| !lineage::has_node(group, other.host, other.port, names));
-    let other = other.map(|other| format!("{}:{}", other.host, other.port));
+    let outside =
+        info.replicas.iter().filter(|other| !lineage::has_node(group, other.host, other.port, names));
+    let outside: Vec<String> =
+        outside.take(MAX_SUB_REPLICAS).map(|other| format!("{}:{}", other.host, other.port)).collect();
     let Some(instance) = group.get_mut(which) else { return false };
     let run_id = in_group.then(|| instance.run_id.clone());
     if let Some(data) = instance.data_mut() {
@@ -147,7 +154,12 @@ fn note_links(group: &mut Group, which: &InstanceRef, info: &Info<'_>, cx: &Cont
         if let Some(run_id) = run_id {
             data.linked_run_id = run_id;
         }
-        data.other_replica = other;
+        data.other_replica = None;
+        if info.role == Some(Role::Primary) {
+            data.other_replica = outside.into_iter().find(|other| !data.sub_replicas.contains(other));
+        } else if linked {
+            data.sub_replicas = outside;
+        }
     }
     linked
 }
@@ -166,7 +178,8 @@ fn note_run_id(group: &mut Group, which: &InstanceRef, run_id: &str, cx: &mut Co
     run_id.clone_into(&mut instance.run_id);
     if rebooted {
         if let Some(data) = instance.data_mut() {
-            data.restarted = true;
+            data.restarted_at = Some(cx.now);
+            data.may_save = None;
             data.was_linked = false;
             data.rebooted_at = watch_reboots.then_some(cx.now).or(data.rebooted_at);
         }
@@ -174,7 +187,7 @@ fn note_run_id(group: &mut Group, which: &InstanceRef, run_id: &str, cx: &mut Co
         if *which != InstanceRef::Primary {
             returned::note_possible_return(group, cx);
         }
-        if watch_reboots || (*which == InstanceRef::Primary && group.duties.compare_data) {
+        if *which == InstanceRef::Primary {
             // The replicas' INFO shows whether the primary has lost its data.
             requests::ask_replicas_info(group, cx);
         }

@@ -95,7 +95,7 @@ pub(crate) fn owner_of_primary<'g>(group: &'g Group, cx: &Context<'_>) -> Option
     let data = group.primary.data().filter(|data| data.role == Role::Replica && !group.has_second_name)?;
     let sign = data.sign.as_ref().filter(|sign| sign.is_fresh(data.primary_changed_at))?;
     // The address of a primary that has died may lead to a replica of another group.
-    let is_reused = group.primary_confirmed && data.restarted;
+    let is_reused = group.primary_confirmed && data.restarted_at.is_some();
     let is_outside = !has_node(group, data.primary_host.as_deref()?, data.primary_port, &cx.shared.names);
     (is_outside && !is_reused).then_some(sign.text.as_str())
 }
@@ -110,13 +110,15 @@ pub(crate) fn other_group(group: &Group, replica: &Instance, cx: &Context<'_>) -
     let heard = data.sign.as_ref().filter(|sign| sign.is_confirmed(cx.now)).map(|sign| sign.text.clone());
     let follows =
         || other_primary(group, replica, names).map(|(host, port)| format!("it follows {host}:{port}"));
-    // A replica that was added just before the old primary stopped is unknown, and finds it again.
-    // Without a snapshot the old primary returns with no history. Then only writes of clients speak for another group.
-    let is_idle = || group.copies.last(&replica.address).is_some_and(|last| last.life.is_as_loaded);
-    let is_own = |it: History| is_related(&it, true, &group.histories) || it.previous.is_none() && is_idle();
-    let is_old_primary = data.displaced.is_some() && data.history.is_some_and(is_own);
+    // A server of this group can restart as a primary, and be found by a replica that this daemon has never seen. Its RDB
+    // file shows where it belongs. An old primary without one counts as this group's until clients write to it.
+    let is_idle = data.displaced.is_some()
+        && group.copies.last(&replica.address).is_some_and(|last| last.life.is_as_loaded);
+    let is_own = data
+        .history
+        .is_some_and(|it| is_related(&it, true, &group.histories) || it.previous.is_none() && is_idle);
     let followed =
-        || data.other_replica.as_ref().filter(|_| !is_old_primary).map(|at| format!("{at} is its replica"));
+        || data.other_replica.as_ref().filter(|_| !is_own).map(|at| format!("{at} is its replica"));
     heard.or_else(follows).or_else(followed)
 }
 

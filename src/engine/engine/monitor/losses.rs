@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use super::{reboot, reports};
+use super::{reports, situation};
+use crate::engine::policy;
 use crate::engine::state::context::Context;
 use crate::engine::state::copies::Sighting;
 use crate::engine::state::group::Group;
@@ -11,6 +12,7 @@ use crate::engine::state::reports::Kind;
 use crate::protocol::copy::{DataCopy, Excess};
 use crate::types::action::{Level, Observation};
 use crate::types::rescue::Discarded;
+use crate::types::time::Time;
 
 /// After a switch, an old primary that is up has answered within this time.
 const ANSWER_TIME: Duration = Duration::from_secs(2);
@@ -107,21 +109,42 @@ pub(super) fn on_synchronized(
     report(group, node, (excess, None), text, cx);
 }
 
+/// Notes what the replicas that kept running show about a restarted primary, before they copy it.
+fn compare_with_replicas(group: &mut Group, since: Time, cx: &Context<'_>) {
+    let (Some(restart), Some(loaded)) = (group.copies.restart(), group.primary.copy()) else { return };
+    let before = restart.before.copy;
+    let situation = situation::of(group, cx);
+    let most_keys = group.copies.last(&group.primary.address).and_then(|last| last.life.most_keys);
+    for (replica, facts) in group.replicas.values().zip(&situation.replicas) {
+        let is_fresh = replica.data().is_some_and(|data| data.info_at >= Some(since));
+        let Some(own) = replica.copy() else { continue };
+        if !is_fresh || facts.has_restarted() || own.has_stream_of(&loaded) {
+            continue;
+        }
+        // Only a replica with all that the earlier process had can show that nothing is missing.
+        let has_all = before.beyond(&own) == Excess::Nothing;
+        let shown = policy::has_lost_writes(&situation, facts).filter(|has_lost| *has_lost || has_all);
+        // Clients may have deleted these keys, so this is a reason for a report, and none for a failover.
+        let keys = group.copies.last(&replica.address).and_then(|last| last.life.traffic.keys);
+        let has_more_keys =
+            most_keys.is_some() && keys > most_keys && policy::stayed_connected(&situation, facts);
+        if let Some(succession) = &mut group.copies.succession {
+            succession.lacks_writes = succession.lacks_writes.max(shown);
+            succession.may_lack_end |= has_more_keys;
+        }
+    }
+}
+
 /// Ends the comparison of a new primary process with the one before, once it is clear that the new one stays.
 pub(crate) fn settle(group: &mut Group, cx: &mut Context<'_>) {
     let Some(since) = group.copies.succession.as_ref().map(|succession| succession.since) else { return };
-    // The replicas show this only until they have copied the primary.
-    let fresh =
-        group.replicas.values().filter(|node| node.data().is_some_and(|it| it.info_at >= Some(since)));
-    let has_fewer_keys = fresh.clone().any(|replica| reboot::has_fewer_keys(group, replica));
-    let shown = fresh.filter_map(|replica| reboot::lacks_writes(group, replica)).max();
+    compare_with_replicas(group, since, cx);
     let Some(succession) = &mut group.copies.succession else { return };
-    succession.lacks_writes = succession.lacks_writes.max(shown);
     let before = succession.before.copy;
     let lacks_mark =
         group.copies.line.as_ref().is_some_and(|line| before.has_later_mark(&line.copy, &before));
-    succession.may_lack_end |= has_fewer_keys || lacks_mark;
-    let wait = if succession.is_restart { reboot::CHECK_TIME } else { ANSWER_TIME };
+    succession.may_lack_end |= lacks_mark;
+    let wait = if succession.is_restart { policy::COMPARISON_TIME } else { ANSWER_TIME };
     let is_rebooting = group.primary.data().is_some_and(|data| data.rebooted_at.is_some());
     let may_be_replaced = group.primary.is_down() || group.failover.is_some() || is_rebooting;
     if !cx.due(since + wait, "the data of the new primary") || may_be_replaced {

@@ -3,7 +3,9 @@
 //! Everything here is level-triggered: an evaluation of an instance does what is due, and notes when the next
 //! thing will be. An extra evaluation changes nothing.
 
+mod absences;
 pub(crate) mod access;
+pub(crate) mod assessing;
 pub(crate) mod by_hand;
 pub(crate) mod changes;
 mod connecting;
@@ -11,7 +13,6 @@ pub(crate) mod fast_down;
 pub(crate) mod fencing;
 pub(crate) mod fleet_key;
 pub(crate) mod former;
-pub(crate) mod holdings;
 pub(crate) mod info;
 pub(crate) mod lineage;
 pub(crate) mod losses;
@@ -20,7 +21,9 @@ pub(crate) mod node_settings;
 pub(crate) mod opinions;
 pub(crate) mod password;
 pub(crate) mod pause;
+pub(crate) mod promotions;
 pub(crate) mod readable;
+pub(crate) mod reasons;
 pub(crate) mod reboot;
 pub(crate) mod record;
 pub(crate) mod reports;
@@ -31,9 +34,8 @@ pub(crate) mod role;
 pub(crate) mod role_check;
 pub(crate) mod rounds;
 pub(crate) mod sightings;
-pub(crate) mod stand_in;
+pub(crate) mod situation;
 pub(crate) mod starved;
-pub(crate) mod stranded;
 pub(crate) mod strict;
 pub(crate) mod wishes;
 pub(crate) mod write_rules;
@@ -47,6 +49,7 @@ use super::state::group::Group;
 use super::state::instance::{Instance, InstanceRef, Kind};
 use super::state::links::{Channel, Link, MAX_PENDING, Tag};
 use super::state::refusals::Change;
+use crate::engine::policy::Trouble;
 use crate::protocol::role::Role;
 use crate::types::action::Level;
 use crate::types::time::Time;
@@ -58,6 +61,9 @@ const MAX_TICK: Duration = Duration::from_millis(100);
 const TICKS_PER_PERIOD: u32 = 10;
 /// A hello that was refused is sent again after this time.
 const PUBLISH_RETRY: Duration = Duration::from_millis(500);
+
+/// The replicas of a primary that hasn't served for this time are watched closely, because a person may promote one.
+const SUSPECT_AFTER: Duration = Duration::from_millis(1500);
 
 /// Does what is due for one instance.
 pub(crate) fn poll(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>) {
@@ -108,6 +114,9 @@ fn send_periodic(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>) {
     let pinged = cx.due(ping_due, "ping");
     if pinged {
         requests::ping(group, id, cx);
+        if role::is_polled(group, which) {
+            role::poll(group, cx);
+        }
         cx.wake_at(cx.now + half(ping_period), "ping");
     }
     if let Some(instance) = group.get(which)
@@ -153,6 +162,9 @@ fn info_due(group: &Group, instance: &Instance, cx: &Context<'_>) -> Option<Time
     if instance.kind == Kind::Replica && (group.pause.holds(cx.now) || data.reported_in_pause) {
         period = period.min(FAST_INFO);
     }
+    if instance.kind == Kind::Primary && absences::is_write_awaited(group, cx) {
+        period = period.min(FAST_INFO);
+    }
     // People wait for the end of this outage.
     if data.write_refusal.is_some() {
         period = period.min(FAST_INFO);
@@ -164,14 +176,22 @@ fn info_due(group: &Group, instance: &Instance, cx: &Context<'_>) -> Option<Time
     }
     if instance.kind == Kind::Replica {
         // A failover can be forced without a quorum, and needs a recent INFO.
-        let suspected = group.primary.is_down();
+        let suspected = group.primary.is_down()
+            || group
+                .primary
+                .data()
+                .is_some_and(|primary| primary.served_at.is_some_and(|at| cx.now.since(at) > SUSPECT_AFTER));
         // A node of a strict group counts again only after its link was seen.
-        let is_unlinked = data.link_down_ms != 0 || data.never_linked || group.is_strict() && !data.link_up;
+        let is_unlinked = data.link_down_ms != 0
+            || data.never_linked
+            || data.is_stalled
+            || group.is_strict() && !data.link_up;
         if group.odown_since.is_some() || group.failover.is_some() || is_unlinked || suspected {
             period = period.min(FAST_INFO);
         }
         period = fast_down::evidence_pace(group, instance, cx).map_or(period, |pace| pace.min(period));
-        if group.primary.data().is_some_and(|data| data.rebooted_at.is_some()) {
+        // A fast failover waits until a replica has seen its link close.
+        if group.down_evidence.is_some() && !group.primary.is_down() && data.link_up {
             period = period.min(REBOOT_INFO);
         }
         // The data of a replaced primary are known only when it has loaded them.
@@ -201,36 +221,22 @@ pub(crate) fn on_publish_reply(group: &mut Group, which: &InstanceRef, ok: bool,
 
 /// Marks an instance as subjectively down, or as up again.
 fn check_down(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>) {
-    let down_after = group.options.down_after;
-    let reboot_after = group.options.reboot_down_after;
-    let Some(instance) = group.get(which) else { return };
-    let Some(link) = cx.shared.links.get(instance.link) else { return };
-    if !instance.address.is_known() {
-        return;
+    let Some(instance) = group.get(which).filter(|instance| instance.address.is_known()) else { return };
+    let was_down = instance.is_down();
+    let cause = if *which == InstanceRef::Primary {
+        assessing::diagnose(group, cx)
+    } else {
+        situation::overdue_at(group, instance, cx).map(|at| Trouble::NoValidReply.from(at))
+    };
+    let cause = cause.filter(|cause| cx.due(cause.from, "down-after"));
+    if *which == InstanceRef::Primary {
+        group.assessment.set_trouble(cause.map(|cause| cause.trouble));
     }
-    let mut deadlines = Vec::with_capacity(3);
-    // Time in the queue only delays `+sdown`. An instance that is down stays down while it is reconnected.
-    let queued_time = if instance.is_down() { Duration::ZERO } else { link.queued_time(cx.now) };
-    deadlines.extend(link.silent_since().map(|since| since + down_after + queued_time));
-    if let Some(data) = instance.data()
-        && instance.kind == Kind::Primary
+    if let Some(cause) = cause
+        && !was_down
     {
-        deadlines.extend(role::demoted_deadline(group, cx));
-        deadlines.extend(stranded::deadline(group, cx).into_iter().chain(starved::deadline(group, cx)));
-        if !reboot_after.is_zero() {
-            deadlines.extend(data.rebooted_at.map(|at| at + reboot_after));
-        }
-        deadlines.extend(reboot::loading_deadline(group));
-    }
-    let first = deadlines.into_iter().min();
-    let fast = *which == InstanceRef::Primary
-        && (group.fast.down()
-            || group.down_evidence.is_some()
-            || reboot::came_back_with_less(group, cx.now)
-            || stand_in::find(group).is_some());
-    let down = first.is_some_and(|at| cx.due(at, "down-after")) || fast;
-    if down && !instance.is_down() {
-        if !fast && first.is_some_and(|at| at > cx.shared.input_complete_until) {
+        // A reply that is still in a socket would refute a timeout.
+        if cause.trouble.rule().is_none() && cause.from > cx.shared.input_complete_until {
             cx.shared.sdown_awaits_input.insert(group.id);
             return;
         }
@@ -243,13 +249,12 @@ fn check_down(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>) {
         }
         cx.event(Level::Warning, "+sdown", group, which, "");
         if *which == InstanceRef::Primary {
-            if let Some(text) = reboot::reason(group, cx) {
+            if let Some(text) = reasons::of_trouble(group, cause.trouble) {
                 cx.log(Level::Warning, Some(group), text);
             }
-            starved::announce(group, cx);
             primary_went_down(group, cx);
         }
-    } else if !down && instance.is_down() {
+    } else if cause.is_none() && was_down {
         if let Some(instance) = group.get_mut(which) {
             instance.down_since = None;
             instance.last_up_at = Some(cx.now);

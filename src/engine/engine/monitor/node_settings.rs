@@ -1,6 +1,7 @@
-//! Reads the settings that decide whether clients could write after a promotion. Only explanations use them.
+//! Reads settings that INFO doesn't show: those that decide whether clients could write after a promotion, for
+//! explanations, and the save points of a restarted replica, for the failover policy.
 //!
-//! They matter only if a node has `min-replicas-to-write`, which INFO shows. Other groups are never asked, because the
+//! Each is read only where it matters, for example if INFO shows that a node has `min-replicas-to-write`. The
 //! rights that Redis documents for Sentinel lack CONFIG GET, and each refusal is an entry in the node's ACL LOG.
 
 use std::time::Duration;
@@ -13,7 +14,8 @@ use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef, Kind};
 use crate::engine::state::links::{LinkId, Tag};
 use crate::engine::state::refusals::is_temporary;
-use crate::engine::state::strict::{LastAsked, RulesPart, RulesPoll};
+use crate::engine::state::retry::LastAsked;
+use crate::engine::state::strict::{RulesPart, RulesPoll};
 use crate::protocol::resp::Reply;
 use crate::types::explanation::{Asker, ConfigReplies};
 use crate::types::ids::ConnId;
@@ -38,6 +40,7 @@ fn rules_poll<'a>(group: &'a mut Group, which: &InstanceRef) -> Option<&'a mut R
 
 /// Sends the requests that are due.
 pub(super) fn poll(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>) {
+    ask_save_points(group, which, cx);
     if matches!(which, InstanceRef::Former(_)) || !are_read(group) {
         return;
     }
@@ -151,5 +154,34 @@ pub(super) fn on_answer(group: &mut Group, which: &InstanceRef, index: usize, re
         && let Some(question) = poll.questions.get(index)
     {
         poll.questions_asked.is_outdated |= poll.config.answers.note(question, reply);
+    }
+}
+
+/// If the group has no primary, a restarted replica's RDB file is either saved data, or what a synchronization has left in
+/// a cache. INFO doesn't show which.
+fn ask_save_points(group: &Group, which: &InstanceRef, cx: &mut Context<'_>) {
+    if group.primary_works() || !matches!(which, InstanceRef::Replica(_)) {
+        return;
+    }
+    let Some((node, data)) = group.get(which).and_then(|node| Some((node, node.data()?))) else { return };
+    // A former primary reports that it has never had a link, too.
+    let has_loaded_file = data.loading
+        || group.copies.last(&node.address).is_some_and(|last| {
+            last.life.has_only_its_files && !last.evidence.appends && !last.evidence.copy.is_empty()
+        });
+    let tag = Tag::Rules(RulesPart::Save);
+    let conn = cx.shared.links.get(node.link).and_then(|link| link.command.as_ref());
+    if data.never_linked
+        && has_loaded_file
+        && data.may_save.is_none()
+        && conn.is_some_and(|conn| !conn.pending.contains(&tag))
+    {
+        cx.send(node.link, words([group.renamed("CONFIG"), "GET", "save"]), tag);
+    }
+}
+
+pub(super) fn on_save_points(group: &mut Group, which: &InstanceRef, reply: &Reply) {
+    if let Some(data) = group.get_mut(which).and_then(Instance::data_mut) {
+        data.may_save = Some(reply.field("save") != Some(""));
     }
 }

@@ -144,6 +144,14 @@ pub(crate) fn ask_peers(group: &mut Group, about: Option<(u64, String)>, cx: &mu
         if peer.asked_at.is_some_and(|at| !cx.due(at + gap, "ask")) {
             continue;
         }
+        // Its reply arrives before the opinion, and so before any decision.
+        if peer.answered_at.is_none() && group.primary.data().is_some_and(|data| data.served_at.is_none()) {
+            cx.send(
+                link,
+                words([group.renamed("SENTINEL"), "master", group.name.as_str()]),
+                Tag::LastSeen(group.id),
+            );
+        }
         let words = words([
             group.renamed("SENTINEL"),
             "is-master-down-by-addr",
@@ -186,5 +194,18 @@ pub(crate) fn on_reply(group: &mut Group, which: &InstanceRef, reply: &Reply, cx
     peer.ballot = Ballot { leader: Some(leader.clone()), epoch };
     if news && let InstanceRef::Peer(run_id) = which {
         cx.log(Level::Notice, Some(group), format!("{run_id} voted for {leader} {epoch}"));
+    }
+}
+
+/// A peer's reply to SENTINEL MASTER, which redis-sentinel answers too. A peer that has no run id for the primary has
+/// never seen it, and counts its last reply from its own start.
+pub(crate) fn on_last_seen(group: &mut Group, reply: &Reply, now: Time) {
+    let epoch = reply.field("config-epoch").and_then(|text| text.parse().ok());
+    let has_seen_it = epoch == Some(group.config_epoch)
+        && reply.field("runid").is_some_and(|id| !id.is_empty())
+        && reply.field("role-reported") == Some("master");
+    if has_seen_it && let Some(millis) = reply.field("last-ok-ping-reply").and_then(|text| text.parse().ok())
+    {
+        group.assessment.note_peer_sighting(Duration::from_millis(millis), now);
     }
 }

@@ -3,7 +3,6 @@
 //! An empty replica answers that no key exists, and one that loads its data answers with errors. Client libraries read
 //! from every replica that lacks the flag `s_down`.
 
-use super::reboot;
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef};
@@ -31,8 +30,10 @@ pub(crate) fn update(group: &mut Group, cx: &mut Context<'_>) {
 /// `None` if that is unknown.
 fn lacks_data(group: &Group, replica: &Instance, cx: &Context<'_>) -> Option<bool> {
     let data = replica.data().filter(|_| !replica.is_down())?;
+    let restart = group.copies.restart().filter(|_| group.primary.is_down());
+    let line = restart.map(|restart| restart.before.copy).or(group.copies.of_primary());
     // A primary that this daemon has never reached may have keys.
-    if !reboot::line(group).map_or(group.primary.is_down(), |line| !line.is_empty()) {
+    if !line.map_or(group.primary.is_down(), |line| !line.is_empty()) {
         return Some(false);
     }
     if data.info_at.is_some() {

@@ -2,6 +2,7 @@
 
 use super::strict::{address_in, named};
 use super::{losses, requests};
+use crate::engine::policy::Rule;
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::InstanceRef;
@@ -92,6 +93,13 @@ pub(crate) fn announce(group: &mut Group, note: &Note, cx: &mut Context<'_>) -> 
         }
         Note::Chosen(choice) => {
             let which = instance(group, &choice.name, cx).unwrap_or(InstanceRef::Primary);
+            cx.event(
+                Level::Notice,
+                "+failover-rule",
+                group,
+                &which,
+                &format!(" #{}", Rule::StrictMode.name()),
+            );
             cx.event(Level::Warning, "+selected-slave", group, &which, "");
             if choice.is_void {
                 cx.event(Level::Warning, "+strict-void", group, &which, "");

@@ -180,12 +180,17 @@ pub(crate) fn ask_role(group: &mut Group, which: &InstanceRef, cx: &mut Context<
         ask_info(group, which, cx);
         return;
     }
+    send_role(group, which, cx);
+    cx.wake_at(cx.now + PACE, "role");
+}
+
+pub(super) fn send_role(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>) {
+    let Some(link) = group.get(which).map(|instance| instance.link) else { return };
     if cx.send(link, words([group.renamed("ROLE")]), Tag::Role(cx.now))
         && let Some(data) = group.get_mut(which).and_then(Instance::data_mut)
     {
         data.role_sent_at = Some(cx.now);
         data.role_pending = true;
-        cx.wake_at(cx.now + PACE, "role");
     }
 }
 

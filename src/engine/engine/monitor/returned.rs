@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
+use crate::engine::state::instance::Instance;
 use crate::engine::state::links::Link;
 use crate::types::time::Time;
 
@@ -16,7 +17,7 @@ const REPLY_WAIT: Duration = Duration::from_secs(1);
 
 /// A replica that had no link to the primary has one now.
 pub(super) fn note_new_link(group: &mut Group, cx: &mut Context<'_>) {
-    if group.primary.is_down() && reported_at(group, group.primary.down_since).is_none() {
+    if group.primary.is_down() && reported_at(group).is_none() {
         try_primary(group, cx);
     }
 }
@@ -24,7 +25,7 @@ pub(super) fn note_new_link(group: &mut Group, cx: &mut Context<'_>) {
 /// A replica has started again, or the daemon has a new login, so the primary may answer again too. If that keeps
 /// happening, time is left for a failover.
 pub(super) fn note_possible_return(group: &mut Group, cx: &mut Context<'_>) {
-    let last = reported_at(group, group.primary.down_since);
+    let last = reported_at(group);
     if group.primary.is_down() && last.is_none_or(|at| cx.now.since(at) > REPLY_WAIT * 3) {
         try_primary(group, cx);
     }
@@ -40,19 +41,24 @@ fn try_primary(group: &mut Group, cx: &mut Context<'_>) {
     cx.shared.marked.insert(group.id);
 }
 
-/// When a replica reported the return from the outage that began at `down_at`.
-fn reported_at(group: &Group, down_at: Option<Time>) -> Option<Time> {
-    group.primary.data()?.return_reported_at.filter(|at| down_at.is_some_and(|down_at| down_at <= *at))
+/// When a replica reported the return from the present outage.
+fn reported_at(group: &Group) -> Option<Time> {
+    let down_at = group.primary.down_since?;
+    group.primary.data()?.return_reported_at.filter(|at| down_at <= *at)
 }
 
 /// Whether a replica has just reached the primary, and the primary hasn't answered this daemon yet.
 pub(crate) fn is_reply_awaited(group: &Group, cx: &mut Context<'_>) -> bool {
     let is_silent = cx.shared.links.get(group.primary.link).and_then(Link::silent_since).is_some();
-    let reported = reported_at(group, group.primary.down_since).filter(|_| is_silent);
+    let reported = reported_at(group).filter(|_| is_silent);
     reported.is_some_and(|at| !cx.due(at + REPLY_WAIT, "the reply of a primary that is back"))
 }
 
-/// Whether the primary's last outage has ended, for a replica and for this daemon.
-pub(crate) fn is_confirmed(group: &Group) -> bool {
-    !group.primary.is_down() && reported_at(group, group.primary.last_down_at).is_some()
+/// Whether a replica has received something from the primary after this time.
+pub(crate) fn is_heard_by_replica(group: &Group, since: Time, cx: &Context<'_>) -> bool {
+    group.replicas.values().filter(|node| !node.is_down()).filter_map(Instance::data).any(|data| {
+        data.link_up
+            && data.primary_contact_at > Some(since)
+            && data.follows(&group.primary.address, &cx.shared.names)
+    })
 }

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use super::requests;
 use super::requests::PACE;
-use super::{lineage, requests};
 use crate::engine::state::context::Context;
 use crate::engine::state::failover::FailoverState;
 use crate::engine::state::freshness::{FRESH_FOR, ROLE_TIMEOUT};
@@ -153,25 +153,29 @@ pub(crate) fn note_role(
     ReportedRole { changed: true, ..unchanged }
 }
 
-/// When a primary that reports itself as a replica counts as down. Another daemon may have replaced it, so its hello
-/// is awaited. That takes less time if the new primary is known, as after the server's own FAILOVER command.
-pub(crate) fn demoted_deadline(group: &Group, cx: &Context<'_>) -> Option<Time> {
-    let data = group.primary.data().filter(|data| data.role == Role::Replica)?;
-    if lineage::owner_of_primary(group, cx).is_some() {
-        return None;
+/// Whether this instance is asked for its role regularly. Hellos show within their period that the primary has become a
+/// replica, as after the server's own FAILOVER command. A daemon that sends none has to ask.
+pub(crate) fn is_polled(group: &Group, which: &InstanceRef) -> bool {
+    *which == InstanceRef::Primary && !group.duties.publish_hellos && !group.duties.observe
+}
+
+/// Sends that request if it is due. It shares the packet of a PING.
+pub(super) fn poll(group: &mut Group, cx: &mut Context<'_>) {
+    let link = group.primary.link;
+    let Some(data) = group.primary.data().filter(|data| !data.role_pending) else { return };
+    let asked_at = data.role_sent_at.max(data.info_sent_at).unwrap_or(cx.now);
+    if cx.now < asked_at + cx.shared.periods.publish_period()
+        || cx.shared.links.get(link).is_none_or(|link| link.role_refused)
+    {
+        return;
     }
-    let periods = &cx.shared.periods;
-    let usual = group.options.down_after + periods.info_period() * 2;
-    let is_primary = |node: &Instance| node.data().is_some_and(|data| data.role == Role::Primary);
-    let has_successor = group.primary_confirmed && followed(group, cx).is_some_and(is_primary);
-    Some(data.role_at + if has_successor { periods.publish_period().min(usual) } else { usual })
+    requests::send_role(group, &InstanceRef::Primary, cx);
 }
 
 /// The replica that the primary follows, if it reports that and their link is up.
 pub(crate) fn followed<'g>(group: &'g Group, cx: &Context<'_>) -> Option<&'g Instance> {
-    let data = group.primary.data().filter(|data| data.role == Role::Replica && data.link_up)?;
-    let host = data.primary_host.as_deref()?;
-    group.replicas.values().find(|replica| cx.shared.names.equals(&replica.address, host, data.primary_port))
+    let data = group.primary.data().filter(|data| data.link_up)?;
+    group.replicas.values().find(|replica| data.follows(&replica.address, &cx.shared.names))
 }
 
 /// This daemon has received its own hello from the primary. If it had sent none there, the hello came by replication,

@@ -12,7 +12,7 @@ use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef};
 use crate::engine::state::links::Tag;
 use crate::engine::state::refusals::{Change, RoleCheck, RoleProbe};
-use crate::engine::state::strict::LastAsked;
+use crate::engine::state::retry::LastAsked;
 use crate::protocol::info::Info;
 use crate::protocol::resp::Reply;
 

@@ -1,7 +1,5 @@
-//! The primary of a strict group that refuses all writes because it has lost its replicas. It counts as down if the
-//! daemon reaches enough of them for a primary that accepts writes.
-
-use std::time::Duration;
+//! The primary of a strict group that refuses all writes because it has lost its replicas. This notes since when
+//! the daemon reaches enough of them for a primary that accepts writes. Rule 7 of the policy acts on that.
 
 use super::strict::reported;
 use crate::engine::state::context::Context;
@@ -10,11 +8,6 @@ use crate::engine::strict::decision;
 use crate::engine::strict::node::Node;
 use crate::protocol::info::Info;
 use crate::protocol::role::Role;
-use crate::types::action::Level;
-use crate::types::time::Time;
-
-/// Replicas reconnect once a second, and the primary counts them once a second.
-const SHORTEST_WAIT: Duration = Duration::from_secs(3);
 
 /// The primary's `min-replicas-to-write`.
 fn needed(group: &Group) -> usize {
@@ -47,22 +40,4 @@ fn starved_epoch(group: &Group, cx: &Context<'_>) -> Option<u64> {
     });
     let is_copying = info.replicas.iter().any(|replica| !replica.online);
     (!is_copying && nodes.len() > needed(group) && decision::is_safe(record, &nodes)).then_some(record.epoch)
-}
-
-/// When the primary counts as down for this reason.
-pub(super) fn deadline(group: &Group, cx: &Context<'_>) -> Option<Time> {
-    let (_, since) = group.strict.starved.filter(|_| !group.pause.holds(cx.now))?;
-    Some(since + group.options.down_after.max(SHORTEST_WAIT))
-}
-
-/// Logs why a primary that replies is down.
-pub(super) fn announce(group: &Group, cx: &mut Context<'_>) {
-    if deadline(group, cx).is_some_and(|at| at <= cx.now) {
-        let text = format!(
-            "The primary of '{}' refuses all writes because it has lost its replicas, and this daemon reaches them. \
-             The primary counts as down",
-            group.name
-        );
-        cx.log(Level::Warning, Some(group), text);
-    }
 }

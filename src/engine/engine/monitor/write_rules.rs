@@ -50,6 +50,7 @@ pub(super) fn poll(group: &mut Group, which: &InstanceRef, cx: &mut Context<'_>)
 pub(crate) fn on_reply(group: &mut Group, which: &InstanceRef, part: RulesPart, reply: &Reply) {
     match part {
         RulesPart::Outlook => return node_settings::on_config(group, which, reply),
+        RulesPart::Save => return node_settings::on_save_points(group, which, reply),
         RulesPart::Login(index) => return node_settings::on_answer(group, which, index, reply),
         RulesPart::Writes => node_settings::on_config(group, which, reply),
         RulesPart::Backlog | RulesPart::Fsync => {}

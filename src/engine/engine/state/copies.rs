@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use super::addresses::Address;
 use super::life::{Earlier, Life};
 use super::reports::Reports;
-use crate::protocol::copy::DataCopy;
+use crate::engine::policy::{Data, Traffic};
+use crate::protocol::copy::{DataCopy, Excess};
 use crate::protocol::info::Info;
 use crate::protocol::mark::Mark;
 use crate::protocol::role::Role;
@@ -69,6 +70,8 @@ pub(crate) struct Sighting {
     pub(crate) life: Life,
     /// Its machine has closed the connection, so the machine outlived the process.
     pub(crate) has_closed: bool,
+    /// This process first reported during a pause.
+    pub(crate) started_in_pause: bool,
 }
 
 impl Sighting {
@@ -100,6 +103,23 @@ pub(crate) struct Line {
     pub(crate) run_id: String,
     pub(crate) at: Time,
     pub(crate) appends: bool,
+    pub(crate) traffic: Traffic,
+    pub(crate) bytes_per_second: Option<u64>,
+}
+
+impl Line {
+    pub(crate) const fn data(&self) -> Data {
+        Data { copy: self.copy, traffic: self.traffic }
+    }
+
+    /// The rate of the stream up to a later report. Reports in quick succession are no measure.
+    pub(crate) fn rate_until(&self, copy: &DataCopy, now: Time) -> Option<u64> {
+        let millis = now.millis_since(self.at);
+        if millis < 500 || !copy.has_stream_of(&self.copy) {
+            return self.bytes_per_second;
+        }
+        Some(copy.offset().saturating_sub(self.copy.offset()).saturating_mul(1000) / millis)
+    }
 }
 
 /// The group has a new primary process, whose data are being compared with those of the one before.
@@ -110,8 +130,6 @@ pub(crate) struct Succession {
     pub(crate) since: Time,
     /// The new process has the address of the old one.
     pub(crate) is_restart: bool,
-    /// It began during a pause, so an administrator has chosen its data.
-    pub(crate) is_intended: bool,
     /// It has started from a snapshot, and has sent a replica all its data.
     pub(crate) has_sent_all: bool,
     /// Whether it lacks writes, if a replica that kept running has shown that.
@@ -146,6 +164,28 @@ impl Copies {
     /// The primary's copy, by its last report.
     pub(crate) fn of_primary(&self) -> Option<DataCopy> {
         self.line.as_ref().map(|line| line.copy)
+    }
+
+    /// Whether a server without a link has more than the leftover file of a synchronization. It does if there is an AOF,
+    /// if the `earlier` process has saved, or if its data lack nothing. Only its settings can show the opposite.
+    pub(crate) fn has_persisted(
+        &self,
+        loaded: &Evidence,
+        earlier: Option<Earlier>,
+        may_save: Option<bool>,
+    ) -> Option<bool> {
+        let own = loaded.copy;
+        let line = self.restart().map(|succession| &succession.before).or(self.line.as_ref());
+        let is_up_to_date = line.is_some_and(|line| {
+            line.copy.beyond(&own) == Excess::Nothing
+                || line.traffic.quiet_since.is_some_and(|place| own.reaches(place))
+        });
+        let has_saved =
+            earlier.is_some_and(|it| it.has_saved || own.reaches(it.end) && own.offset() > it.end.offset);
+        if loaded.appends || is_up_to_date || has_saved {
+            return Some(true);
+        }
+        (may_save == Some(false) && line.is_none_or(|line| !line.appends)).then_some(false)
     }
 
     /// The name under which the node at this address is remembered.
@@ -206,8 +246,10 @@ pub(crate) struct Promotion {
     pub(crate) is_in_pause: bool,
     /// The primary has gone on working since, so both have writes of their own.
     pub(crate) is_apart: bool,
-    /// Set if it has taken over from a primary that was away: when that was last the case.
-    pub(crate) stood_in_at: Option<Time>,
+    /// When the primary was last seen not to serve, since this promotion.
+    pub(crate) primary_away_at: Option<Time>,
+    /// The primary had stopped before the promotion, or a pause shows that both were planned.
+    pub(crate) is_takeover: bool,
 }
 
 #[cfg(test)]

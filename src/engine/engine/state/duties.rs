@@ -11,8 +11,7 @@ pub(crate) struct Duties {
     pub(crate) publish_hellos: bool,
     /// Subscribes to the hellos on the data nodes.
     pub(crate) subscribe: bool,
-    /// A restarted primary counts as down if it has lost its data, or loads them for long, and a replica has
-    /// them.
+    /// A restarted primary keeps its role without a new commit, so it must be compared with its replicas at once.
     pub(crate) compare_data: bool,
     /// Sentinels manage this group. This daemon sends no command that changes its data nodes.
     pub(crate) observe: bool,

@@ -1,6 +1,8 @@
 //! Faults that the simulation gives to an engine: it can be as slow as redis-sentinel, or make a certain
 //! mistake, to prove that the simulation finds the mistake. Without the feature `sim` there are none.
 
+use crate::engine::policy::Rules;
+
 /// A mistake that the simulation must find.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mistake {
@@ -29,6 +31,8 @@ pub struct Faults {
     slow: bool,
     #[cfg(feature = "sim")]
     mistake: Option<Mistake>,
+    #[cfg(test)]
+    policy: Option<Rules>,
 }
 
 #[cfg(feature = "sim")]
@@ -36,7 +40,12 @@ impl Faults {
     /// The faults of a daemon that makes this mistake.
     #[must_use]
     pub const fn mistaken(mistake: Mistake) -> Self {
-        Self { slow: false, mistake: Some(mistake) }
+        Self {
+            slow: false,
+            mistake: Some(mistake),
+            #[cfg(test)]
+            policy: None,
+        }
     }
 
     /// The same, as slow as redis-sentinel: it evaluates a group ten times a second, starts an election up to
@@ -63,5 +72,22 @@ impl Faults {
 
     pub(crate) const fn makes(self, _: Mistake) -> bool {
         false
+    }
+}
+
+impl Faults {
+    /// The same, with only these rules of the failover policy.
+    #[cfg(test)]
+    pub(crate) const fn with_policy(mut self, rules: Rules) -> Self {
+        self.policy = Some(rules);
+        self
+    }
+
+    pub(crate) const fn policy(self) -> Rules {
+        #[cfg(test)]
+        if let Some(rules) = self.policy {
+            return rules;
+        }
+        Rules::ALL
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::assessment::{Assessment, DownEvidence};
 use super::ballot;
 use super::ballot::Ballot;
 use super::copies::Copies;
@@ -22,6 +23,7 @@ use super::reply_cache::CachedReply;
 use super::strict::{ByHand, SeenRole, Strict};
 use super::switchover::MissingRights;
 use super::syncs::Syncs;
+use crate::engine::state::attempts::Attempts;
 use crate::engine::switchover::Order;
 use crate::protocol::history::ReplId;
 use crate::protocol::role::Role;
@@ -36,10 +38,6 @@ const LARGE_GROUP: usize = 100;
 /// The pause for each instance of such a group. An evaluation visits all instances, so the pause grows with
 /// their number and the share of CPU time stays the same.
 const PAUSE_PER_INSTANCE: Duration = Duration::from_micros(20);
-
-/// Votes for other daemons delay this daemon's own attempt by at most this time, plus up to a second at random.
-/// The delay is longer while such a daemon runs its failover. An election takes less.
-pub(crate) const DELAY_AFTER_VOTE: Duration = Duration::from_secs(9);
 
 /// The configuration of a group.
 #[derive(Clone, Debug)]
@@ -95,24 +93,12 @@ pub(crate) struct Group {
     pub(crate) config_epoch: u64,
     /// The last vote that this daemon gave.
     pub(crate) ballot: Ballot,
-    /// Start of the last attempt, by this daemon or by one that it voted for. The wait for the next attempt
-    /// counts from here.
-    pub(crate) attempt_at: Option<Time>,
-    /// Attempts by this daemon that have failed in this outage, although they could have succeeded.
-    pub(crate) failed_attempts: u32,
-    /// Until when this daemon leaves the election to the daemon that got its last vote.
-    pub(crate) vote_wait_until: Option<Time>,
-    /// `attempt_at` belongs to a daemon that this one voted for.
-    pub(crate) voted_for_other: bool,
-    /// Start of the last attempt by this daemon.
-    pub(crate) own_attempt_at: Option<Time>,
-    /// The attempt for which the log already shows the wait.
-    pub(crate) delay_logged_for: Option<Time>,
-    /// When this daemon may start its attempt. Set while the primary is objectively down.
-    pub(crate) turn_at: Option<Time>,
+    pub(crate) attempts: Attempts,
     pub(crate) failover: Option<Failover>,
     /// When SENTINEL FAILOVER was last accepted.
     pub(crate) failover_ordered_at: Option<Time>,
+    /// That request becomes a forced failover if the primary of this epoch doesn't answer.
+    pub(crate) forceable_epoch: Option<u64>,
     /// The last accepted SENTINEL FAILOVER.
     pub(crate) order: Order,
     /// The primary was asked to block writes until this time, PUBLISH included.
@@ -123,8 +109,7 @@ pub(crate) struct Group {
     pub(crate) refuses_write_pause: bool,
     /// The pause of automatic failovers.
     pub(crate) pause: Pause,
-    /// The node to promote, while the primary and all other running nodes are replicas without a primary.
-    pub(crate) stranded: Option<InstanceRef>,
+    pub(crate) assessment: Assessment,
     pub(crate) decisions: Decisions,
     /// Commands of clients that wait for the replies of other instances.
     pub(crate) rounds: Rounds,
@@ -165,11 +150,35 @@ pub(crate) struct Group {
     pub(crate) configured_primary: HostPort,
     /// The primary's Pod doesn't exist. Whatever replies at its address is another instance.
     pub(crate) primary_is_absent: bool,
-    /// Why the primary counts as down, whatever replies at its address.
-    pub(crate) down_evidence: Option<&'static str>,
+    pub(crate) down_evidence: Option<DownEvidence>,
 }
 
 impl Group {
+    /// What must hold after each evaluation. Only debug builds check it.
+    pub(crate) fn check_invariants(&self) {
+        debug_assert_eq!(self.primary.kind, Kind::Primary);
+        debug_assert!(self.replicas.values().all(|node| node.kind == Kind::Replica));
+        debug_assert!(!self.primary.is_down() || self.assessment.trouble().is_some(), "down without a cause");
+        debug_assert!(
+            self.primary.is_down() || self.assessment.verdict().is_none(),
+            "a verdict without an outage"
+        );
+        if let Some(failover) = &self.failover {
+            debug_assert!(
+                failover.forced || failover.switchover.is_none(),
+                "a switchover that nobody requested"
+            );
+            debug_assert!(
+                failover.committing.is_none() || failover.promoted.is_some(),
+                "a commit without a server"
+            );
+            debug_assert!(
+                failover.state < FailoverState::ReconfReplicas || failover.epoch <= self.config_epoch,
+                "announced without its epoch"
+            );
+        }
+    }
+
     /// Whether strict mode is in force.
     pub(crate) const fn is_strict(&self) -> bool {
         self.strict.record.is_some()
@@ -184,9 +193,9 @@ impl Group {
         !self.duties.observe && self.options.durability.marks.unwrap_or(self.is_strict_or_wanted())
     }
 
-    /// With Leases: whether the Lease says which Pods are linked to the primary. Strict mode has its own record.
-    pub(crate) fn records_links(&self) -> bool {
-        self.has_marks() && !self.is_strict_or_wanted()
+    /// Whether a pause prevents a failover. The policy makes exceptions, and strict mode has its own.
+    pub(crate) fn is_failover_paused(&self, now: Time) -> bool {
+        self.pause.holds(now) && (self.is_strict() || !self.assessment.can_promote())
     }
 
     /// The nodes of a strict group that people have made primaries.
@@ -320,6 +329,58 @@ impl Group {
         self.failover.is_some() || self.adoption.is_some()
     }
 
+    /// The Pod of that instance doesn't exist, so nothing is sent to its address.
+    pub(crate) fn is_absent(&self, which: &InstanceRef) -> bool {
+        *which == InstanceRef::Primary && self.primary_is_absent
+    }
+
+    /// The chosen replica, and since when the failover is in its present state.
+    pub(crate) fn chosen(&self) -> Option<(InstanceRef, Time)> {
+        let failover = self.failover.as_ref()?;
+        Some((InstanceRef::Replica(failover.promoted.clone()?), failover.state_at))
+    }
+
+    /// Asks all peers for their opinion as soon as the rate limit allows.
+    pub(crate) fn ask_all_peers(&mut self) {
+        self.peers.values_mut().filter_map(Instance::peer_mut).for_each(|peer| peer.urgent = true);
+    }
+
+    /// Another daemon asked for an opinion, so the primary is down for it. Asks the peers that have not
+    /// reported the primary as down. If all were asked, two daemons would ask each other without end.
+    pub(crate) fn ask_remaining_peers(&mut self) {
+        let peers = self.peers.values_mut().filter_map(Instance::peer_mut);
+        peers.filter(|peer| !peer.reports_down).for_each(|peer| peer.urgent = true);
+    }
+
+    /// Lets all peers be asked for their vote at once, however recently they were asked for their opinion.
+    pub(crate) fn ask_for_votes(&mut self) {
+        self.peers.values_mut().filter_map(Instance::peer_mut).for_each(|peer| peer.asked_at = None);
+    }
+
+    /// The group has another primary. All opinions, and all replies still under way, are about the old one.
+    pub(crate) fn void_opinions(&mut self) {
+        self.generation += 1;
+        for peer in self.peers.values_mut().filter_map(Instance::peer_mut) {
+            peer.reports_down = false;
+            peer.ballot.leader = None;
+            peer.answered_at = None;
+            peer.asked_at = None;
+            peer.urgent = false;
+        }
+    }
+
+    /// Whether a PUBLISH to that instance would block, and with it every later command.
+    pub(crate) fn holds_writes(&self, which: &InstanceRef, now: Time) -> bool {
+        // Before a switchover the administrator may have paused the writes already.
+        let is_handing_over = self.failover.as_ref().is_some_and(|failover| {
+            let is_released =
+                failover.state >= FailoverState::ReconfReplicas && self.writes_held_until.is_none();
+            failover.switchover.is_some() && !is_released
+        });
+        *which == InstanceRef::Primary
+            && (is_handing_over || self.writes_held_until.is_some_and(|until| now < until))
+    }
+
     /// Sentinel's flags of an instance, in its order, separated by commas.
     pub(crate) fn flags(&self, instance: &Instance, disconnected: bool) -> String {
         use crate::engine::state::instance::Reconf;
@@ -380,66 +441,6 @@ impl Answer {
 
     pub(crate) fn confirms(self) -> bool {
         self.view == Some(PrimaryView::Same) && self.voted_no_later == Some(true)
-    }
-}
-
-impl Group {
-    /// The Pod of that instance doesn't exist, so nothing is sent to its address.
-    pub(crate) fn is_absent(&self, which: &InstanceRef) -> bool {
-        *which == InstanceRef::Primary && self.primary_is_absent
-    }
-}
-
-impl Group {
-    /// The chosen replica, and since when the failover is in its present state.
-    pub(crate) fn chosen(&self) -> Option<(InstanceRef, Time)> {
-        let failover = self.failover.as_ref()?;
-        Some((InstanceRef::Replica(failover.promoted.clone()?), failover.state_at))
-    }
-}
-
-impl Group {
-    /// Asks all peers for their opinion as soon as the rate limit allows.
-    pub(crate) fn ask_all_peers(&mut self) {
-        self.peers.values_mut().filter_map(Instance::peer_mut).for_each(|peer| peer.urgent = true);
-    }
-
-    /// Another daemon asked for an opinion, so the primary is down for it. Asks the peers that have not
-    /// reported the primary as down. If all were asked, two daemons would ask each other without end.
-    pub(crate) fn ask_remaining_peers(&mut self) {
-        let peers = self.peers.values_mut().filter_map(Instance::peer_mut);
-        peers.filter(|peer| !peer.reports_down).for_each(|peer| peer.urgent = true);
-    }
-
-    /// Lets all peers be asked for their vote at once, however recently they were asked for their opinion.
-    pub(crate) fn ask_for_votes(&mut self) {
-        self.peers.values_mut().filter_map(Instance::peer_mut).for_each(|peer| peer.asked_at = None);
-    }
-
-    /// The group has another primary. All opinions, and all replies still under way, are about the old one.
-    pub(crate) fn void_opinions(&mut self) {
-        self.generation += 1;
-        for peer in self.peers.values_mut().filter_map(Instance::peer_mut) {
-            peer.reports_down = false;
-            peer.ballot.leader = None;
-            peer.answered_at = None;
-            peer.asked_at = None;
-            peer.urgent = false;
-        }
-    }
-}
-
-impl Group {
-    /// Whether a PUBLISH to that instance would block, and with it every later command.
-    pub(crate) fn holds_writes(&self, which: &InstanceRef, now: Time) -> bool {
-        // Before a switchover the administrator may have paused the writes already.
-        let is_handing_over = self.failover.as_ref().is_some_and(|failover| {
-            let is_released =
-                failover.state >= FailoverState::ReconfReplicas && self.writes_held_until.is_none();
-            failover.switchover.is_some() && !is_released
-        });
-        *which == InstanceRef::Primary
-            && (is_handing_over || self.writes_held_until.is_some_and(|until| now < until))
     }
 }
 

@@ -16,12 +16,16 @@ use super::refusals::{RefusedWrites, RoleCheck};
 use super::replication::Replication;
 use super::signs::Sign;
 use super::strict::{RulesPoll, WriteRules};
+use crate::engine::policy::Disk;
+use crate::engine::state::addresses::Names;
 use crate::protocol::copy::DataCopy;
 use crate::protocol::history::{History, ReplId};
 use crate::protocol::mark::Mark;
 use crate::protocol::role::Role;
 use crate::types::explanation::WriteRefusal;
 use crate::types::ids::ConnId;
+use crate::types::strict::PARKED;
+use crate::types::text::with_port;
 use crate::types::time::Time;
 
 /// A node that replies with an error does so again within this time, as long as it runs.
@@ -59,6 +63,16 @@ pub(crate) enum Reconf {
     Done,
 }
 
+/// Whether a replica has been missing the primary's writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Absence {
+    None,
+    /// It was down or had no link at the primary's last report, but the primary has been idle since it left.
+    Harmless,
+    /// The primary has accepted a write without it. This is when that was first seen.
+    MissedWrites(Time),
+}
+
 /// What only data nodes have.
 #[derive(Debug)]
 pub(crate) struct DataNode {
@@ -91,6 +105,8 @@ pub(crate) struct DataNode {
     pub(crate) return_reported_at: Option<Time>,
     /// Replicas: they received something from their primary at this time or later.
     pub(crate) primary_contact_at: Option<Time>,
+    /// Replicas: for how long they had received nothing at their last INFO.
+    pub(crate) silent_for: Duration,
     pub(crate) priority: u32,
     pub(crate) offset: u64,
     pub(crate) announced: bool,
@@ -100,8 +116,8 @@ pub(crate) struct DataNode {
     /// When the run id changed. Cleared by the PONG that ends the reboot (only with
     /// master-reboot-down-after-period).
     pub(crate) rebooted_at: Option<Time>,
-    /// The run id has changed since the instance got its present role in the group.
-    pub(crate) restarted: bool,
+    /// When its run id last changed, if it has since the instance got its present role in the group.
+    pub(crate) restarted_at: Option<Time>,
     pub(crate) history: Option<History>,
     /// `None` while it loads its data.
     pub(crate) copy: Option<DataCopy>,
@@ -111,8 +127,21 @@ pub(crate) struct DataNode {
     /// The run id that it had when it entered the record of a strict group. Empty if this daemon didn't see that.
     pub(crate) joined_run_id: String,
     pub(crate) promotion: Option<Promotion>,
-    /// The primary has worked without it, and it has not been linked since.
-    pub(crate) was_outlived: bool,
+    pub(crate) absence: Absence,
+    /// Replicas: the link is reported as up, but what the primary has sent doesn't arrive.
+    pub(crate) is_stalled: bool,
+    pub(crate) is_in_full_sync: bool,
+    pub(crate) disk: Disk,
+    /// When it last replied in the role of a primary, with its data loaded.
+    pub(crate) served_at: Option<Time>,
+    /// When its connection ended right after such a reply. For a process that has exited, this is the exact time.
+    pub(crate) closed_at: Option<Time>,
+    /// Whether this process has save points, or refuses to say. Only a replica with a doubtful file is asked.
+    pub(crate) may_save: Option<bool>,
+    /// The primary: when its host last refused a connection.
+    pub(crate) refused_at: Option<Time>,
+    /// The replicas that it had while it was itself a linked replica.
+    pub(crate) sub_replicas: Vec<String>,
     /// Its last INFO came during a pause.
     pub(crate) reported_in_pause: bool,
     /// The history that it held when it last reported itself as a replica.
@@ -150,6 +179,18 @@ pub(crate) struct DataNode {
 }
 
 impl DataNode {
+    /// Whether it reports itself as a replica of that address.
+    pub(crate) fn follows(&self, primary: &Address, names: &Names) -> bool {
+        self.role == Role::Replica
+            && self.primary_host.as_deref().is_some_and(|host| names.equals(primary, host, self.primary_port))
+    }
+
+    /// Whether it is the replica of a closed port, and waits for its role.
+    pub(crate) fn is_parked(&self) -> bool {
+        self.role == Role::Replica
+            && self.primary_host.as_deref().is_some_and(|host| with_port(host, self.primary_port) == PARKED)
+    }
+
     pub(crate) fn new(role: Role, now: Time) -> Self {
         Self {
             info_at: None,
@@ -177,7 +218,7 @@ impl DataNode {
             reconf: Reconf::None,
             script_kill_sent: false,
             rebooted_at: None,
-            restarted: false,
+            restarted_at: None,
             write_refusal: None,
             refused_writes: None,
             write_rules: None,
@@ -189,7 +230,16 @@ impl DataNode {
             lacks_functions: false,
             joined_run_id: String::new(),
             promotion: None,
-            was_outlived: false,
+            absence: Absence::None,
+            is_stalled: false,
+            is_in_full_sync: false,
+            disk: Disk::Works,
+            served_at: None,
+            closed_at: None,
+            may_save: None,
+            refused_at: None,
+            sub_replicas: Vec::new(),
+            silent_for: Duration::ZERO,
             reported_in_pause: false,
             replica_history: None,
             loading: false,

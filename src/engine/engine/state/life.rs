@@ -1,9 +1,9 @@
 //! What all reports of one server process show together.
-//!
-//! None of this ranks copies. It keeps the daemons from a failover or a report for which they have no reason.
 
+use crate::engine::policy::Traffic;
 use crate::protocol::copy::Place;
 use crate::protocol::info::Info;
+use crate::protocol::role::Role;
 
 /// The last report of a node's previous process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -20,13 +20,16 @@ pub(crate) struct Earlier {
 #[allow(clippy::struct_excessive_bools)] // independent facts
 pub(crate) struct Life {
     pub(crate) earlier: Option<Earlier>,
-    pub(crate) keys: u64,
     /// About the most keys that its files can have had. `None` unless it reported right after it had loaded them.
     pub(crate) most_keys: Option<u64>,
     /// No client is known to have changed the data that it has loaded.
     pub(crate) is_as_loaded: bool,
-    /// After this place it has received only pings and hellos.
-    pub(crate) quiet_since: Option<Place>,
+    pub(crate) traffic: Traffic,
+    end: Option<Place>,
+    /// It was never seen as a primary, or with a link.
+    pub(crate) has_only_its_files: bool,
+    /// It has received a write since its previous report, or doesn't count its writes.
+    pub(crate) has_changed: bool,
     /// It has written a snapshot.
     pub(crate) has_saved: bool,
     /// It has been writing its append-only file ever since it synchronized. So its disk has only the file from before.
@@ -45,11 +48,14 @@ impl Life {
     pub(crate) fn new(info: &Info<'_>, end: Option<Place>, earlier: Option<Earlier>, is_young: bool) -> Self {
         Self {
             earlier,
-            keys: info.keys,
+
             most_keys: is_young.then_some(info.keys.saturating_add(info.events)),
             // The commands of an append-only file count as changes.
             is_as_loaded: info.is_unchanged() || info.has_append_base(),
-            quiet_since: end,
+            traffic: Traffic { wrote_after: None, quiet_since: end, keys: Some(info.keys) },
+            end,
+            has_changed: false,
+            has_only_its_files: info.role == Some(Role::Replica) && info.was_never_linked(),
             has_saved: info.has_saved(),
             lacks_file: is_young && info.link_up && info.appends && info.rewrites,
             counters: counters(info),
@@ -61,15 +67,25 @@ impl Life {
     pub(crate) fn continued(self, info: &Info<'_>, end: Option<Place>, has_synchronized: bool) -> Self {
         let now = counters(info);
         let has_no_write = now[0].is_some() && now == self.counters;
+        // A save resets the count of changes, so it leaves open whether there was a write before it.
+        let has_written = now[0] > Some(0) && now[0] != self.counters[0];
         // A full synchronization brings writes that aren't counted.
-        let has_same_link = (self.is_linked || !info.link_up) && info.keys == self.keys;
+        let has_same_link = (self.is_linked || !info.link_up) && Some(info.keys) == self.traffic.keys;
         let is_quiet = |since: &Place| {
             has_no_write && has_same_link && end.is_some_and(|end| end.stream == since.stream)
         };
         Self {
-            keys: info.keys,
             is_as_loaded: self.is_as_loaded && (has_no_write || has_synchronized),
-            quiet_since: self.quiet_since.filter(is_quiet).or(end),
+            traffic: Traffic {
+                wrote_after: if has_written { self.end } else { self.traffic.wrote_after },
+                quiet_since: self.traffic.quiet_since.filter(is_quiet).or(end),
+                keys: Some(info.keys),
+            },
+            end,
+            has_changed: has_written || now[0].is_none() || Some(info.keys) != self.traffic.keys,
+            has_only_its_files: self.has_only_its_files
+                && info.role == Some(Role::Replica)
+                && !has_synchronized,
             has_saved: info.has_saved(),
             lacks_file: (self.lacks_file || info.link_up && !self.is_linked) && info.appends && info.rewrites,
             counters: now,

@@ -51,6 +51,8 @@ pub(crate) enum Tag {
     Publish(GroupId),
     /// SENTINEL IS-MASTER-DOWN-BY-ADDR about that group's primary. The number is the group's `generation`.
     IsDown(GroupId, u64),
+    /// SENTINEL MASTER, to learn when another daemon last saw that group's primary.
+    LastSeen(GroupId),
     Subscribe,
     /// A request of the coordination, about that group.
     Coordination(GroupId, Request),

@@ -2,6 +2,8 @@
 //! decisions.
 
 pub(crate) mod addresses;
+pub(crate) mod assessment;
+pub(crate) mod attempts;
 pub mod ballot;
 pub(crate) mod context;
 pub(crate) mod copies;

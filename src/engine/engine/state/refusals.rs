@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::strict::LastAsked;
+use crate::engine::state::retry::LastAsked;
 use crate::types::time::Time;
 
 /// A refusal is reported for this time, unless the node restarts or accepts the command.

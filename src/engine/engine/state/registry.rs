@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use super::addresses::{Address, address};
+use super::assessment::Assessment;
 use super::ballot::Ballot;
 use super::context::Context;
 use super::copies::Copies;
@@ -23,6 +24,7 @@ use super::refusals::Refusals;
 use super::strict::Strict;
 use super::switchover::MissingRights;
 use super::{State, unlisted};
+use crate::engine::state::attempts::Attempts;
 use crate::engine::switchover::Order;
 use crate::protocol::resp::Reply;
 use crate::protocol::role::Role;
@@ -95,21 +97,16 @@ pub(crate) fn add_group(state: &mut State, settings: GroupSettings, now: Time) -
         fast: FastDown::default(),
         config_epoch: settings.config_epoch,
         ballot: Ballot::restored(settings.leader_epoch),
-        attempt_at: None,
-        failed_attempts: 0,
-        vote_wait_until: None,
-        voted_for_other: false,
-        own_attempt_at: None,
-        delay_logged_for: None,
-        turn_at: None,
+        attempts: Attempts::default(),
         failover: None,
         failover_ordered_at: None,
+        forceable_epoch: None,
         order: Order::default(),
         writes_held_until: None,
         missing_rights: MissingRights::new(),
         refuses_write_pause: false,
         pause: Pause::restored(settings.pause, state.shared.node.began_at, now),
-        stranded: None,
+        assessment: Assessment::default(),
         decisions: Decisions::default(),
         rounds: Rounds::default(),
         syncs: super::syncs::Syncs::default(),
@@ -342,13 +339,10 @@ pub(crate) fn reset(group: &mut Group, keep_peers: bool, cx: &mut Context<'_>) {
     group.writes_held_until = None;
     group.refuses_write_pause = false;
     group.ballot.leader = None;
-    group.attempt_at = None;
-    group.failed_attempts = 0;
-    group.voted_for_other = false;
-    group.own_attempt_at = None;
+    group.attempts = Attempts::default();
+    group.forceable_epoch = None;
     group.inquiry = None;
     group.outvoted = None;
-    group.turn_at = None;
     group.confirmation = None;
     forget_primary_process(group, cx);
 }
@@ -363,6 +357,7 @@ pub(crate) fn forget_primary_process(group: &mut Group, cx: &mut Context<'_>) {
     }
     group.odown_since = None;
     group.fast.contradict();
+    group.assessment = Assessment::default();
     if !cx.shared.faults.makes(Mistake::OldOpinions) {
         group.void_opinions();
     }
@@ -372,21 +367,26 @@ pub(crate) fn forget_primary_process(group: &mut Group, cx: &mut Context<'_>) {
     group.primary.last_up_at = None;
     if let Some(data) = group.primary.data_mut() {
         let fresh = DataNode::new(Role::Primary, cx.now);
-        let (info_at, alive_at) = (data.info_at, data.alive_at);
-        *data = DataNode { info_at, info_text: data.info_text.take(), alive_at, ..fresh };
+        let DataNode { info_at, alive_at, served_at, .. } = *data;
+        *data = DataNode { info_at, info_text: data.info_text.take(), alive_at, served_at, ..fresh };
     }
 }
 
 /// The primary was promoted again, so its data count. Ends all doubts about it.
 pub(crate) fn accept_primary(group: &mut Group, cx: &mut Context<'_>) {
+    group.copies.accepted.clone_from(&group.primary.run_id);
+    for data in group.replicas.values_mut().filter_map(Instance::data_mut) {
+        data.promotion = None;
+    }
+    end_outage(group, cx);
+}
+
+/// The primary has a new epoch at the same address, and is observed anew.
+pub(crate) fn end_outage(group: &mut Group, cx: &mut Context<'_>) {
     for (holds, event) in [(group.primary.is_down(), "-sdown"), (group.odown_since.is_some(), "-odown")] {
         if holds {
             cx.event(Level::Warning, event, group, &InstanceRef::Primary, "");
         }
-    }
-    group.copies.accepted.clone_from(&group.primary.run_id);
-    for data in group.replicas.values_mut().filter_map(Instance::data_mut) {
-        data.promotion = None;
     }
     forget_primary_process(group, cx);
 }
@@ -405,7 +405,14 @@ pub(crate) fn switch(group: &mut Group, to: Address, cx: &mut Context<'_>) {
         let promotion = data.promotion.filter(|promotion| promotion.is_apart);
         Some((
             node.address.clone(),
-            DataNode { displaced, linked_run_id, announced, promotion, ..DataNode::new(Role::Replica, now) },
+            DataNode {
+                displaced,
+                linked_run_id,
+                announced,
+                promotion,
+                absence: data.absence,
+                ..DataNode::new(Role::Replica, now)
+            },
         ))
     };
     let known = group.replicas.values().filter_map(|replica| {

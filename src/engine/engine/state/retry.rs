@@ -1,7 +1,8 @@
-//! Exponential back-off for reconnecting. The first retry is immediate.
+//! When to try again: exponential back-off for reconnecting, whose first retry is immediate, and periodic requests.
 
 use std::time::Duration;
 
+use crate::types::ids::ConnId;
 use crate::types::time::Time;
 
 /// The first wait. Each further wait is twice as long.
@@ -57,6 +58,25 @@ impl Retry {
     /// Resets the back-off, because its cause has changed. The next attempt is immediate.
     pub(crate) const fn begin_anew(&mut self) {
         *self = Self { tried_at: None, tries: 0, refused: false };
+    }
+}
+
+/// When requests that are repeated were last sent.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct LastAsked {
+    pub(crate) on: Option<(ConnId, Time)>,
+    /// Since then a reply has shown that there is more to ask.
+    pub(crate) is_outdated: bool,
+}
+
+impl LastAsked {
+    pub(crate) const fn new(conn: ConnId, now: Time) -> Self {
+        Self { on: Some((conn, now)), is_outdated: false }
+    }
+
+    /// Whether the period has passed. A new connection is asked at once, because the server may have restarted.
+    pub(crate) fn is_due(self, conn: ConnId, now: Time, period: Duration) -> bool {
+        self.on.is_none_or(|(on, at)| on != conn || now >= at + period)
     }
 }
 

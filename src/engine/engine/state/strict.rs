@@ -1,9 +1,9 @@
 //! What a daemon knows about the strict mode of a group.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use super::addresses::Address;
+use super::retry::LastAsked;
 use crate::types::explanation::{ConfigReplies, LoginQuestion};
 use crate::types::ids::ConnId;
 use crate::types::strict::{Record, Share, Ticket};
@@ -109,6 +109,7 @@ pub(crate) struct WriteRules {
 pub(crate) enum RulesPart {
     Backlog,
     Fsync,
+    Save,
     Writes,
     /// One of the requests whose replies only explanations use.
     Outlook,
@@ -135,25 +136,6 @@ pub(crate) struct RulesPoll {
     /// The last questions about the logins of the group's nodes.
     pub(crate) questions: Vec<LoginQuestion>,
     pub(crate) questions_asked: LastAsked,
-}
-
-/// When requests that are repeated were last sent.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct LastAsked {
-    pub(crate) on: Option<(ConnId, Time)>,
-    /// Since then a reply has shown that there is more to ask.
-    pub(crate) is_outdated: bool,
-}
-
-impl LastAsked {
-    pub(crate) const fn new(conn: ConnId, now: Time) -> Self {
-        Self { on: Some((conn, now)), is_outdated: false }
-    }
-
-    /// Whether the period has passed. A new connection is asked at once, because the server may have restarted.
-    pub(crate) fn is_due(self, conn: ConnId, now: Time, period: Duration) -> bool {
-        self.on.is_none_or(|(on, at)| on != conn || now >= at + period)
-    }
 }
 
 /// Why a recorded node doesn't count in a failover.

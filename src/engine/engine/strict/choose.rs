@@ -4,7 +4,7 @@ use super::node::{self, Node};
 use super::refusal::{Lack, Refusal};
 use super::survivor;
 use crate::engine::fence::messages::NodeStatus;
-use crate::engine::select::{self, Candidate, Origin};
+use crate::engine::policy::{Origin, Rank};
 use crate::engine::state::strict::Why;
 use crate::types::strict::Record;
 
@@ -108,10 +108,11 @@ pub(crate) fn choose(record: &Record, nodes: &[Node], target: Option<&Target>) -
     let foremost = || all.iter().filter(|(_, at)| Some(*at) == best).map(|(node, _)| *node);
     let is_target = |node: &Node| target.is_some_and(|target| target.name == node.name);
     let safe = foremost().filter(|node| count(node) >= record.needed());
-    let safe = select::first(safe.map(|node| (node, candidate(record, node, is_target(node)))));
+    let safe = safe.min_by_key(|node| (!is_target(node), node.is_barred(record), rank(record, node)));
     let chosen = |node: &Node, is_void| Ok(Choice { name: node.name.clone(), is_void });
     let insistence = target.map_or(Insistence::Prefers, |target| target.insistence);
-    if let Some(node) = safe.filter(|node| is_target(node) || insistence == Insistence::Prefers) {
+    let may_choose = |node: &&Node| insistence == Insistence::Prefers && !node.is_barred(record);
+    if let Some(node) = safe.filter(|node| is_target(node) || may_choose(node)) {
         return chosen(node, false);
     }
     let loaded = || members().filter(|node| node.status.as_ref().is_some_and(|status| !status.loading));
@@ -122,7 +123,7 @@ pub(crate) fn choose(record: &Record, nodes: &[Node], target: Option<&Target>) -
     let keeps_data = |node: &&Node| node.has_data() || !loaded().any(Node::has_data);
     let void = match insistence {
         Insistence::AcceptsLoss => loaded().find(|node| is_target(node)).filter(keeps_data),
-        Insistence::Prefers => likeliest.filter(|_| is_final),
+        Insistence::Prefers => likeliest.filter(|node| is_final && may_choose(node)),
         Insistence::Requires => None,
     };
     if let Some(node) = void {
@@ -130,6 +131,7 @@ pub(crate) fn choose(record: &Record, nodes: &[Node], target: Option<&Target>) -
     }
     let counted = foremost().map(count).max().unwrap_or(parked);
     let lack = match target {
+        _ if insistence == Insistence::Prefers && (safe.is_some() || is_final) => Lack::Priority,
         Some(target) if safe.is_some() || insistence == Insistence::AcceptsLoss => {
             Lack::Target(target.name.clone())
         }
@@ -146,13 +148,13 @@ pub(crate) fn choose(record: &Record, nodes: &[Node], target: Option<&Target>) -
 }
 
 /// One of several nodes with the same data.
-fn candidate(record: &Record, node: &Node, is_target: bool) -> Candidate {
+fn rank(record: &Record, node: &Node) -> (Origin, Rank) {
     let (priority, is_busy) = node.status.as_ref().map_or((0, true), |status| (status.priority, status.busy));
     let origin = match (is_uncommitted(record, node), node.name == record.primary) {
         (true, _) => Origin::Primary,
         (false, false) => Origin::Replica,
         (false, true) => Origin::Replaced,
     };
-    let refuses = priority == 0 || is_busy || node.is_leaving;
-    Candidate { followed: is_target, origin, refuses, priority, ..Candidate::named(node.name.clone()) }
+    let fitness = node.details.fitness(!is_busy && !node.is_leaving);
+    (origin, Rank::among_equals(fitness, priority, 0, "", &node.name))
 }

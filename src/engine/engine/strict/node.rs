@@ -71,6 +71,11 @@ impl Node {
         self.status.as_ref().is_some_and(|status| !status.empty || !self.details.copy(status).has_nothing())
     }
 
+    /// Whether only an administrator may promote it, because it has priority 0. The primary may keep its role.
+    pub(crate) fn is_barred(&self, record: &Record) -> bool {
+        self.name != record.primary && self.status.as_ref().is_some_and(|status| status.priority == 0)
+    }
+
     pub(crate) fn is_parked(&self) -> bool {
         self.follows(PARKED)
     }

@@ -14,6 +14,8 @@ pub(crate) enum Lack {
     Nodes(usize),
     /// No node has reached the offset at which the primary was promoted.
     Fork,
+    /// Only a node with priority 0 could be promoted.
+    Priority,
     /// The requested node can't be promoted.
     Target(String),
 }
@@ -39,6 +41,7 @@ impl Refusal {
                 write!(text, "it must compare {needed} of {all} data nodes, and has {counted}.")
             }
             Lack::Fork => write!(text, "no node that answers has all the data that the primary began with."),
+            Lack::Priority => write!(text, "the node with the most data has replica-priority 0."),
             Lack::Target(name) => write!(text, "'{name}' may lack confirmed writes."),
         };
         for (name, why) in self.missing.iter().take(MOST_NAMED) {
@@ -48,7 +51,9 @@ impl Refusal {
         if matches!(self.lack, Lack::Target(_)) {
             return format!("{text} The node with the most data is {offer}");
         }
-        let advice = if self.answering < all {
+        let advice = if self.lack == Lack::Priority {
+            "To promote it anyway"
+        } else if self.answering < all {
             "Confirmed writes may exist only there. Bring a node back, or give these writes up"
         } else {
             "It is unknown which node has all confirmed writes. Compare their data, and choose one"

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use super::node::Node;
-use crate::engine::select::{self, Candidate, Origin, Standing};
+use crate::engine::policy::{FileRank, Fitness, Origin, Rank, Standing};
 use crate::protocol::copy::{DataCopy, Excess, Place};
 use crate::types::strict::Record;
 
@@ -43,19 +43,22 @@ pub(super) fn find<'n>(record: &Record, nodes: impl Iterator<Item = &'n Node>) -
         own.mark().filter(|mark| !is_left_behind(mark)).map(|mark| order(record, mark))
     };
     let latest = all.iter().filter_map(|(_, own)| progress(own)).max();
-    select::first(all.iter().map(|(node, own)| {
+    let ranked = all.iter().map(|(node, own)| {
         let standing = Standing::of(own, &line, others(node).copied());
         let wins = winner.is_some_and(|winner| winner.name == node.name);
         let (standing, origin) = match (wins, progress(own) == latest, node.name == record.primary) {
-            (true, ..) => (standing.min(Standing::Unknown), Origin::Source),
+            (true, ..) => (standing.min(Standing::Unknown), Origin::Preferred),
             (false, true, true) => (standing, Origin::Primary),
             (false, true, false) => (standing, Origin::Replica),
             (false, false, _) => (standing, Origin::Apart),
         };
         let offset = own.within(&line).map_or(0, |it| it.offset());
-        let candidate = Candidate { standing, origin, offset, ..Candidate::named(node.name.clone()) };
-        ((*node, wins || standing == Standing::Foremost), candidate)
-    }))
+        let fitness = if node.is_barred(record) { Fitness::Refuses } else { Fitness::Fit };
+        let rank =
+            FileRank { standing, origin, rank: Rank::among_equals(fitness, 0, offset, "", &node.name) };
+        (rank, (*node, wins || standing == Standing::Foremost))
+    });
+    ranked.min_by(|a, b| a.0.cmp(&b.0)).map(|(_, found)| found)
 }
 
 /// A later mark has a higher value. Marks of streams that the record has forgotten have no order.
@@ -73,11 +76,19 @@ fn break_tie<'n>(record: &Record, tied: &[&Loaded<'n>], primary: &Loaded<'n>) ->
     if home.is_some() && appends(primary) && primary.details.syncs_always {
         return home;
     }
-    let running = tied.iter().filter(|(node, _)| node.is_recorded(record)).max_by_key(|(_, it)| it.offset());
+    let running = tied
+        .iter()
+        .filter(|(node, _)| node.is_recorded(record))
+        .max_by_key(|(node, it)| (it.offset(), !node.is_barred(record)));
     let Some((running, copy)) = running else {
         // After a power cut, the primary's file can lack the last mark. The nodes that have it are ahead of that file.
-        let last_seen =
-            |node: &&Node| (node.details.earlier.map(|it| it.end.offset), Reverse(node.name.clone()));
+        let last_seen = |node: &&Node| {
+            (
+                !node.is_barred(record),
+                node.details.earlier.map(|it| it.end.offset),
+                Reverse(node.name.clone()),
+            )
+        };
         return home.or_else(|| nodes().filter(|_| !is_tied && !file.has_nothing()).max_by_key(last_seen));
     };
     let last = primary.details.earlier.filter(|earlier| earlier.end.is_of(&record.id))?;

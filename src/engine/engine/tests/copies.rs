@@ -139,21 +139,6 @@ fn a_primary_that_answers_is_stopped_before_its_successor_is_promoted() {
 }
 
 #[test]
-fn a_loading_primary_is_replaced_only_by_a_replica_that_has_kept_up() {
-    for (offset, link_down, primary) in [(100, 0, REPLICA_A), (90, 0, PRIMARY), (100, 9, PRIMARY)] {
-        let mut world = group(KEYS);
-        world.kill(PRIMARY);
-        for port in [REPLICA_A, REPLICA_B] {
-            (world.fake(port).linked, world.fake(port).offset) = (false, offset);
-            world.show(port, &format!("{KEYS} master_link_down_since_seconds:{link_down}"));
-        }
-        world.fake(PRIMARY).pong = "LOADING";
-        world.start_node(PRIMARY, '0', 0, "loading:1");
-        assert_eq!(world.primary_after(5, true), primary, "{offset} {link_down}");
-    }
-}
-
-#[test]
 fn an_old_primary_with_its_append_only_file_is_reported_only_if_it_may_have_more() {
     for (uptime, is_reported) in [(0, false), (60, true)] {
         let mut world = group(APPENDS);
@@ -199,61 +184,28 @@ fn a_primary_that_is_restored_during_a_pause_stays() {
 }
 
 #[test]
-fn a_replica_that_returns_late_waits_if_the_primary_went_on_without_it() {
-    // Twice failover-timeout is 20 s.
-    for (alone, away, primaries) in [
-        (0, 3_000, [REPLICA_A, REPLICA_A]),
-        (600, 3_000, [PRIMARY, REPLICA_A]),
-        (600, 0, [REPLICA_A, REPLICA_A]),
-    ] {
-        let mut world = group(APPENDS);
-        world.run(11_000);
-        if alone == 0 {
+fn a_restarted_replica_waits_only_if_the_primary_wrote_without_it_whenever_it_returns() {
+    for (changes, primary) in [(7, REPLICA_A), (8, PRIMARY)] {
+        for away in [0, 3_000] {
+            let mut world = group(&format!("{APPENDS} rdb_changes_since_last_save:7"));
+            world.run(11_000);
+            world.kill(REPLICA_A);
+            world.kill(REPLICA_B);
+            world.run(600);
+            world.show(PRIMARY, &format!("{APPENDS} rdb_changes_since_last_save:{changes}"));
+            world.run(1_500);
             world.kill(PRIMARY);
+            world.run(away);
+            world.fake(REPLICA_A).linked = false;
+            world.start_node(REPLICA_A, '0', 0, APPENDS);
+            let primaries = [10, 45, 10].map(|seconds| world.primary_after(seconds, true));
+            assert_eq!(primaries, [primary, primary, REPLICA_A], "{changes} {away}");
         }
-        world.kill(REPLICA_A);
-        world.kill(REPLICA_B);
-        world.run(alone);
-        world.lose_primary();
-        world.run(away);
-        world.start_node(REPLICA_A, '0', 0, APPENDS);
-        assert_eq!([10, 40].map(|seconds| world.primary_after(seconds, true)), primaries, "{alone} {away}");
     }
 }
 
 #[test]
-fn the_wait_for_a_primary_outlasts_that_of_sentinel_and_ends_as_announced() {
-    let mut world = group(APPENDS);
-    world.kill(REPLICA_A);
-    world.kill(REPLICA_B);
-    world.run(600);
-    world.lose_primary();
-    world.until("+sdown master");
-    world.start_node(REPLICA_A, '0', 0, APPENDS);
-    // Twice failover-timeout is 20 s.
-    assert_eq!(world.primary_after(22, true), PRIMARY);
-    let announced = world.logs.iter().find_map(|line| line.split_once("is promoted in ")?.1.split_once(" s"));
-    assert!(announced.is_some_and(|(seconds, _)| seconds.parse::<u64>().unwrap() <= 23), "{:#?}", world.logs);
-    assert_eq!(world.primary_after(4, true), REPLICA_A);
-}
-
-#[test]
-fn a_replica_that_returns_just_before_the_primary_counts_as_down_waits_too() {
-    for (away, primary) in [(500, REPLICA_A), (8_500, PRIMARY)] {
-        let mut world = group(APPENDS);
-        world.ask(&["SENTINEL", "SET", "mymaster", "down-after-milliseconds", "10000"]);
-        world.kill(REPLICA_A);
-        world.kill(REPLICA_B);
-        world.run(12_000);
-        world.lose_primary();
-        world.run(away);
-        world.start_node(REPLICA_A, '0', 0, APPENDS);
-        assert_eq!(world.primary_after(15, true), primary, "{away}");
-    }
-}
-
-#[test]
-fn a_primary_with_files_is_awaited_as_long_as_by_sentinel_unless_a_person_asks() {
+fn sentinel_failover_ends_the_wait_for_a_primary() {
     let mut world = group(APPENDS);
     world.ask(&["SENTINEL", "SET", "mymaster", "failover-timeout", "60000"]);
     world.kill(REPLICA_A);
@@ -262,7 +214,7 @@ fn a_primary_with_files_is_awaited_as_long_as_by_sentinel_unless_a_person_asks()
     world.lose_primary();
     world.run(3_000);
     world.start_node(REPLICA_A, '1', 40, KEYS);
-    assert_eq!(world.primary_after(100, true), PRIMARY);
+    assert_eq!(world.primary_after(30, true), PRIMARY);
     world.send_command(&["SENTINEL", "FAILOVER", "mymaster"]);
     assert_eq!(world.primary_after(3, true), REPLICA_A);
 }
@@ -450,4 +402,67 @@ fn an_old_primary_is_demoted_despite_an_unknown_replica() {
         world.primary_after(30, false);
         assert_eq!(world.fake(PRIMARY).follows, follows, "{earlier} {fields}");
     }
+}
+
+#[test]
+fn a_replica_that_restarts_as_a_primary_is_demoted_despite_its_own_replica() {
+    let site = "slave0:ip=127.0.0.1,port=7000,state=online,offset=40,lag=0";
+    for (before, earlier, follows) in [("", '1', Some(PRIMARY)), (site, '0', Some(PRIMARY)), ("", '0', None)]
+    {
+        let mut world = group(KEYS);
+        world.show(REPLICA_B, &format!("{KEYS} {before}"));
+        world.run(11_000);
+        world.kill(REPLICA_B);
+        world.fake(REPLICA_B).follows = None;
+        world.start_node(REPLICA_B, earlier, 40, &format!("{KEYS} {site}"));
+        world.primary_after(30, false);
+        assert_eq!(world.fake(REPLICA_B).follows, follows, "{before} {earlier}");
+    }
+}
+
+#[test]
+fn a_promoted_replica_is_not_demoted_while_the_primary_is_silent() {
+    let mut world = group(KEYS);
+    world.ask(&["SENTINEL", "SET", "mymaster", "down-after-milliseconds", "30000"]);
+    world.lose_primary();
+    world.run(3_000);
+    world.promote_by_hand(REPLICA_B);
+    assert_eq!(world.primary_after(35, true), REPLICA_B);
+    assert!(!world.saw("+convert-to-slave"), "{:#?}", world.events);
+}
+
+#[test]
+fn sentinel_failover_replaces_a_loading_primary() {
+    let mut world = group(KEYS);
+    world.lose_primary();
+    world.fake(PRIMARY).pong = "LOADING";
+    world.start_node(PRIMARY, '0', 0, "loading:1");
+    assert_eq!(world.primary_after(5, false), PRIMARY);
+    world.send_command(&["SENTINEL", "FAILOVER", "mymaster"]);
+    assert_eq!(world.primary_after(3, false), REPLICA_A);
+}
+
+#[test]
+fn a_switchover_is_not_forced_to_a_disconnected_replica_when_the_primary_stops() {
+    let mut world = group(KEYS);
+    world.ask(&["SENTINEL", "SET", "mymaster", "down-after-milliseconds", "30000"]);
+    for port in [REPLICA_A, REPLICA_B] {
+        world.fake(port).linked = false;
+        world.show(port, &format!("{KEYS} master_link_down_since_seconds:60"));
+    }
+    world.send_command(&["SENTINEL", "FAILOVER", "mymaster"]);
+    world.kill(PRIMARY);
+    assert_eq!(world.primary_after(12, false), PRIMARY);
+    assert!(world.saw("+try-failover"), "{:#?}", world.events);
+}
+
+#[test]
+fn another_replica_is_promoted_at_once_if_the_chosen_one_restarts() {
+    let mut world = group(KEYS);
+    world.fake(REPLICA_A).ignores_slaveof = true;
+    world.lose_primary();
+    assert_eq!(world.primary_after(2, true), PRIMARY);
+    world.kill(REPLICA_A);
+    world.start_node(REPLICA_A, '0', 0, "");
+    assert_eq!(world.primary_after(4, true), REPLICA_B);
 }

@@ -27,6 +27,7 @@ fn kill_primary(world: &mut World) {
 fn unlink(world: &mut World, replicas: &[u16]) {
     for port in replicas {
         world.fake(*port).linked = false;
+        world.show(*port, "master_link_down_since_seconds:0");
     }
 }
 

@@ -84,23 +84,23 @@ fn a_replica_of_an_empty_former_primary_is_not_preferred() {
 }
 
 #[test]
-fn a_replica_that_may_not_be_promoted_delays_only_an_empty_one() {
-    for (info, chosen) in INCOMPLETE.into_iter().zip([None, None, Some(REPLICA_A), None]) {
+fn a_replica_with_priority_0_and_the_only_data_does_not_block_the_group() {
+    for (info, chosen) in
+        INCOMPLETE.into_iter().zip([Some(REPLICA_A), Some(REPLICA_A), Some(REPLICA_A), None])
+    {
         let mut world = world(info);
         world.fake(REPLICA_B).priority = 0;
-        assert_eq!(chosen_within(&mut world, if chosen.is_some() { 5 } else { 100 }), chosen, "{info}");
+        assert_eq!([55, 10].map(|seconds| chosen_within(&mut world, seconds)), [None, chosen], "{info}");
     }
 }
 
 #[test]
-fn the_only_replica_is_promoted_with_a_warning_and_an_empty_one_after_the_wait() {
+fn an_incomplete_replica_is_promoted_with_a_warning_after_the_wait() {
     for info in INCOMPLETE.into_iter().filter(|info| !info.starts_with("loading")) {
         let mut world = world(info);
         world.kill(REPLICA_B);
-        if info != INCOMPLETE[2] {
-            assert_eq!(chosen_within(&mut world, 60), None, "{info}");
-            assert!(world.logs.iter().any(|line| line.contains("one is promoted in 5")), "{:#?}", world.logs);
-        }
+        assert_eq!(chosen_within(&mut world, 60), None, "{info}");
+        assert!(world.logs.iter().any(|line| line.contains("one is promoted in ")), "{:#?}", world.logs);
         assert_eq!(chosen_within(&mut world, 5), Some(REPLICA_A), "{info}");
         assert!(world.logs.iter().any(|line| line.contains("is promoted although")), "{:#?}", world.logs);
     }

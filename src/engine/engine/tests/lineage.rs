@@ -159,7 +159,8 @@ fn start_after_primary_died(seen_alive: bool, replicas: &[(u16, u32)]) -> World 
         let replica = world.fake(*port);
         replica.follows = Some(if seen_alive { PRIMARY } else { 6399 });
         replica.linked = *seconds == 0;
-        replica.extra = format!("master_link_down_since_seconds:{seconds}\r\n");
+        replica.offset -= u64::from(*seconds / 1000);
+        replica.extra = format!("db0:keys=1\r\nmaster_link_down_since_seconds:{seconds}\r\n");
     }
     // By its priority, the replica that was cut off first would be preferred.
     world.fake(REPLICA_A).priority = 1;
@@ -174,7 +175,7 @@ fn start_after_primary_died(seen_alive: bool, replicas: &[(u16, u32)]) -> World 
 fn a_replica_that_lost_its_primary_before_the_daemon_started_is_the_last_resort() {
     let world = start_after_primary_died(false, &[(REPLICA_A, 3600)]);
     assert!(world.saw("+selected-slave slave 127.0.0.1:6380"), "{:#?}", world.events);
-    assert!(world.logs.iter().any(|text| text.contains("no link to the primary for 3600 s")));
+    assert!(world.logs.iter().any(|text| text.contains("although it may lack writes")));
 }
 
 #[test]
@@ -277,8 +278,13 @@ fn restart_and_load(change: impl Fn(&mut World)) -> World {
 }
 
 #[test]
-fn a_primary_that_loads_for_long_is_replaced_by_a_replica_with_the_data() {
-    assert!(restart_and_load(|_| {}).saw("+sdown master"));
+fn a_primary_that_loads_for_long_is_down_only_by_its_reboot_period() {
+    for (period, is_down) in [("0", false), ("1000", true)] {
+        let world = restart_and_load(|world| {
+            world.ask(&["SENTINEL", "SET", "mymaster", "master-reboot-down-after-period", period]);
+        });
+        assert_eq!(world.saw("+sdown master"), is_down);
+    }
 }
 
 /// If a replica was restarted too, its data may be older than what the primary loads.

@@ -2,7 +2,7 @@
 
 use super::turns;
 use crate::engine::manual;
-use crate::engine::monitor::{changes, requests, rescue, stand_in};
+use crate::engine::monitor::{changes, requests, rescue};
 use crate::engine::state::context::{Context, Deferred, Saved, words};
 use crate::engine::state::failover::{Failover, FailoverState};
 use crate::engine::state::faults::Mistake;
@@ -106,10 +106,10 @@ pub(crate) fn abort(group: &mut Group, result: FailoverResult, cx: &mut Context<
         observe_end(&failover, result, cx);
     }
     if group.odown_since.is_some() && result != FailoverResult::NoGoodReplica && turns::can_elect(group, cx) {
-        group.failed_attempts = group.failed_attempts.saturating_add(1);
+        group.attempts.count_failure();
     }
     // Skip the delay by rank: the next attempt waits only for the pause between two attempts.
-    group.turn_at = group.odown_since.map(|_| cx.now);
+    group.attempts.set_turn(group.odown_since.map(|_| cx.now));
     cx.shared.marked.insert(group.id);
 }
 
@@ -124,7 +124,7 @@ pub(crate) fn supersede(group: &mut Group, cx: &mut Context<'_>) {
 /// Ends an automatic attempt that has chosen no replica yet, if the group is paused. A later one is completed.
 pub(crate) fn end_if_paused(group: &mut Group, cx: &mut Context<'_>) {
     let can_end = |failover: &Failover| !failover.forced && failover.state <= FailoverState::SelectReplica;
-    if stand_in::is_failover_paused(group, cx) && group.failover.as_ref().is_some_and(can_end) {
+    if group.is_failover_paused(cx.now) && group.failover.as_ref().is_some_and(can_end) {
         cx.event(Level::Warning, "-failover-abort-paused", group, &InstanceRef::Primary, "");
         abort(group, FailoverResult::Superseded, cx);
     }

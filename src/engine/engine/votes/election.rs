@@ -4,20 +4,22 @@
 
 use std::time::Duration;
 
-use super::{attempt, candidates, epochs, newer_config, share, turns};
+use super::{attempt, epochs, newer_config, share, turns};
 use crate::engine::monitor::opinions::{self, Question};
-use crate::engine::monitor::{access, requests, returned, stand_in};
+use crate::engine::monitor::{access, requests, returned};
+use crate::engine::policy::{Trouble, Verdict};
 use crate::engine::state::Groups;
 use crate::engine::state::ballot::{self, votes};
 use crate::engine::state::context::{Context, Deferred, Saved};
 use crate::engine::state::failover::{Failover, FailoverState};
 use crate::engine::state::faults::Mistake;
-use crate::engine::state::group::{DELAY_AFTER_VOTE, Group};
+use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef};
 use crate::engine::state::jitter::DESYNC_MS;
 use crate::engine::state::switchover::Switchover;
 use crate::engine::switchover::Order;
 use crate::protocol::hello::ABSURD_EPOCH;
+use crate::protocol::role::Role;
 use crate::types::action::{FailoverResult, Level, Observation, Phase};
 use crate::types::ids::{ClientId, SaveNo};
 use crate::types::time::Time;
@@ -30,11 +32,11 @@ pub(crate) fn count_opinions(group: &mut Group, cx: &mut Context<'_>) {
     let opinions =
         1 + group.peers.values().filter_map(Instance::peer).filter(|peer| peer.reports_down).count();
     let quorum = usize::try_from(group.quorum()).unwrap_or(usize::MAX);
-    let is_agreed = opinions >= quorum || stand_in::is_only_witness(group);
+    let is_agreed = opinions >= quorum || is_only_witness(group);
     let down = group.primary.is_down() && is_agreed && !access::is_own_fault(group, cx);
     if down && group.odown_since.is_none() {
         group.odown_since = Some(cx.now);
-        group.turn_at = Some(cx.now + turns::first_delay(group, cx));
+        group.attempts.set_turn(Some(cx.now + turns::first_delay(group, cx)));
         let rest = format!(" #quorum {opinions}/{quorum}");
         cx.event(Level::Warning, "+odown", group, &InstanceRef::Primary, &rest);
         if let Some(since) = group.primary.down_since {
@@ -42,18 +44,31 @@ pub(crate) fn count_opinions(group: &mut Group, cx: &mut Context<'_>) {
         }
     } else if !down && group.odown_since.is_some() {
         group.odown_since = None;
-        group.turn_at = None;
-        group.failed_attempts = 0;
+        group.attempts.set_turn(None);
         cx.event(Level::Warning, "-odown", group, &InstanceRef::Primary, "");
     }
 }
 
+/// Whether this daemon asks for votes without a quorum of opinions, because it has seen a manual promotion. The other
+/// daemons may have been stopped together with the primary, and then know nothing of it. No election has made that
+/// promotion, and the primary's earlier process wrote nothing that the promoted replica is known to lack.
+fn is_only_witness(group: &Group) -> bool {
+    let (Some(restart), Some(primary)) = (group.copies.restart(), group.primary.copy()) else { return false };
+    let promoted = group.assessment.verdict().and_then(Verdict::promoted);
+    let Some(own) = promoted.and_then(|name| group.replicas.get(name)?.copy()) else { return false };
+    group.assessment.trouble() == Some(Trouble::Superseded)
+        && group.primary.data().is_some_and(|data| data.role == Role::Primary)
+        && group.ballot.epoch
+            <= group.config_epoch.max(group.failover.as_ref().map_or(0, |failover| failover.epoch))
+        && !primary.beyond_on(&restart.before.copy, &own).is_certain()
+}
+
 pub(crate) fn start_if_due(group: &mut Group, cx: &mut Context<'_>) {
-    let Some(turn_at) = group.turn_at else { return };
+    let Some(turn_at) = group.attempts.turn_at() else { return };
     if group.failover.is_some() || group.odown_since.is_none() || attempt::is_adopting(group, cx) {
         return;
     }
-    if stand_in::is_failover_paused(group, cx) {
+    if group.is_failover_paused(cx.now) {
         return;
     }
     // Without its own vote this daemon can't be elected.
@@ -63,12 +78,11 @@ pub(crate) fn start_if_due(group: &mut Group, cx: &mut Context<'_>) {
     if newer_config::is_pending(group, cx) || returned::is_reply_awaited(group, cx) {
         return;
     }
-    if let Some(attempt_at) = group.attempt_at {
-        let end = turns::next_attempt_at(group, attempt_at, cx);
+    if let Some((attempt_at, end)) = group.attempts.last_at().zip(turns::next_attempt_at(group, cx)) {
         if !cx.due(end, "next attempt") {
-            if group.delay_logged_for != Some(attempt_at) {
-                group.delay_logged_for = Some(attempt_at);
-                let seconds = candidates::awaited_end(group, cx).unwrap_or(end).since(cx.now).as_secs();
+            if group.attempts.is_delay_news() {
+                let deadline = group.assessment.verdict().and_then(Verdict::deadline);
+                let seconds = deadline.unwrap_or(end).since(cx.now).as_secs();
                 let text =
                     format!("Next failover delay: I will not start a failover before {seconds} s from now");
                 cx.log(Level::Notice, Some(group), text);
@@ -92,9 +106,7 @@ pub(crate) fn start(group: &mut Group, forced: bool, switchover: Option<Switchov
     }
     group.failover = Some(Failover { switchover, ..Failover::new(epoch, forced, cx.now) });
     cx.event(Level::Warning, "+try-failover", group, &InstanceRef::Primary, "");
-    group.attempt_at = Some(jittered_now(cx));
-    group.own_attempt_at = group.attempt_at;
-    group.voted_for_other = false;
+    group.attempts.begin(jittered_now(cx));
     vote_for_self(group, epoch, cx);
     cx.shared.marked.insert(group.id);
 }
@@ -119,7 +131,7 @@ pub(crate) fn own_vote_saved(group: &mut Group, epoch: u64, cx: &mut Context<'_>
 /// When an attempt is given up if it isn't elected.
 pub(crate) fn election_end(group: &Group, failover: &Failover, cx: &Context<'_>) -> Time {
     let patience = cx.shared.periods.election_timeout().min(group.options.failover_timeout);
-    group.attempt_at.unwrap_or(failover.state_at) + patience
+    group.attempts.last_at().unwrap_or(failover.state_at) + patience
 }
 
 pub(crate) fn wait_start(group: &mut Group, cx: &mut Context<'_>) -> bool {
@@ -181,7 +193,7 @@ pub(crate) fn asked(question: &Question<'_>, client: ClientId, groups: &mut Grou
         group.peers.contains(run_id) || cx.shared.introductions.names(run_id) || run_id == cx.shared.my_id;
     // If the fleet has a key, only signed requests get a vote. During a pause the candidate has missed the pause.
     // In a strict group it doesn't know the record.
-    if is_known && question.is_signed && !stand_in::is_failover_paused(group, cx) && !group.is_strict() {
+    if is_known && question.is_signed && !group.is_failover_paused(cx.now) && !group.is_strict() {
         vote(group, question.epoch, run_id, cx);
     }
     // After a restart only the epoch of the last vote is known.
@@ -212,19 +224,11 @@ pub(crate) fn vote(group: &mut Group, epoch: u64, run_id: &str, cx: &mut Context
         share::note_vote(group);
         cx.group_event(Level::Warning, "+vote-for-leader", group, format!("{run_id} {epoch}"));
         cx.observe(Observation::Vote);
-        // Only the first vote of an outage starts the longest delay. Otherwise repeated requests could
-        // prevent this daemon's own attempt forever.
-        let was_delayed = group.voted_for_other
-            && group.attempt_at.is_some_and(|at| {
-                cx.now < at + DELAY_AFTER_VOTE
-                    || group.odown_since.is_some_and(|since| since < at + DELAY_AFTER_VOTE)
-            });
         if run_id != cx.shared.my_id {
-            group.vote_wait_until = Some(turns::end_of_wait_after_vote(cx));
-            if !was_delayed {
-                group.attempt_at = Some(jittered_now(cx));
-                group.voted_for_other = true;
-            }
+            let wait_until = turns::end_of_wait_after_vote(cx);
+            group
+                .attempts
+                .vote_for_other(group.odown_since.unwrap_or(cx.now), wait_until, || jittered_now(cx));
         }
     }
     save
@@ -239,7 +243,7 @@ pub(crate) fn voted_for_later_attempt(group: &Group, cx: &mut Context<'_>) -> bo
         return false;
     }
     let wait = cx.shared.periods.publish_period() * 4;
-    group.attempt_at.is_some_and(|at| !cx.due(at + wait, "another daemon's attempt"))
+    group.attempts.last_at().is_some_and(|at| !cx.due(at + wait, "another daemon's attempt"))
 }
 
 /// Whether the daemon that got the vote has given up its attempt. It began the attempt with a configuration

@@ -1,27 +1,28 @@
 //! What the coordination by votes does for a group, for its explanation.
 
-use super::{candidates, election, turns};
+use super::{election, turns};
 use crate::engine::coordination::Plan;
+use crate::engine::monitor::situation;
 use crate::engine::monitor::{access, wishes};
+use crate::engine::policy::Verdict;
 use crate::engine::state::addresses::Address;
+use crate::engine::state::attempts::DELAY_AFTER_VOTE;
 use crate::engine::state::ballot;
 use crate::engine::state::context::Context;
 use crate::engine::state::failover::{Failover, FailoverState};
-use crate::engine::state::group::{DELAY_AFTER_VOTE, Group};
+use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, Reconf};
 use crate::types::explanation::Activity;
 use crate::types::time::Time;
 
 pub(super) fn explain(group: &Group, cx: &Context<'_>) -> Plan {
-    let ranking = candidates::ranking(group, cx);
-    let could_promote = ranking.iter().any(|(candidate, _)| candidate.is_eligible());
     Plan {
-        activity: activity(group, could_promote, cx),
+        activity: activity(group, cx),
         majority: group.majority(),
         problems: wishes::unsaved(group, cx.shared).into_iter().collect(),
         kubernetes: None,
         no_route: None,
-        ranking,
+        situation: situation::of(group, cx),
     }
 }
 
@@ -29,7 +30,7 @@ fn shown(address: &Address, cx: &Context<'_>) -> String {
     address.shown_with_port(cx.shared.announce_hostnames)
 }
 
-fn activity(group: &Group, could_promote: bool, cx: &Context<'_>) -> Activity {
+fn activity(group: &Group, cx: &Context<'_>) -> Activity {
     if let Some(adoption) = &group.adoption {
         return Activity::Adopting { primary: shown(&adoption.address, cx) };
     }
@@ -42,16 +43,16 @@ fn activity(group: &Group, could_promote: bool, cx: &Context<'_>) -> Activity {
     if access::is_own_fault(group, cx) {
         return Activity::Refused;
     }
-    let Some(turn_at) = group.turn_at.filter(|_| group.odown_since.is_some()) else {
+    let Some(turn_at) = group.attempts.turn_at().filter(|_| group.odown_since.is_some()) else {
         return Activity::Agreeing { agree: group.daemons_reporting_down() };
     };
-    let next_attempt = group.attempt_at.map(|at| turns::next_attempt_at(group, at, cx));
+    let next_attempt = turns::next_attempt_at(group, cx);
     let until = next_attempt.map_or(turn_at, |at| at.max(turn_at)).as_millis();
-    if !could_promote {
-        let until = candidates::awaited_end(group, cx).map_or(until, Time::as_millis);
+    if !group.assessment.can_promote() {
+        let until = group.assessment.verdict().and_then(Verdict::deadline).map_or(until, Time::as_millis);
         return Activity::NoReplica { until: (until > cx.now.as_millis()).then_some(until) };
     }
-    let followed = group.attempt_at.filter(|at| group.voted_for_other && cx.now < *at + DELAY_AFTER_VOTE);
+    let followed = group.attempts.voted_at().filter(|at| cx.now < *at + DELAY_AFTER_VOTE);
     match followed.and(group.ballot.leader.as_ref()) {
         Some(id) => {
             let leader = group.peers.get(id).map_or_else(|| id.clone(), |peer| shown(&peer.address, cx));

@@ -3,9 +3,12 @@
 
 use std::time::Duration;
 
-use super::switchover::{self, READY_LIMIT, steps};
-use super::{attempt, candidates, election, remaining};
+use super::switchover::{READY_LIMIT, steps};
+use super::{attempt, election, remaining};
+use super::{choice, promotion};
 use crate::engine::monitor::{changes, lineage, losses, reboot, requests, rescue, returned, role};
+use crate::engine::monitor::{reasons, situation};
+use crate::engine::policy::{Decision, Lack, Rule, Trouble, Verdict};
 use crate::engine::state::addresses::Address;
 use crate::engine::state::context::{Context, Deferred, Saved};
 use crate::engine::state::failover::{Adoption, FailoverState};
@@ -14,6 +17,7 @@ use crate::engine::state::instance::{Instance, InstanceRef, Reconf};
 use crate::engine::state::links::Link;
 use crate::engine::state::registry;
 use crate::engine::switchover::Order;
+use crate::protocol::history::ReplId;
 use crate::protocol::role::Role;
 use crate::types::action::{FailoverResult, Level, Phase};
 use crate::types::time::Time;
@@ -38,53 +42,35 @@ pub(crate) fn select_replica(group: &mut Group, cx: &mut Context<'_>) -> bool {
     if order(group).is_none() && returned::is_reply_awaited(group, cx) {
         return false;
     }
-    if order(group).is_none() && returned::is_confirmed(group) {
-        let text = format!("The failover of '{}' ends without a change: its primary is back", group.name);
-        cx.log(Level::Warning, Some(group), text);
-        attempt::abort(group, FailoverResult::Superseded, cx);
-        return false;
-    }
-    if let Some(order) = order(group).filter(|_| best_replica(group, cx).is_none()) {
-        if switchover::is_report_awaited(group, order, cx) && !cx.due(state_at + READY_LIMIT, "fresh INFO") {
-            return false;
-        }
-        if attempt::is_planned(group) && steps::force(group, cx) {
-            return true;
-        }
-    }
-    let accepts_loss = order(group).is_some_and(|order| order.accepts_loss);
-    let Some(name) = best_replica(group, cx) else {
-        cx.event(Level::Warning, "-failover-abort-no-good-slave", group, &InstanceRef::Primary, "");
-        if let Some(end) = candidates::awaited_end(group, cx) {
-            let text = format!(
-                "No replica of '{}' has the data of its primary. Unless the primary comes back, one is promoted in {} s \
-                 ('vedette empty-replica-wait-milliseconds'). 'vedette explain' shows how to end the wait",
-                group.name,
-                end.since(cx.now).as_secs()
-            );
-            cx.log(Level::Warning, Some(group), text);
-        }
-        attempt::abort(group, FailoverResult::NoGoodReplica, cx);
-        return false;
+    let decision = decide(group, cx);
+    let Verdict::Promote { node: name, lack } = &decision.verdict else {
+        return continue_without_choice(group, &decision.verdict, state_at, cx);
     };
+    let which =
+        if name == situation::PRIMARY { InstanceRef::Primary } else { InstanceRef::Replica(name.clone()) };
+    reasons::announce_rules(group, &which, decision.rules, cx);
+    if let Some(text) = loss_warning(group, &which, *lack, cx) {
+        cx.log(Level::Warning, Some(group), text);
+    }
+    let is_demoted = group.primary.data().is_some_and(|data| data.role == Role::Replica);
+    if is_demoted && (decision.rules.contains(Rule::ReturningPrimary) || order(group).is_some()) {
+        promotion::plan_reconfiguration(group, false, cx);
+    }
+    if which == InstanceRef::Primary {
+        return promotion::promote(group, which, "it has returned", cx).is_some();
+    }
     if let Some(failover) = &mut group.failover {
         failover.promoted = Some(name.clone());
     }
-    let which = InstanceRef::Replica(name.clone());
-    let loss = if accepts_loss {
-        Some(format!(
-            "The replica '{name}' of '{}' is promoted on request, even if it lacks writes",
-            group.name
-        ))
-    } else {
-        candidates::possible_loss(group, &which, cx)
-    };
-    if let Some(text) = loss {
-        cx.log(Level::Warning, Some(group), text);
-    }
-    if order(group).is_none() && reboot::primary_lost_data(group) {
-        attempt::stop_primary(group, cx);
-        losses::note_replaced(group, &name, cx);
+    if order(group).is_none() && !is_demoted {
+        if matches!(decision.trouble, Some(Trouble::LostData | Trouble::Superseded))
+            && group.copies.restart().is_some()
+        {
+            attempt::stop_primary(group, cx);
+        }
+        if decision.trouble == Some(Trouble::LostData) {
+            losses::note_replaced(group, name, cx);
+        }
     }
     cx.event(Level::Warning, "+selected-slave", group, &which, "");
     attempt::end_phase(group, Phase::Select, cx);
@@ -98,12 +84,68 @@ fn order(group: &Group) -> Option<&Order> {
     group.failover.as_ref().filter(|failover| failover.forced).map(|_| &group.order)
 }
 
-fn best_replica(group: &Group, cx: &Context<'_>) -> Option<String> {
-    let planned = attempt::is_planned(group);
-    match order(group) {
-        Some(order) => candidates::choose_requested(group, order, planned, cx),
-        None => candidates::choose(group, planned, cx),
+fn decide(group: &Group, cx: &Context<'_>) -> Decision {
+    choice::decide(group, order(group), attempt::is_planned(group), cx)
+}
+
+/// The policy promotes no server now. Ends the attempt, unless fresher facts or a forced failover may change that.
+fn continue_without_choice(
+    group: &mut Group,
+    verdict: &Verdict,
+    state_at: Time,
+    cx: &mut Context<'_>,
+) -> bool {
+    if *verdict == Verdict::Keep {
+        if !group.primary.is_down() || cx.due(state_at + READY_LIMIT, "fresh INFO") {
+            let text = format!("The failover of '{}' ends without a change: its primary is back", group.name);
+            cx.log(Level::Warning, Some(group), text);
+            attempt::abort(group, FailoverResult::Superseded, cx);
+        }
+        return false;
     }
+    if let Some(order) = order(group) {
+        if choice::is_report_awaited(group, order, cx) && !cx.due(state_at + READY_LIMIT, "fresh INFO") {
+            return false;
+        }
+        if attempt::is_planned(group) && steps::force(group, cx) {
+            return true;
+        }
+    }
+    cx.event(Level::Warning, "-failover-abort-no-good-slave", group, &InstanceRef::Primary, "");
+    attempt::abort(group, FailoverResult::NoGoodReplica, cx);
+    false
+}
+
+/// What the promotion of this server may lose.
+fn loss_warning(group: &Group, chosen: &InstanceRef, lack: Option<Lack>, cx: &Context<'_>) -> Option<String> {
+    let node = group.get(chosen)?;
+    let name = node.address.shown_with_port(cx.shared.announce_hostnames);
+    if order(group).is_some_and(|order| order.accepts_loss) {
+        return Some(format!(
+            "The replica '{name}' of '{}' is promoted on request, even if it lacks writes",
+            group.name
+        ));
+    }
+    if let Some(lack) = lack
+        && !attempt::is_planned(group)
+    {
+        return Some(reasons::of_loss(group, &name, lack));
+    }
+    // While the primary is up, offsets from different moments can't be compared.
+    if !group.primary.is_down() || *chosen == InstanceRef::Primary {
+        return None;
+    }
+    rescue::priority_warning(group, &ranked(node)?, group.replicas.values().filter_map(ranked))
+}
+
+fn ranked(replica: &Instance) -> Option<rescue::Ranked<'_, ReplId>> {
+    let data = replica.data().filter(|data| data.role == Role::Replica)?;
+    Some(rescue::Ranked {
+        name: &replica.name,
+        priority: data.priority,
+        history: data.history?.id,
+        offset: data.offset,
+    })
 }
 
 /// Promotes the chosen replica.
@@ -148,7 +190,7 @@ fn has_refused(group: &Group, which: &InstanceRef, since: Time, cx: &Context<'_>
 /// once.
 fn choose_again(group: &mut Group, state_at: Time, cx: &mut Context<'_>) -> bool {
     let since = group.failover.as_ref().map_or(state_at, |failover| failover.election_at);
-    let next = best_replica(group, cx).map(InstanceRef::Replica);
+    let next = decide(group, cx).verdict.promoted().map(|name| InstanceRef::Replica(name.to_owned()));
     if next.is_none_or(|next| has_refused(group, &next, since, cx)) {
         cx.event(Level::Warning, "-failover-abort-slave-timeout", group, &InstanceRef::Primary, "");
         attempt::abort(group, FailoverResult::ReplicaTimeout, cx);
@@ -162,15 +204,19 @@ fn choose_again(group: &mut Group, state_at: Time, cx: &mut Context<'_>) -> bool
     true
 }
 
-/// Gives up if the chosen replica is down or the time is over. A replica that is down may have been promoted. This
+/// Gives up if the chosen replica is down or has restarted, or the time is over. A replica that is down may have been promoted. This
 /// was not announced, and when it is back it is demoted like any node in the wrong role.
 fn abort_if_hopeless(group: &mut Group, chosen: &InstanceRef, state_at: Time, cx: &mut Context<'_>) {
-    if group.get(chosen).is_none_or(Instance::is_down)
+    if group.get(chosen).is_none_or(|node| node.is_down() || has_restarted_as_replica(node, state_at))
         || cx.due(state_at + group.options.failover_timeout, "failover-timeout")
     {
         cx.event(Level::Warning, "-failover-abort-slave-timeout", group, &InstanceRef::Primary, "");
         attempt::abort(group, FailoverResult::ReplicaTimeout, cx);
     }
+}
+
+fn has_restarted_as_replica(node: &Instance, since: Time) -> bool {
+    node.data().is_some_and(|data| data.role == Role::Replica && data.restarted_at > Some(since))
 }
 
 /// After the promotion the other replicas are sent SLAVEOF, `parallel-syncs` at a time.

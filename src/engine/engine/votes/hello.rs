@@ -231,7 +231,7 @@ pub(crate) fn adopted(group: &mut Group, cx: &mut Context<'_>) {
         // An attempt of an older epoch ends, however far it is: its replica is not the primary.
         if group.failover.as_ref().is_some_and(|failover| failover.epoch <= adoption.epoch) {
             attempt::supersede(group, cx);
-            group.turn_at = group.odown_since.map(|_| cx.now);
+            group.attempts.set_turn(group.odown_since.map(|_| cx.now));
         }
         cx.shared.marked.insert(group.id);
         return;

@@ -2,7 +2,7 @@
 //! group over. [`Votes::evaluate`] has the order of the steps.
 
 mod attempt;
-mod candidates;
+mod choice;
 mod confirm;
 mod election;
 mod epochs;
@@ -26,7 +26,7 @@ use self::strict::Claims;
 use self::switchover::steps;
 use super::coordination::{Coordination, Plan};
 use super::monitor::opinions::{self, Question};
-use super::monitor::{former, lineage, pause, stranded};
+use super::monitor::{former, lineage, pause};
 use super::state::context::{Context, Saved, Shared};
 use super::state::failover::FailoverState;
 use super::state::group::Group;
@@ -34,6 +34,7 @@ use super::state::instance::InstanceRef;
 use super::state::links::{LinkId, Request};
 use super::state::{Groups, State};
 use super::switchover::{HandOver, Order};
+use crate::engine::monitor::{assessing, situation};
 use crate::protocol::resp::Reply;
 use crate::protocol::role::Role;
 use crate::types::action::{Actions, FailoverResult};
@@ -60,6 +61,8 @@ impl Coordination for Votes {
         newer_config::verify(group, cx);
         unsaved::announce_if_overdue(group, cx);
         pause::share(group, cx);
+        let situation = group.primary.is_down().then(|| situation::of(group, cx));
+        assessing::update(group, situation, cx);
         if cx.shared.tilt.active() {
             self.claims.end(group, FailoverResult::Superseded, cx);
             return opinions::ask_peers(group, None, cx);
@@ -68,7 +71,6 @@ impl Coordination for Votes {
             misnamed::follow_reported_primary(group, cx);
             outvoted::check(group, cx);
         }
-        stranded::update(group, &InstanceRef::Primary, cx);
         election::count_opinions(group, cx);
         if !self.claims.evaluate(group, cx) {
             attempt::end_if_paused(group, cx);
@@ -231,6 +233,14 @@ impl Coordination for Votes {
             Some(group) if group.is_strict() => self.claims.order(group, order, &mut cx),
             Some(group) => switchover::manual_failover(group, order, &mut cx),
             None => Ok(()),
+        }
+    }
+
+    fn force_request(&mut self, group: &mut Group, cx: &mut Context<'_>) -> bool {
+        if group.is_strict() {
+            self.claims.force_order(group, cx)
+        } else {
+            switchover::force_request(group, cx)
         }
     }
 

@@ -314,7 +314,7 @@ fn outlived_primary(group: &Group, node: &Instance, cx: &Context<'_>) -> bool {
     let (Some(data), Some(primary)) = (node.data(), group.primary.data()) else { return false };
     let (Some(own), Some(present)) = (data.history, primary.history) else { return false };
     let is_former = data.displaced.is_some() || present.previous == Some(own.id);
-    (primary.restarted || !data.was_linked)
+    (primary.restarted_at.is_some() || !data.was_linked)
         && data.freshness.is_fresh(cx.now)
         && data.other_replica.is_none()
         && !is_former

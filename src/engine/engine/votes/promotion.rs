@@ -1,12 +1,13 @@
-//! Failovers that don't choose among the candidates: an administrator has named the node with OVERWRITE, or the group
-//! is [stranded](crate::engine::monitor::stranded). The node may be the primary itself.
+//! Failovers that can promote the primary itself: an administrator has named a server with OVERWRITE, or a primary that
+//! reports the role of a replica regains its own.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::{attempt, candidates, newer_config};
+use super::{attempt, newer_config};
 use crate::engine::manual;
-use crate::engine::monitor::{changes, lineage, reboot, requests, rescue, role};
+use crate::engine::monitor::{changes, lineage, requests, rescue, role};
+use crate::engine::state::attempts::Attempts;
 use crate::engine::state::context::Context;
 use crate::engine::state::decisions::Promotion;
 use crate::engine::state::failover::FailoverState;
@@ -26,7 +27,7 @@ pub(super) fn step(group: &mut Group, cx: &mut Context<'_>) -> Option<bool> {
     let failover = group.failover.as_ref()?;
     let overwrites = failover.forced && group.order.overwrites;
     match failover.state {
-        FailoverState::SelectReplica => select(group, overwrites, cx),
+        FailoverState::SelectReplica if overwrites => overwrite(group, cx),
         FailoverState::WaitPromotion if failover.promoted.is_none() => wait_for_primary(group, cx),
         // The old primary must not go on accepting writes while the replicas copy the data.
         FailoverState::ReconfReplicas if overwrites => {
@@ -35,6 +36,7 @@ pub(super) fn step(group: &mut Group, cx: &mut Context<'_>) -> Option<bool> {
             Some(true)
         }
         FailoverState::WaitStart
+        | FailoverState::SelectReplica
         | FailoverState::SendNoOne
         | FailoverState::WaitPromotion
         | FailoverState::ReconfReplicas
@@ -42,29 +44,27 @@ pub(super) fn step(group: &mut Group, cx: &mut Context<'_>) -> Option<bool> {
     }
 }
 
-fn select(group: &mut Group, overwrites: bool, cx: &mut Context<'_>) -> Option<bool> {
-    let failover = group.failover.as_ref()?;
-    let (epoch, state_at) = (failover.epoch, failover.state_at);
-    let (which, why) = if overwrites {
-        let Ok(which) = manual::overwriting_node(group, group.order.to.as_ref()?, cx) else {
-            cx.event(Level::Warning, "-failover-abort-no-good-slave", group, &InstanceRef::Primary, "");
-            attempt::abort(group, FailoverResult::NoGoodReplica, cx);
-            return Some(false);
-        };
-        (which, "an administrator has decided that its data count. The other nodes discard theirs")
-    } else {
-        let which = group.stranded.clone().filter(|_| !failover.forced)?;
-        if reboot::info_is_awaited(group, state_at, cx) {
-            return (!cx.due(state_at + REPLY_LIMIT, "fresh INFO")).then_some(false);
-        }
-        group.decisions.promotion = Some(promotion(epoch, false, cx));
-        let keeps_role = which == InstanceRef::Primary && group.pause.holds(cx.now);
-        if !keeps_role && candidates::choose(group, false, cx).is_some() {
-            return None;
-        }
-        (which, "all running nodes are parked, or follow each other")
+fn overwrite(group: &mut Group, cx: &mut Context<'_>) -> Option<bool> {
+    let Ok(which) = manual::overwriting_node(group, group.order.to.as_ref()?, cx) else {
+        cx.event(Level::Warning, "-failover-abort-no-good-slave", group, &InstanceRef::Primary, "");
+        attempt::abort(group, FailoverResult::NoGoodReplica, cx);
+        return Some(false);
     };
-    group.decisions.promotion = Some(promotion(epoch, overwrites, cx));
+    plan_reconfiguration(group, true, cx);
+    promote(
+        group,
+        which,
+        "an administrator has decided that its data count. The other nodes discard theirs",
+        cx,
+    )
+}
+
+pub(super) fn promote(
+    group: &mut Group,
+    which: InstanceRef,
+    why: &str,
+    cx: &mut Context<'_>,
+) -> Option<bool> {
     let at = group.get(&which)?.address.shown_with_port(cx.shared.announce_hostnames);
     cx.log(Level::Warning, Some(group), format!("'{at}' becomes the primary of '{}': {why}", group.name));
     cx.event(Level::Warning, "+selected-slave", group, &which, "");
@@ -80,8 +80,12 @@ fn select(group: &mut Group, overwrites: bool, cx: &mut Context<'_>) -> Option<b
     Some(true)
 }
 
-fn promotion(epoch: u64, overwrites: bool, cx: &Context<'_>) -> Promotion {
-    Promotion { epoch, overwrites, until: cx.now + TIME_LIMIT + REPLY_LIMIT * 2, done: BTreeSet::new() }
+/// Lets [`reconfigure`] follow this attempt.
+pub(super) fn plan_reconfiguration(group: &mut Group, overwrites: bool, cx: &Context<'_>) {
+    let Some(failover) = &group.failover else { return };
+    let until = cx.now + TIME_LIMIT + REPLY_LIMIT * 2;
+    group.decisions.promotion =
+        Some(Promotion { epoch: failover.epoch, overwrites, until, done: BTreeSet::new() });
 }
 
 /// The primary keeps its address, and gets a new epoch when it reports its role.
@@ -91,7 +95,7 @@ fn wait_for_primary(group: &mut Group, cx: &mut Context<'_>) -> Option<bool> {
         let failover = group.failover.take()?;
         cx.event(Level::Warning, "+failover-end", group, &InstanceRef::Primary, "");
         attempt::observe_end(&failover, FailoverResult::Switched, cx);
-        group.attempt_at = None;
+        group.attempts = Attempts::default();
         registry::accept_primary(group, cx);
         newer_config::follow(group, String::new(), group.primary.address.clone(), failover.epoch, cx);
     } else if cx.due(state_at + REPLY_LIMIT, "the primary's role") {
@@ -122,10 +126,10 @@ pub(super) fn reconfigure(group: &mut Group, cx: &mut Context<'_>) {
         }
         let Some(node) = group.get(&which) else { continue };
         let Some(data) = node.data().filter(|data| !data.loading) else { continue };
-        let host = data.primary_host.as_deref().unwrap_or_default();
+
         let (stays, event) = match data.role {
             Role::Primary => (!overwrites || node.run_id == group.primary.run_id, "+convert-to-slave"),
-            Role::Replica => (cx.shared.names.equals(&target, host, data.primary_port), "+fix-slave-config"),
+            Role::Replica => (data.follows(&target, &cx.shared.names), "+fix-slave-config"),
         };
         if !stays && lineage::other_group(group, node, cx).is_none() {
             if !rescue::demote(group, &which, &target, cx) {

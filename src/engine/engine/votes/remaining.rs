@@ -53,7 +53,7 @@ fn is_undisputed(group: &Group, cx: &mut Context<'_>) -> bool {
     let wait = cx.shared.periods.publish_period() * 4;
     group.failover.is_none()
         && group.primary_works()
-        && group.attempt_at.is_none_or(|at| cx.due(at + wait, "another daemon's attempt"))
+        && group.attempts.last_at().is_none_or(|at| cx.due(at + wait, "another daemon's attempt"))
         && !attempt::is_adopting(group, cx)
         && !newer_config::is_pending(group, cx)
         && !newer_config::has_unverified_config(group, cx.now)

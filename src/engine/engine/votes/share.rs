@@ -44,7 +44,7 @@ pub(crate) fn receive(group: &mut Group, ask: &Ask, cx: &mut Context<'_>) -> boo
 
 /// Whether this daemon leads a failover by the default rules, or has voted for one that may still run.
 fn takes_part_in_default_failover(group: &Group, cx: &Context<'_>) -> bool {
-    let is_recent = group.attempt_at.is_some_and(|at| cx.now < at + group.options.failover_timeout);
+    let is_recent = group.attempts.last_at().is_some_and(|at| cx.now < at + group.options.failover_timeout);
     group.failover.is_some() || is_recent && group.ballot.epoch > group.config_epoch
 }
 

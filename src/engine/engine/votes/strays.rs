@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use super::{confirm, newer_config, outvoted};
-use crate::engine::monitor::{lineage, requests, rescue, role, stand_in, stranded};
+use crate::engine::monitor::promotions;
+use crate::engine::monitor::{lineage, requests, rescue, role};
 use crate::engine::state::context::Context;
 use crate::engine::state::faults::Mistake;
 use crate::engine::state::group::Group;
@@ -52,7 +53,7 @@ pub(crate) fn on_replica_reports_primary(group: &mut Group, name: &str, cx: &mut
         lineage::leave_unchanged(group, name, &reason, cx);
         return;
     }
-    if stand_in::is_left_alone(group, replica, cx) {
+    if promotions::is_left_alone(group, replica, cx) {
         return;
     }
     if may_demote_now(group, name, cx) {
@@ -87,7 +88,8 @@ fn may_demote_now(group: &mut Group, name: &str, cx: &mut Context<'_>) -> bool {
     let Some(displaced) = &mut data.displaced else { return false };
     let reports_primary_since = *displaced.reports_primary_since.get_or_insert(cx.now);
     let since = displaced.slaveof_sent_at.unwrap_or(reports_primary_since);
-    let successor = group.primary.data().filter(|data| !data.restarted).and_then(|data| data.history);
+    let successor =
+        group.primary.data().filter(|data| data.restarted_at.is_none()).and_then(|data| data.history);
     let (Some(now), Some(successor)) = (now, successor) else { return false };
     let certain = displaced.is_same_node(&run_id, &now, &successor)
         || (!in_doubt && cx.now >= reports_primary_since + FOREIGN_HELLO_WAIT);
@@ -157,7 +159,7 @@ pub(crate) fn on_replica_reports_replica(group: &mut Group, name: &str, cx: &mut
                 return;
             }
             // Nodes start parked for strict mode, and its first record needs them as replicas.
-            let is_new = group.options.strict > 0 && stranded::is_parked(data);
+            let is_new = group.options.strict > 0 && data.is_parked();
             let wait =
                 if is_new { cx.shared.periods.publish_period() } else { group.options.failover_timeout };
             let quiet = group.replicas.get(name).is_some_and(|replica| replica.no_recent_down(wait, cx.now));
@@ -207,5 +209,5 @@ fn repoint(group: &mut Group, name: &str, event: &'static str, cx: &mut Context<
 /// Whether this daemon has neither started nor voted for a failover of the group within `period`. A failover
 /// by another daemon assigns roles that this one doesn't know yet.
 fn no_attempt_within(group: &Group, period: Duration, cx: &Context<'_>) -> bool {
-    group.attempt_at.is_none_or(|at| cx.now > at + period)
+    group.attempts.last_at().is_none_or(|at| cx.now > at + period)
 }

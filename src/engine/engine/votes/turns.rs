@@ -6,11 +6,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::{candidates, epochs, newer_config};
+use super::{epochs, newer_config};
 use crate::engine::state::ballot;
 use crate::engine::state::context::Context;
 use crate::engine::state::failover::Failover;
-use crate::engine::state::group::{DELAY_AFTER_VOTE, Group};
+use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, Peer};
 use crate::engine::state::jitter::{self, DESYNC_MS};
 use crate::engine::state::links::Link;
@@ -29,9 +29,6 @@ const LONGEST_STEP: Duration = Duration::from_secs(4);
 /// A daemon that knows no replica to promote delays its next attempt by this time. It is longer than
 /// Sentinel's random delay plus the time in which a slow disk saves a vote.
 const NO_CANDIDATE_DELAY: Duration = Duration::from_secs(3);
-/// The time from the start of an attempt that failed to the next one, at first and at most.
-const FIRST_PAUSE: Duration = Duration::from_secs(1);
-const LONGEST_PAUSE: Duration = Duration::from_secs(32);
 /// How long a vote, or a candidate's reply about itself, is awaited. That reply also counts for this time.
 const ANSWER: Duration = Duration::from_secs(1);
 
@@ -49,7 +46,7 @@ fn rank(group: &Group, cx: &Context<'_>) -> u32 {
     let weight = |run_id: &str| jitter::hash(&[run_id, group.name.as_str()], epoch);
     let own = weight(&cx.shared.my_id);
     let before = group.peers.values().filter(|peer| !peer.is_down() && weight(&peer.run_id) < own).count();
-    let last = if candidates::choose(group, false, cx).is_some() { 0 } else { group.peers.len() };
+    let last = if group.assessment.can_promote() { 0 } else { group.peers.len() };
     // Another daemon may reach that replica, which may have more than those that this one would choose from.
     let is_missed = |node: &Instance| {
         let silent_since = cx.shared.links.get(node.link).and_then(Link::silent_since);
@@ -106,31 +103,13 @@ pub(super) fn can_elect(group: &Group, cx: &Context<'_>) -> bool {
     1 + answering(group, cx).count() >= ballot::needed(group.peers.len(), group.quorum())
 }
 
-/// Until when this daemon's votes for others delay it. `attempt_at` is the first of them: repeated requests can't
-/// hold this daemon back for ever.
-fn end_of_votes_delay(group: &Group, attempt_at: Time) -> Time {
-    let longest = attempt_at + DELAY_AFTER_VOTE.min(group.options.failover_timeout * 2);
-    group.vote_wait_until.map_or(longest, |until| until.min(longest))
-}
-
-/// When an attempt may follow one that began at `attempt_at`. For a daemon that voted, this is the time of
-/// its vote, which is later than the start of the attempt. So the daemon that made the attempt would always
-/// be the next to try, even if it knows no replica to promote. Such a daemon waits longer, to let the others
-/// go first.
-pub(super) fn next_attempt_at(group: &Group, attempt_at: Time, cx: &Context<'_>) -> Time {
-    let usable = candidates::choose(group, false, cx).is_some();
-    let can_succeed = usable && can_elect(group, cx);
-    let spacing = group.options.failover_timeout * 2;
-    let pause = doubled(FIRST_PAUSE, group.failed_attempts.saturating_sub(1), LONGEST_PAUSE);
-    let own_spacing = if can_succeed { pause.min(spacing) } else { spacing };
-    let end = match (group.voted_for_other, can_succeed) {
-        (true, true) => end_of_votes_delay(group, attempt_at),
-        (true, false) => attempt_at + spacing.min(DELAY_AFTER_VOTE),
-        (false, _) => attempt_at + own_spacing,
-    };
-    let end = group.own_attempt_at.map_or(end, |own| end.max(own + own_spacing));
+/// When an attempt may follow the last one. A vote is later than the start of its attempt, so the daemon that made the
+/// attempt would always be the next to try. If it knows no replica to promote, it waits longer to let the others go first.
+pub(super) fn next_attempt_at(group: &Group, cx: &Context<'_>) -> Option<Time> {
+    let usable = group.assessment.can_promote();
+    let end = group.attempts.next_at(group.options.failover_timeout * 2, usable && can_elect(group, cx))?;
     let comes_last = end <= cx.now && !cx.shared.faults.slow() && !usable;
-    if comes_last { end + NO_CANDIDATE_DELAY } else { end }
+    Some(if comes_last { end + NO_CANDIDATE_DELAY } else { end })
 }
 
 /// Whether this daemon, which is a candidate, must stand again now in a later epoch.
@@ -153,8 +132,10 @@ pub(super) fn is_repeat_due(group: &mut Group, cx: &mut Context<'_>) -> bool {
     if let Some(failover) = &mut group.failover {
         failover.again_at = Some(again_at);
     }
-    let voted_at = group.attempt_at.filter(|_| has_voted_since && group.voted_for_other);
-    let due_at = voted_at.map_or(again_at, |at| again_at.max(end_of_votes_delay(group, at)));
+    let due_at = match group.attempts.end_of_votes_delay(group.options.failover_timeout * 2) {
+        Some(end) if has_voted_since => again_at.max(end),
+        Some(_) | None => again_at,
+    };
     cx.due(due_at, "next election") && (overtaken || !is_rival_leading(group, due_at, cx))
 }
 

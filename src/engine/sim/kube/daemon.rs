@@ -7,9 +7,10 @@ use bytes::Bytes;
 
 use super::world::{Conn, DAEMON_PORT, Event, Life, World};
 use crate::engine::Engine;
+use crate::engine::state::faults::Faults;
 use crate::protocol::resp::Reply;
 use crate::types::action::{Action, Level, LinkRole};
-use crate::types::ids::ClientId;
+use crate::types::ids::{ClientId, GroupName};
 use crate::types::input::Input;
 use crate::types::machine::Machine;
 use crate::types::settings::{Fleet, Node, Settings};
@@ -27,6 +28,10 @@ pub(super) struct Daemon {
     pub(super) engine: Option<Engine>,
     /// The configuration file of a daemon that votes. A member of a fleet has none.
     pub(super) file: Option<Settings>,
+    /// `vedette fast-down-after-milliseconds` in that file.
+    pub(super) fast_down_after: BTreeMap<GroupName, Duration>,
+    /// What its engine does differently from its next start on.
+    pub(super) faults: Faults,
     pub(super) has_full_disk: bool,
     /// What the saves under way will write there.
     saving: VecDeque<Settings>,
@@ -63,6 +68,8 @@ impl World {
             observes: false,
             engine: None,
             file: None,
+            fast_down_after: BTreeMap::new(),
+            faults: Faults::default(),
             has_full_disk: false,
             saving: VecDeque::new(),
             frozen_until: None,
@@ -100,11 +107,15 @@ impl World {
             pods: BTreeMap::new(),
             services: BTreeMap::new(),
         };
-        let node =
-            Node { port: DAEMON_PORT, fleet: daemon.file.is_none().then_some(fleet), ..Node::default() };
+        let node = Node {
+            port: DAEMON_PORT,
+            fleet: daemon.file.is_none().then_some(fleet),
+            fast_down_after: daemon.fast_down_after.clone(),
+            ..Node::default()
+        };
         let settings =
             Settings { announce_ip: Some(daemon.ip.clone()), ..daemon.file.clone().unwrap_or_default() };
-        let mut engine = Engine::new(settings, node, seed, Level::Notice, now);
+        let mut engine = Engine::new(settings, node, seed, Level::Notice, now).with_faults(daemon.faults);
         let mut out = Vec::new();
         engine.start(now, &mut out);
         daemon.engine = Some(engine);

@@ -4,6 +4,8 @@
 mod api;
 mod daemon;
 mod delays;
+#[cfg(test)]
+mod differential;
 mod node;
 mod rules;
 mod run;

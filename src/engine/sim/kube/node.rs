@@ -27,6 +27,8 @@ pub(super) struct DataPod {
     pub(super) waiting: Vec<(ClientKey, Vec<Bytes>)>,
     /// The replication link to its primary.
     link: Option<ClientKey>,
+    /// How long the replication stream takes to reach it.
+    pub(super) lag: Duration,
     deleting: bool,
     wake_at: Option<Time>,
 }
@@ -48,6 +50,7 @@ impl World {
             frozen: false,
             waiting: Vec::new(),
             link: None,
+            lag: Duration::ZERO,
             deleting: false,
             wake_at: None,
         });
@@ -354,7 +357,7 @@ impl World {
             }
             Effect::ToReplica(key, message) => {
                 if let Some(&(replica, _)) = self.links.get(&key) {
-                    let due = self.due((4, key, 0));
+                    let due = self.due_after((4, key, 0), self.pods[replica.0].lag);
                     self.queue.push(due, Event::ToReplica { to: replica, link: key, message });
                 }
             }
@@ -423,6 +426,9 @@ impl World {
 
     pub(super) fn deliver_to_replica(&mut self, to: Life, link: ClientKey, message: ReplMsg) {
         if !self.replica(to, link) {
+            return;
+        }
+        if self.loses_unsent_stream && !self.links.contains_key(&link) {
             return;
         }
         self.observe_copy(to.0, &message);

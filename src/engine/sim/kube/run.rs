@@ -37,6 +37,18 @@ pub(super) fn populate(world: &mut World, annotations: &[(&str, &str)]) {
         let ip = world.pods[first].ip.clone();
         world.add_pod(Some(ip));
     }
+    add_service(world, annotations);
+    for _ in 0..SIZE {
+        world.add_daemon();
+    }
+    world.run_for(Duration::from_millis(500));
+    for at in 0..3 {
+        world.write(first, at);
+    }
+}
+
+/// Creates the Service that defines the group.
+pub(super) fn add_service(world: &mut World, annotations: &[(&str, &str)]) {
     let text = |(key, value): &(&str, &str)| ((*key).to_owned(), (*value).to_owned());
     let service = Service {
         name: "redis".to_owned(),
@@ -52,13 +64,6 @@ pub(super) fn populate(world: &mut World, annotations: &[(&str, &str)]) {
         deleting: false,
     };
     world.api.put_service(service);
-    for _ in 0..SIZE {
-        world.add_daemon();
-    }
-    world.run_for(Duration::from_millis(500));
-    for at in 0..3 {
-        world.write(first, at);
-    }
 }
 
 /// The result of a run.

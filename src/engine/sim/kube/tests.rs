@@ -90,13 +90,14 @@ fn refused_connections_start_a_failover_early() {
 }
 
 #[test]
-fn a_primary_whose_pod_is_recreated_becomes_a_replica() {
-    let mut world = world(4, QUICK);
-    world.wait_until_started();
-    world.recreate_pod(0, false);
-    world.wait_for("a new primary", 20, |world| world.agree_on(1) || world.agree_on(2));
-    let answers: Vec<_> = world.owned_answer(0).into_iter().collect();
-    assert_ne!(answers[0].0, world.pods[0].ip);
+fn a_primary_whose_pod_is_recreated_at_once_keeps_its_role_only_with_its_data() {
+    for loses_data in [false, true] {
+        let mut world = world(4, QUICK);
+        world.wait_until_started();
+        world.recreate_pod(0, loses_data);
+        world.wait_for("a primary", 20, |world| (0..3).any(|pod| world.agree_on(pod)));
+        assert_eq!(world.agree_on(0), !loses_data);
+    }
 }
 
 #[test]
@@ -128,6 +129,7 @@ fn restarted_replicas_wait_while_the_primary_loads_its_data() {
     world.kill_container(1);
     world.kill_container(2);
     assert!(world.write(0, 77));
+    world.run_for(Duration::from_secs(2));
     world.kill_container(0);
     world.start_container(1, false);
     world.start_container(2, false);

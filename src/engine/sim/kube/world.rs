@@ -134,6 +134,8 @@ pub(crate) struct World {
     pub(super) persistence: Option<Persistence>,
     /// `min-replicas-to-write` of data nodes that start.
     pub(super) min_replicas: usize,
+    /// What a replica has not received is lost when its primary exits or closes the link.
+    pub(super) loses_unsent_stream: bool,
     /// What each message takes in addition.
     pub(super) latency: Duration,
     /// How long a daemon's disk takes.
@@ -167,6 +169,7 @@ impl World {
             loads: false,
             persistence: None,
             min_replicas: 0,
+            loses_unsent_stream: false,
             latency: Duration::ZERO,
             save_lag: Duration::ZERO,
             delayed: None,

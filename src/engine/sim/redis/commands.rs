@@ -38,6 +38,8 @@ impl FakeRedis {
     }
 
     fn serve(&mut self, client: ClientKey, args: &[Bytes], now: Time, effects: &mut Vec<Effect>) -> bool {
+        self.count_command();
+        let is_misconfigured = self.has_disk_fault(DiskFault::Append);
         let Some(state) = self.clients.get_mut(&client) else { return true };
         let words = upper(args);
         let allowed =
@@ -51,6 +53,8 @@ impl FakeRedis {
             Some("NOAUTH Authentication required.")
         } else if self.loading_until.is_some() && (words.starts_with("SLAVEOF") || words == "PING") {
             Some("LOADING Redis is loading the dataset in memory")
+        } else if is_misconfigured && words == "PING" {
+            Some(details::MISCONF)
         } else if self.busy.is_some() && !BUSY_ALLOWED.iter().any(|listed| words.starts_with(listed)) {
             Some("BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.")
         } else {
@@ -109,6 +113,10 @@ impl FakeRedis {
             "FUNCTION" => self.change_mark(args, now, effects),
             "ROLE" => self.role_reply(),
             "SLAVEOF" => self.slaveof(args, now, effects),
+            "CONFIG" if words.eq_ignore_ascii_case("CONFIG GET save") => {
+                let is_cache = self.details.as_ref().is_some_and(|details| details.is_cache);
+                Reply::Array(vec![Reply::bulk("save"), Reply::bulk(if is_cache { "" } else { "3600 1" })])
+            }
             "CONFIG" if words.starts_with("CONFIG GET") => {
                 let all = [
                     ("min-replicas-to-write", self.min_replicas),
@@ -236,10 +244,13 @@ impl FakeRedis {
         Reply::Int(i64::try_from(before - self.clients.len()).unwrap_or(0))
     }
 
-    fn publish(&self, args: &[Bytes], effects: &mut Vec<Effect>) -> Reply {
+    fn publish(&mut self, args: &[Bytes], effects: &mut Vec<Effect>) -> Reply {
         let [_, channel, payload] = args else {
             return Reply::err("ERR wrong number of arguments for 'publish' command");
         };
+        if self.details.is_some() && self.is_primary() && self.has_backlog && self.loading_until.is_none() {
+            self.feed(Item::Hello, effects);
+        }
         let mut receivers = 0;
         for (key, _) in self.clients.iter().filter(|(_, client)| client.subscribed) {
             receivers += 1;

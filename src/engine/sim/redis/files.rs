@@ -75,12 +75,15 @@ impl FakeRedis {
     /// Adds the lines of INFO that tell where its data come from.
     pub(super) fn info_files(&self, text: &mut String) {
         let Some(persistence) = self.persistence else { return };
-        let (loaded, changes) = self.data.split_at(self.base.writes);
-        let keys = keys_after(loaded);
+        let keys = keys_after(&self.data[..self.base.writes]);
+        let saved_writes = match &self.details {
+            Some(details) if details.saves > 0 => details.snapshot.data.len(),
+            Some(_) | None => self.base.writes,
+        };
         let base_size = (EMPTY_SNAPSHOT + KEY_SIZE * keys) as u64;
         let fields = [
-            ("rdb_changes_since_last_save", changes.len() as u64),
-            ("rdb_saves", 0),
+            ("rdb_changes_since_last_save", (self.data.len() - saved_writes) as u64),
+            ("rdb_saves", self.details.as_ref().map_or(0, |details| details.saves)),
             ("rdb_last_load_keys_loaded", keys as u64),
             ("aof_enabled", persistence.appends().into()),
             ("sync_full", self.full_syncs),

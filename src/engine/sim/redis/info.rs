@@ -14,20 +14,32 @@ impl FakeRedis {
         );
         let _ = write!(text, "\r\n# Persistence\r\nloading:{}\r\n", u8::from(self.loading_until.is_some()));
         self.info_files(&mut text);
+        self.info_details(now, &mut text);
         text.push_str("\r\n# Replication\r\n");
         match &self.role {
             Role::Primary => text.push_str("role:master\r\n"),
             Role::Replica(f) => self.info_replica(f, now, &mut text),
         }
-        let rows: Vec<_> = self.replicas().collect();
+        let rows: Vec<_> = self.clients.values().filter_map(|client| client.replica.as_ref()).collect();
         let _ = write!(text, "connected_slaves:{}\r\n", rows.len());
         if self.min_replicas > 0 {
             let _ = write!(text, "min_slaves_good_slaves:{}\r\n", self.good_replicas(now));
         }
-        for (n, (ip, port, online)) in rows.into_iter().enumerate() {
+        for (n, Replica { ip, port, copy_at, acknowledged }) in rows.into_iter().enumerate() {
+            let online = copy_at.is_none();
             let state = if online { "online" } else { "send_bulk" };
-            let offset = if online { self.offset } else { 0 };
-            let _ = write!(text, "slave{n}:ip={ip},port={port},state={state},offset={offset},lag=0\r\n");
+            let (offset, lag) = match acknowledged {
+                _ if !online => (0, 0),
+                (offset, at) if self.details.is_some() => (*offset, now.since(*at).as_secs()),
+                _ => (self.offset, 0),
+            };
+            let _ = write!(text, "slave{n}:ip={ip},port={port},state={state},offset={offset},lag={lag}\r\n");
+        }
+        if self.is_starting(now) {
+            // Until it has read the replication id from its snapshot, it reports a random one.
+            let id = if self.has_position { &self.run_id } else { &self.history };
+            let _ = write!(text, "master_replid:{id}\r\nmaster_repl_offset:0\r\nsecond_repl_offset:-1\r\n");
+            return text;
         }
         let (old, end) = match &self.old_history {
             Some((old, end)) => (old.as_str(), i128::from(*end)),
@@ -46,7 +58,7 @@ impl FakeRedis {
 
     fn info_replica(&self, f: &Following, now: Time, text: &mut String) {
         let up = f.link == Link::Up;
-        let received = if self.has_position { self.offset } else { 1 };
+        let received = if self.has_position && !self.is_starting(now) { self.offset } else { 1 };
         let _ = write!(
             text,
             "role:slave\r\nmaster_host:{}\r\nmaster_port:{}\r\nmaster_link_status:{}\r\nmaster_last_io_seconds_ago:{}\r\nmaster_sync_in_progress:{}\r\nslave_read_repl_offset:{}\r\nslave_repl_offset:{}\r\n",

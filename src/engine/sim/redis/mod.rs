@@ -5,6 +5,7 @@
 //! write numbers, so that two nodes can be compared.
 
 mod commands;
+pub(crate) mod details;
 pub(crate) mod files;
 mod info;
 mod marks;
@@ -17,6 +18,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use self::details::{Details, DiskFault};
 use self::files::{Base, Persistence};
 use super::rng::Rng;
 use crate::protocol::mark::Mark;
@@ -68,6 +70,8 @@ pub(crate) enum Item {
     Mark(Option<Mark>),
     /// The primary's PING.
     Ping,
+    /// A hello that a daemon has published on the primary.
+    Hello,
 }
 
 impl Item {
@@ -76,6 +80,7 @@ impl Item {
             Self::Write(_) => 30,
             Self::Mark(_) => 120,
             Self::Ping => 14,
+            Self::Hello => 135,
         }
     }
 }
@@ -143,6 +148,7 @@ pub(crate) struct FakeRedis {
     has_backlog: bool,
     /// `None`: INFO says nothing about its files, and each write adds a key.
     persistence: Option<Persistence>,
+    details: Option<Details>,
     /// As a replica it can ask for a partial resynchronization.
     has_position: bool,
     base: Base,
@@ -156,7 +162,7 @@ pub(crate) struct FakeRedis {
     pause_expired: Option<Time>,
     /// A command that the node's ACL denies.
     pub(crate) refuses: Option<&'static str>,
-    /// `min-replicas-to-write`. With 0 replicas send no acknowledgements.
+    /// `min-replicas-to-write`.
     pub(crate) min_replicas: usize,
     clients: BTreeMap<ClientKey, Client>,
     next_ping_at: Time,
@@ -265,6 +271,7 @@ impl FakeRedis {
             backlog: VecDeque::new(),
             has_backlog: true,
             persistence: None,
+            details: None,
             has_position: true,
             base: durable.base,
             full_syncs: 0,
@@ -316,16 +323,24 @@ impl FakeRedis {
     /// A client writes. Returns whether the write was acknowledged. During a pause the client gives up at
     /// once.
     pub(crate) fn write(&mut self, id: u32, now: Time, effects: &mut Vec<Effect>) -> bool {
-        self.end_expired(now);
-        let held = self.loading_until.is_some() || self.busy.is_some() || self.paused_until.is_some();
-        if held || self.role != Role::Primary || self.good_replicas(now) < self.min_replicas {
+        if !self.accepts_writes(now) {
             return false;
         }
+        self.count_command();
         self.data.push(id);
         if self.has_backlog {
             self.feed(Item::Write(id), effects);
         }
         true
+    }
+
+    pub(crate) fn accepts_writes(&mut self, now: Time) -> bool {
+        self.end_expired(now);
+        let held = self.loading_until.is_some() || self.busy.is_some() || self.paused_until.is_some();
+        !held
+            && self.is_primary()
+            && self.good_replicas(now) >= self.min_replicas
+            && !self.has_disk_fault(DiskFault::Append)
     }
 
     #[cfg(test)]
@@ -392,7 +407,7 @@ impl FakeRedis {
                 }
                 Link::Dialing | Link::Handshake | Link::Transfer | Link::Up => {
                     offer(f.last_io + self.config.repl_timeout);
-                    if self.min_replicas > 0 {
+                    if self.sends_acknowledgements() {
                         offer(self.next_ack_at);
                     }
                 }

@@ -24,7 +24,7 @@ impl FakeRedis {
         match &self.role {
             Role::Primary => {
                 if self.next_ping_at <= now {
-                    self.next_ping_at = now + PING_EVERY;
+                    self.next_ping_at = now + self.ping_period();
                     if self.clients.values().any(|client| client.replica.is_some()) {
                         self.feed(Item::Ping, effects);
                     }
@@ -88,6 +88,7 @@ impl FakeRedis {
                 (self.data, self.mark) = (data, mark);
                 self.base = Base { writes: self.data.len(), offset };
                 (self.has_backlog, self.has_position) = (true, true);
+                self.replace_snapshot();
                 self.backlog.clear();
                 self.drop_replicas(effects);
                 let loading = self.rng.below(200);
@@ -107,19 +108,32 @@ impl FakeRedis {
                 match item {
                     Item::Write(id) => self.data.push(id),
                     Item::Mark(mark) => self.mark = mark,
-                    Item::Ping => {}
+                    Item::Ping | Item::Hello => {}
                 }
+                self.count_command();
                 self.feed(item, effects);
                 debug_assert_eq!(self.offset, offset, "the stream has a hole");
             }
             ReplMsg::Psync { .. } | ReplMsg::Ack(_) => {}
         }
-        self.acknowledge(now, effects);
+        // A real replica waits for its timer, unless the client sends WAIT, as it does in a strict group.
+        if self.min_replicas > 0 || self.details.is_none() {
+            self.acknowledge(now, effects);
+        }
+    }
+
+    const fn ping_period(&self) -> Duration {
+        if self.details.is_some() { details::DEFAULT_PING_PERIOD } else { PING_EVERY }
+    }
+
+    /// Acknowledgements are simulated only where something reads them.
+    pub(super) const fn sends_acknowledgements(&self) -> bool {
+        self.min_replicas > 0 || self.details.is_some()
     }
 
     fn acknowledge(&mut self, now: Time, effects: &mut Vec<Effect>) {
         self.next_ack_at = now + RETRY_AFTER;
-        if self.min_replicas > 0 && self.following().is_some_and(|(.., is_up)| is_up) {
+        if self.sends_acknowledgements() && self.following().is_some_and(|(.., is_up)| is_up) {
             effects.push(Effect::ToPrimary(ReplMsg::Ack(self.offset)));
         }
     }

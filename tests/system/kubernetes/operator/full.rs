@@ -99,12 +99,12 @@ impl<'a> Filling<'a> {
         wait_for(&["master_link_down_since_seconds:-1"]);
         self.volumes[self.small].mount(&format!("remount,size={}", (2 << 20) + self.written * BYTES * 3 / 2));
         // The vedettes do this only if the replica is back before they report the primary as down.
-        let mut replica = self.site.kubelet.connect(&format!("cache-{}", self.small)).unwrap();
-        assert_eq!(
-            replica.call(&["AUTH", "vedette", &self.site.secret("cache-users", "vedette")]).text(),
-            "OK"
-        );
-        let reply = replica.call(&["SLAVEOF", &self.site.kubelet.address(&self.primary).unwrap(), "6379"]);
+        // Each of their claims closes all other connections of this user.
+        let reply = poll("the replica answers SLAVEOF", || {
+            let mut replica = self.site.kubelet.connect(&format!("cache-{}", self.small))?;
+            replica.command(&["AUTH", "vedette", &self.site.secret("cache-users", "vedette")])?;
+            replica.command(&["SLAVEOF", &self.site.kubelet.address(&self.primary).unwrap(), "6379"])
+        });
         assert!(!reply.is_error(), "{reply:?}");
         wait_for(&["master_link_status:up", "aof_last_bgrewrite_status:err", "aof_rewrite_in_progress:0"]);
     }

@@ -31,7 +31,7 @@ impl FailoverMachine {
 
     /// Whether an automatic failover would only be refused or undone.
     pub(crate) fn is_futile(&self) -> bool {
-        self.strict.is_refused || self.lacks_room && self.retry_at().is_some()
+        self.strict.is_refused || self.has_no_candidate
     }
 
     /// When a failover may follow an undone one. A requested failover doesn't wait, nor does a failover after

@@ -2,35 +2,33 @@
 
 use std::time::Duration;
 
-use super::candidates::{any_holds_recorded_data, best, choose_restarted, is_recorded_primary, replacement};
+use super::held_lease::Grounds;
 use super::held_lease::HeldLease;
 use super::instance::Instance;
 use super::lease::Primary;
-use super::linked;
-use super::messages::Listed;
+use super::lineage::{self, is_recorded_primary};
+use super::messages::instance;
 use super::progress::{Failover, SWITCHOVER};
 use super::rules::Rule;
+use super::situation;
 use super::state::FailoverMachine;
-use crate::types::ids::PodUid;
+use crate::engine::policy::{self, Disk, Refusal, Situation, Verdict};
 use crate::types::lease::Purpose;
 use crate::types::time::Time;
 
 /// What follows from the present answers.
 pub(crate) enum Choice {
-    /// Promote this replica.
-    Candidate(Instance),
+    /// Promote this server. There are no grounds if an earlier choice is continued.
+    Candidate(Instance, Option<Grounds>),
     /// Wait for answers that are under way.
     Wait,
     /// Ask the nodes again.
     AskAgain,
     /// No node can be promoted, and no earlier candidate can become a primary any more.
-    None {
-        /// No node holds the recorded history.
-        no_recorded_data: bool,
-    },
+    None,
 }
 
-/// Chooses the replica that takes the place of the recorded primary.
+/// Asks the failover policy, once the answers that could change its decision have arrived.
 pub(crate) fn candidate(
     machine: &FailoverMachine,
     hold: &HeldLease,
@@ -40,62 +38,78 @@ pub(crate) fn candidate(
     if is_stopped_switchover(machine, hold, failover) {
         return Choice::AskAgain;
     }
-    let previous = failover.candidate.as_ref().filter(|candidate| can_serve(machine, hold, candidate));
-    let continued = previous.filter(|candidate| !hold.not_promoted.contains(&candidate.run_id));
-    let replica = || replacement(machine, hold, failover.from.as_ref());
-    // If no other node can be promoted, the same one is tried again.
-    let retried = || previous.cloned();
-    let no_recorded_data = !any_holds_recorded_data(&hold.fences, &hold.lease);
-    let waited = now >= hold.claimed_at + machine.config.cold_start_wait;
-    let is_recorded = |(uid, node): (&PodUid, &Listed)| {
-        hold.lease.primary.as_ref().is_some_and(|primary| is_recorded_primary(primary, uid, node))
-    };
-    let all_there =
-        machine.nodes.len() > hold.lease.replicas.allowed.len() && machine.nodes.iter().any(is_recorded);
-    let all = all_reported_data(machine, hold) && (all_there || waited);
-    let has_reported = |node: (&PodUid, &Listed)| is_recorded(node) && hold.fences.status(node.0).is_some();
-    let awaited = primary_data_pending(machine, hold, hold.lease.primary.as_ref())
-        || machine.awaits_last_primary && !machine.nodes.iter().any(has_reported);
-    let restarted = || {
-        let may = hold.target.is_none() && no_recorded_data && !awaited && (all || waited);
-        let best = may.then(|| choose_restarted(&hold.fences, &machine.nodes, &hold.lease, all)).flatten();
-        best.filter(|best| {
-            machine.may_promote_empty
-                || linked::missed_by(best, &hold.lease, &hold.fences, &machine.nodes).is_empty()
-        })
-    };
-    let last_resort = || choose_empty(machine, hold);
+    // A recorded candidate may have been promoted already.
+    let recorded = failover.candidate.as_ref().filter(|candidate| can_serve(machine, hold, candidate));
+    if let Some(candidate) = recorded.filter(|candidate| !hold.not_promoted.contains(&candidate.run_id)) {
+        return Choice::Candidate(candidate.clone(), None);
+    }
+    let situation = situation::under_claim(machine, hold, now);
+    let decision = policy::decide(&situation);
     // A node that is down, or that was just asked again, may still answer.
     let is_pending = machine.nodes.keys().any(|uid| hold.fences.awaits_answer(uid));
-    match continued.cloned().or_else(replica).or_else(retried).or_else(restarted).or_else(last_resort) {
-        // A node that just restarted may hold data.
-        Some(candidate) if is_pending && is_empty(hold, &candidate) => Choice::Wait,
-        Some(candidate) => Choice::Candidate(candidate),
-        // Nodes that haven't answered may hold the recorded history.
-        None if no_recorded_data
-            && (awaited || !all && !waited)
-            && hold.fences.statuses().next().is_some() =>
-        {
-            Choice::AskAgain
-        }
-        None if is_pending => Choice::Wait,
-        None if tried_cannot_be_promoted(machine, hold, failover, now) => Choice::None { no_recorded_data },
-        None => Choice::AskAgain,
+    let is_primary_pending = is_primary_expected(machine, hold, &situation, &decision.verdict);
+    // A longer wait releases the Lease, so that an administrator's request can get it.
+    let held_until = hold.claimed_at + machine.config.cold_start_wait;
+    match decision.verdict {
+        _ if is_primary_pending => return Choice::Wait,
+        Verdict::Promote { node, lack } => match promotable(machine, hold, &node) {
+            Some(chosen) if is_pending && is_empty(hold, &chosen) => return Choice::Wait,
+            Some(chosen) if now < held_until && may_be_leftover(hold, &situation, &chosen) => {
+                return Choice::AskAgain;
+            }
+            Some(chosen) => return Choice::Candidate(chosen, Some(Grounds { rules: decision.rules, lack })),
+            None => {}
+        },
+        Verdict::AwaitLoading { .. } if now < held_until => return Choice::AskAgain,
+        Verdict::Wait { until } if until <= held_until => return Choice::AskAgain,
+        Verdict::NeedsPerson(Refusal::Paused) => return Choice::None,
+        Verdict::Keep | Verdict::AwaitLoading { .. } | Verdict::Wait { .. } | Verdict::NeedsPerson(_) => {}
+    }
+    if is_pending {
+        Choice::Wait
+    } else if tried_cannot_be_promoted(machine, hold, failover, now) {
+        Choice::None
+    } else {
+        Choice::AskAgain
     }
 }
 
-/// Chooses an empty replica, so that a cache comes back without its primary. All nodes that are up must be empty, and
-/// the wait for the primary must be over, or an administrator accepts the loss.
-fn choose_empty(machine: &FailoverMachine, hold: &HeldLease) -> Option<Instance> {
-    let is_accepted = hold.target.as_ref().map(|target| target.accepts_loss);
-    let has_waited = is_accepted.unwrap_or(machine.may_promote_empty && is_wanted(machine, hold));
-    let is_empty =
-        |uid: &PodUid, node: &Listed| hold.fences.status(uid).map_or(node.down, |status| status.empty);
-    if !has_waited || !machine.nodes.iter().all(|(uid, node)| is_empty(uid, node)) {
+/// A claim doesn't wait for the answer of a primary that is down, unless there is a sign that it runs, or its
+/// successor may lack writes.
+fn is_primary_expected(
+    machine: &FailoverMachine,
+    hold: &HeldLease,
+    situation: &Situation,
+    verdict: &Verdict,
+) -> bool {
+    let Some(committed) = &hold.lease.primary else { return false };
+    let Some(uid) = situation::primary_pod(machine, committed) else { return false };
+    let monitored = machine.monitored.as_ref().map(|monitored| &monitored.primary);
+    let has_answered = monitored.is_some_and(|it| {
+        it.restart.is_some() || it.demoted_at().is_some() || it.server.report.disk == Disk::Fails
+    });
+
+    let chosen = verdict.promoted().and_then(|name| situation.replica(name));
+    hold.fences.awaits_answer(uid)
+        && (has_answered || chosen.is_some_and(|node| !policy::stayed_connected(situation, node)))
+}
+
+/// Whether an empty primary would be replaced by a file that may yet turn out to be left over in a cache.
+fn may_be_leftover(hold: &HeldLease, situation: &Situation, chosen: &Instance) -> bool {
+    let primary = &situation.primary.server;
+    primary.answers() && primary.has_nothing() && hold.fences.details(&chosen.uid).is_persistence_pending
+}
+
+/// The process that the policy has chosen. An empty one isn't promoted beside a Pod with unknown data: that is
+/// `DataDiverged`, and an administrator decides.
+fn promotable(machine: &FailoverMachine, hold: &HeldLease, name: &str) -> Option<Instance> {
+    let (uid, _) = machine.nodes.iter().find(|(_, node)| situation::name_of(node) == name)?;
+    let status = hold.fences.status(uid)?;
+    if status.empty && !lineage::nodes_with_unknown_data(&hold.lease, &hold.fences, &machine.nodes).is_empty()
+    {
         return None;
     }
-    let is_named = |uid: &PodUid| hold.target.as_ref().is_none_or(|target| target.uid == *uid);
-    best(hold.fences.statuses(), &machine.nodes, |uid, status| status.busy || !is_named(uid))
+    instance(uid, status, &machine.nodes)
 }
 
 /// Whether every listed node has answered over a fenced connection, or isn't waited for any more: it is down,
@@ -167,7 +181,7 @@ fn is_stopped_switchover(machine: &FailoverMachine, hold: &HeldLease, failover: 
 }
 
 /// Whether there is nothing to do: no failover is wanted any more, the old primary works, and there can be no
-/// other one. Or a pause has begun before any candidate was chosen.
+/// other one.
 pub(crate) fn is_false_alarm(
     machine: &FailoverMachine,
     hold: &HeldLease,
@@ -176,9 +190,7 @@ pub(crate) fn is_false_alarm(
 ) -> bool {
     let lives = failover.from.as_ref().is_some_and(|from| hold.fences.is_primary(from) == Some(true));
     let stays = lives && !is_wanted(machine, hold) || is_stopped_switchover(machine, hold, failover);
-    let is_paused =
-        machine.is_paused && !hold.forced && failover.why != SWITCHOVER && failover.tried.is_empty();
-    is_paused || stays && tried_cannot_be_promoted(machine, hold, failover, now)
+    stays && tried_cannot_be_promoted(machine, hold, failover, now)
 }
 
 /// Whether every candidate so far is fenced and is a replica, or has ended. Any other may still be promoted

@@ -2,7 +2,7 @@
 
 use super::instance::Instance;
 use super::messages::Role;
-use crate::engine::select::Standing;
+use crate::engine::policy::Standing;
 use crate::protocol::copy::DataCopy;
 use crate::types::ids::PodUid;
 

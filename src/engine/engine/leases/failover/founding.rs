@@ -2,13 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use super::candidates::{has_recorded_history, instance, pod_order};
 use super::fences::Fences;
 use super::instance::Instance;
 use super::lease::Primary;
 use super::lineage::{recorded_line, share_history};
-use super::messages::{Listed, NodeStatus, Role, may_hold_data};
-use crate::engine::select::{self, Candidate, Origin};
+use super::messages::{Listed, NodeStatus, Role, instance, may_hold_data};
+use crate::engine::policy::{FileRank, Fitness, Origin, Rank};
 use crate::types::ids::PodUid;
 
 /// The result of a search for the primary when no Lease names one.
@@ -32,15 +31,17 @@ fn most_data<'g>(
         .statuses()
         .filter(|(_, status)| !status.busy && status.priority != 0 && (!data || !status.empty));
     let line = recorded_line(remembered);
-    select::first(eligible.filter_map(|(uid, status)| {
-        let candidate = Candidate {
-            standing: fences.standing(uid, &line),
-            origin: if has_recorded_history(status, remembered) { Origin::Replica } else { Origin::Apart },
-            offset: status.offset,
-            ..Candidate::named(nodes.get(uid)?.pod.clone())
-        };
-        Some(((uid, status), candidate))
-    }))
+    eligible.filter(|(uid, _)| nodes.contains_key(*uid)).min_by_key(|(uid, status)| FileRank {
+        standing: fences.standing(uid, &line),
+        origin: if has_recorded_history(status, remembered) { Origin::Replica } else { Origin::Apart },
+        rank: Rank::among_equals(
+            Fitness::Fit,
+            0,
+            status.offset,
+            "",
+            nodes.get(*uid).map_or("", |node| &node.pod),
+        ),
+    })
 }
 
 /// Finds the primary when no Lease names one:
@@ -98,4 +99,15 @@ pub(crate) fn find_primary(
         }
     };
     found.and_then(|(uid, status)| instance(uid, status, nodes)).map_or(Found::Unclear, Found::Primary)
+}
+
+/// Whether a node's data is of the recorded history. If none is recorded, any history will do.
+fn has_recorded_history(status: &NodeStatus, primary: Option<&Primary>) -> bool {
+    let Some(Primary { replication_id: recorded, .. }) = primary else { return true };
+    recorded.is_empty() || status.replication_id == *recorded || status.earlier_id == *recorded
+}
+
+/// Sorts Pods in the same order for all members: by their number, if they have one.
+fn pod_order<'n>(uid: &PodUid, nodes: &'n BTreeMap<PodUid, Listed>) -> Option<(usize, &'n str)> {
+    nodes.get(uid).map(|node| (node.pod.len(), node.pod.as_str()))
 }

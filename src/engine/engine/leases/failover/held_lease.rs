@@ -9,6 +9,7 @@ use super::messages::{Listed, NodeStatus, Target};
 use super::observed::acts_until;
 use super::progress::{Failover, Step};
 use super::{lineage, linked};
+use crate::engine::policy::{Lack, Rules};
 use crate::engine::strict::run::Run;
 use crate::engine::switchover::HandOver;
 use crate::types::ids::{CallNo, ClaimId, PodUid, RunId, Version};
@@ -51,6 +52,13 @@ pub(crate) struct Pending {
     pub(crate) after: After,
 }
 
+/// Why the failover policy has chosen the candidate, and what that server lacks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Grounds {
+    pub(crate) rules: Rules,
+    pub(crate) lack: Option<Lack>,
+}
+
 /// A claim and the state of its work.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct HeldLease {
@@ -69,6 +77,7 @@ pub(crate) struct HeldLease {
     pub(crate) put: Option<Pending>,
     pub(crate) stage: Stage,
     pub(crate) fences: Fences,
+    pub(crate) grounds: Option<Grounds>,
     /// The watch has delivered this claim. It has then also delivered everything that was written before,
     /// such as the promises of other members.
     pub(crate) seen_in_watch: bool,

@@ -55,16 +55,19 @@ pub(crate) fn share_history(one: &NodeStatus, other: &NodeStatus) -> bool {
 pub(crate) fn action_for(
     lease: &GroupLease,
     (uid, pod): (&PodUid, &str),
-    status: &NodeStatus,
+    fences: &Fences,
     leader: &NodeStatus,
 ) -> ReplicaAction {
+    let Some(status) = fences.status(uid) else { return ReplicaAction::Waits };
     if !may_hold_data(status) {
         return ReplicaAction::Follows;
     }
     let ours = belongs_to_group(lease, (uid, pod), status) || share_history(status, leader);
     if ours {
-        // A node with data is never made a replica of an empty primary.
-        return match (leader.empty, status.busy) {
+        // A node with data is never made a replica of an empty primary, unless it belongs to a cache and has only loaded
+        // the leftover file of a synchronization.
+        let is_leftover = !status.was_linked && fences.details(uid).has_persisted == Some(false);
+        return match (leader.empty && !is_leftover, status.busy) {
             (false, _) => ReplicaAction::Follows,
             (true, true) => ReplicaAction::Waits,
             (true, false) => ReplicaAction::DataKept,
@@ -85,9 +88,8 @@ pub(crate) fn allowed_replicas(
 ) -> Replicas {
     let (leader, status) = leader;
     let may = |uid: &PodUid, node: &Listed| {
-        let has_answered = fences.status(uid).is_some_and(|there| {
-            among_all || action_for(lease, (uid, &node.pod), there, status) == ReplicaAction::Follows
-        });
+        let has_answered = among_all && fences.status(uid).is_some()
+            || action_for(lease, (uid, &node.pod), fences, status) == ReplicaAction::Follows;
         has_answered || !status.empty && is_recorded(lease, uid, &node.pod)
     };
     let listed: Vec<(&PodUid, &Listed)> = nodes.iter().filter(|(uid, node)| may(uid, node)).collect();
@@ -150,4 +152,9 @@ fn add_name(replicas: &mut Replicas, pod: &str, nodes: &BTreeMap<PodUid, Listed>
     if replicas.names.len() < MOST_REPLICAS {
         replicas.names.insert(pod.to_owned());
     }
+}
+
+/// Whether a node is the recorded primary, or a recreated Pod of the same name.
+pub(crate) fn is_recorded_primary(primary: &Primary, uid: &PodUid, node: &Listed) -> bool {
+    *uid == primary.instance.uid || node.pod == primary.instance.pod
 }

@@ -1,4 +1,4 @@
-//! Records which Pods receive the primary's writes, for groups with marks.
+//! Records which Pods receive the primary's writes.
 //!
 //! A file can't show that it is outdated while the newer ones are away. After a power cut, only the Lease says that the
 //! first nodes to return had lost the primary earlier.
@@ -11,24 +11,55 @@ use super::lease::{GroupLease, MOST_REPLICAS};
 use super::lineage::recorded_line;
 use super::messages::{Listed, Role};
 use crate::engine::fence::messages::Lag;
+use crate::engine::state::group::Group;
 use crate::protocol::copy::Excess;
 use crate::types::ids::PodUid;
 
-/// A JSON list of the names of Pods, with that of the primary.
-const ANNOTATION: &str = "vedette.dev/linked";
+/// The annotation that has the list: the names of the Pods in JSON, with that of the primary.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum LinkList {
+    WithMarks,
+    /// A member of version 0.1.1 removes the other annotation from a group without marks, and leaves this one alone.
+    WithoutMarks,
+}
+
+impl LinkList {
+    const ALL: [Self; 2] = [Self::WithMarks, Self::WithoutMarks];
+
+    /// `None` for a strict group.
+    pub(crate) fn of(group: &Group) -> Option<Self> {
+        let list = if group.has_marks() { Self::WithMarks } else { Self::WithoutMarks };
+        (!group.is_strict_or_wanted()).then_some(list)
+    }
+
+    const fn annotation(self) -> &'static str {
+        match self {
+            Self::WithMarks => "vedette.dev/linked",
+            Self::WithoutMarks => "vedette.dev/linked-unmarked",
+        }
+    }
+}
 
 impl GroupLease {
-    /// `None` if that is not recorded for the present primary. The next claim replaces a value that is unreadable.
+    /// `None` if that is not recorded for the present primary.
     pub(crate) fn linked(&self) -> Option<BTreeSet<String>> {
-        let pods: BTreeSet<String> = serde_json::from_str(self.unknown.get(ANNOTATION)?).ok()?;
+        LinkList::ALL.into_iter().find_map(|list| self.linked_in(list))
+    }
+
+    /// The next claim replaces a value that is unreadable.
+    pub(crate) fn linked_in(&self, list: LinkList) -> Option<BTreeSet<String>> {
+        let pods: BTreeSet<String> = serde_json::from_str(self.unknown.get(list.annotation())?).ok()?;
         pods.contains(&self.primary.as_ref()?.instance.pod).then_some(pods)
     }
 
-    pub(super) fn set_linked(&mut self, pods: Option<BTreeSet<String>>) {
-        self.unknown.remove(ANNOTATION);
-        let list =
-            |pods: BTreeSet<String>| pods.into_iter().take(MOST_REPLICAS).collect::<serde_json::Value>();
-        self.unknown.extend(pods.map(|pods| (ANNOTATION.to_owned(), list(pods).to_string())));
+    pub(super) fn set_linked(&mut self, list: Option<LinkList>, pods: Option<BTreeSet<String>>) {
+        for old in LinkList::ALL {
+            self.unknown.remove(old.annotation());
+        }
+        if let (Some(list), Some(pods)) = (list, pods) {
+            let names: serde_json::Value = pods.into_iter().take(MOST_REPLICAS).collect();
+            self.unknown.insert(list.annotation().to_owned(), names.to_string());
+        }
     }
 }
 
@@ -53,13 +84,14 @@ pub(super) fn observed(
 }
 
 /// The Pods that have not answered, and may have the only copies of writes that this node has missed.
-pub(super) fn missed_by(
+fn missed_by(
     node: &Instance,
     lease: &GroupLease,
     fences: &Fences,
     nodes: &BTreeMap<PodUid, Listed>,
 ) -> BTreeSet<String> {
-    let mut pods = lease.linked().filter(|pods| !pods.contains(&node.pod)).unwrap_or_default();
+    let mut pods =
+        lease.linked_in(LinkList::WithMarks).filter(|pods| !pods.contains(&node.pod)).unwrap_or_default();
     let line = recorded_line(lease.primary.as_ref());
     let loaded = || fences.statuses().filter(|(_, status)| !status.loading);
     let is_linked = |uid: &PodUid| nodes.get(uid).is_some_and(|it| pods.contains(&it.pod));
@@ -74,7 +106,7 @@ pub(super) fn missed_by(
     pods
 }
 
-/// Takes these Pods out of the group's record when `node` is committed. They then keep their data when they return,
+/// In a group with marks, takes these Pods out of the group's record when `node` is committed. They then keep their data when they return,
 /// unless they still have the group's replication id.
 pub(super) fn keep_missed(
     node: &Instance,

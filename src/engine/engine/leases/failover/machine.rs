@@ -305,6 +305,7 @@ fn claim(
         put: None,
         stage,
         fences: Fences::default(),
+        grounds: None,
         seen_in_watch: false,
         founding_replicas: None,
         forced,

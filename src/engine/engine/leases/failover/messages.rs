@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::instance::Instance;
 use super::lease::{GroupLease, Primary};
 use super::progress::Fence;
 pub use crate::engine::fence::messages::{Command, NodeStatus, Role};
@@ -197,4 +198,15 @@ impl Gathered {
 /// Whether a node holds data, or may: a node that is still loading can look empty.
 pub(crate) const fn may_hold_data(status: &NodeStatus) -> bool {
     !status.empty || status.busy
+}
+
+/// Identifies the process that reported this status; `None` if its Pod is no longer listed.
+pub(crate) fn instance(
+    uid: &PodUid,
+    status: &NodeStatus,
+    nodes: &BTreeMap<PodUid, Listed>,
+) -> Option<Instance> {
+    let Listed { pod, address, .. } = nodes.get(uid)?;
+    let (pod, address) = (pod.clone(), address.clone());
+    Some(Instance { pod, uid: uid.clone(), address, run_id: status.run_id.clone() })
 }

@@ -6,7 +6,6 @@
 //! values.
 
 mod backoff;
-mod candidates;
 mod choose;
 mod fences;
 mod fields;
@@ -29,6 +28,7 @@ mod request;
 mod route;
 mod rules;
 mod service;
+mod situation;
 mod state;
 mod steps;
 mod strict;
@@ -58,11 +58,11 @@ mod tests_waiting;
 #[cfg(test)]
 mod tests_world;
 
-pub(crate) use self::candidates::{can_save, preview};
 pub use self::fields::Rest;
 pub use self::instance::Instance;
 pub use self::lease::{CLAIM_SECONDS, GroupLease, HISTORY_LENGTH, MOST_REPLICAS, Primary, Replicas};
 pub(crate) use self::lineage::{is_recorded, recorded_line};
+pub(crate) use self::linked::LinkList;
 pub use self::machine::handle;
 pub use self::member::{MEMBER_SECONDS, MOST_OPINIONS, MOST_PROMISES, MemberLease, Opinion};
 pub use self::messages::{
@@ -76,6 +76,7 @@ pub(crate) use self::progress::{FORCED, SWITCHOVER};
 pub use self::progress::{Failover, Fence, MOST_TRIED, Outcome, Past, Step};
 pub use self::rules::{Rule, Rules};
 pub(crate) use self::service::{Basis, wanted};
+pub(crate) use self::situation::before_claim;
 pub use self::state::{Admission, Config, FailoverMachine};
 pub use crate::types::lease::Error;
 pub use crate::types::lease::{LeaseFields, PREFIX, Purpose};

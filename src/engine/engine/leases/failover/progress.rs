@@ -148,7 +148,16 @@ const RESTED: &str = "rested";
 /// The key of [`Past::promises_void`].
 const PROMISES_VOID: &str = "promisesVoid";
 
+/// The key of [`Past::rules`].
+const RULES: &str = "rules";
+
 impl Failover {
+    /// Records the names of the policy's rules by which the candidate was chosen.
+    pub(crate) fn set_rules(&mut self, names: Option<String>) {
+        self.rest.remove(RULES);
+        self.rest.extend(names.map(|names| (RULES.to_owned(), Value::String(names))));
+    }
+
     /// Marks a failover of a strict group that may have lost confirmed writes.
     pub(crate) fn void_promises(&mut self) {
         self.rest.insert(PROMISES_VOID.to_owned(), Value::Bool(true));
@@ -213,6 +222,11 @@ impl Failover {
 }
 
 impl Past {
+    /// The names of the policy's rules that were applied, separated by commas.
+    pub(crate) fn rules(&self) -> Option<&str> {
+        self.rest.get(RULES)?.as_str()
+    }
+
     /// The keys and values for [`Self::began_at`] and [`Self::led_by`].
     pub(crate) fn origin(began_at: u64, member: &str) -> [(String, Value); 2] {
         [(BEGAN_AT.to_owned(), began_at.into()), (LED_BY.to_owned(), member.into())]

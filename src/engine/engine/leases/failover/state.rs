@@ -5,12 +5,14 @@ use std::time::Duration;
 
 use super::held_lease::{After, HeldLease, Pending, Stage};
 use super::lease::{GroupLease, Primary, Replicas};
+use super::linked::LinkList;
 use super::messages::{Command, Gathered, Listed, Output};
 use super::observed::ObservedLease;
 use super::progress::{FORCED, Failover, SWITCHOVER};
 use super::request::FailoverRequest;
 use super::rules::{Rule, Rules};
 use super::service::Router;
+use crate::engine::policy::Situation;
 use crate::engine::state::strict::ByHand;
 use crate::engine::strict::step::Note;
 use crate::engine::switchover::HandOver;
@@ -31,14 +33,11 @@ impl FailoverMachine {
             view: View::Unknown,
             nodes: BTreeMap::new(),
             gathered: None,
-            may_promote_empty: false,
-            primary_cannot_save: false,
+            monitored: None,
             held_back: BTreeSet::new(),
             unready: BTreeSet::new(),
-            lacks_room: false,
-            awaits_last_primary: false,
-            records_links: false,
-            is_paused: false,
+            has_no_candidate: false,
+            link_list: None,
             is_coordinated: false,
             successor: None,
             strict: StrictFacts::default(),
@@ -349,8 +348,6 @@ pub enum Admission {
 pub(crate) struct StrictFacts {
     /// The setting, if the members agree on one.
     pub(crate) wanted: Option<u32>,
-    /// This member has the setting, whatever the others have.
-    pub(crate) is_set: bool,
     pub(crate) daemons: usize,
     pub(crate) max_lag: Duration,
     pub(crate) skips_wait: bool,
@@ -369,22 +366,16 @@ pub struct FailoverMachine {
     pub(crate) nodes: BTreeMap<PodUid, Listed>,
     /// The opinions, and from when this member may act on them.
     pub(crate) gathered: Option<(Gathered, Time)>,
-    /// The primary's return is no longer awaited, even if all replicas are empty.
-    pub(crate) may_promote_empty: bool,
-    /// The primary answers PING with MISCONF. It is down then, so a claim doesn't wait for its own answer.
-    pub(crate) primary_cannot_save: bool,
+    /// What monitoring knows, while an input is handled. [`super::messages::Input`] is released, and can't carry it.
+    pub(crate) monitored: Option<Box<Situation>>,
     /// Old primaries whose snapshots are being saved. The other nodes follow first.
     pub(crate) held_back: BTreeSet<PodUid>,
     /// The Pods to which the Service could not lead, because they aren't ready. A switchover chooses them last.
     pub(crate) unready: BTreeSet<PodUid>,
-    /// No replica could save what the primary can't. An undone failover is then not repeated.
-    pub(crate) lacks_room: bool,
-    /// After a restart of all nodes, the recorded primary is awaited without a limit.
-    pub(crate) awaits_last_primary: bool,
-    /// The Lease records which Pods are linked to the primary.
-    pub(crate) records_links: bool,
-    /// Automatic failovers are paused.
-    pub(crate) is_paused: bool,
+    /// By what monitoring knows, the failover policy would promote no server now.
+    pub(crate) has_no_candidate: bool,
+    /// How the Lease records which Pods are linked to the primary. Strict mode has its own record.
+    pub(crate) link_list: Option<LinkList>,
     /// The last request has COORDINATED, so its switchover is never forced.
     pub(crate) is_coordinated: bool,
     /// The epoch of this member's last planned switchover, and the process that has got all data in it.

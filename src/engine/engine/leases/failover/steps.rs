@@ -17,7 +17,7 @@ use super::messages::{Command, Listed, Output, Role};
 use super::progress::{Fence, MOST_TRIED, Outcome, Past, Step};
 use super::rules::Rule;
 use super::state::FailoverMachine;
-use super::{candidates, choose, founding, lineage, linked, strict, switchover};
+use super::{choose, founding, lineage, linked, strict, switchover};
 use crate::types::ids::{CallNo, PodUid};
 use crate::types::lease::Purpose;
 use crate::types::time::Time;
@@ -102,6 +102,7 @@ fn choose_primary(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Output
     if imposed.is_some_and(|uid| hold.fences.awaits_answer(uid)) {
         return;
     }
+    let mut grounds = None;
     let chosen = if let Some(chosen) = imposed.and_then(|uid| overwriting(machine, hold, uid)) {
         chosen
     } else if missing {
@@ -128,14 +129,15 @@ fn choose_primary(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Output
             return close(machine, Outcome::Undone, now, out);
         }
         match choose::candidate(machine, hold, failover, now) {
-            Choice::Candidate(candidate) => candidate,
+            Choice::Candidate(candidate, why) => {
+                grounds = why;
+                candidate
+            }
             Choice::Wait => return,
             Choice::AskAgain => return ask_again(machine, now, out),
-            Choice::None { no_recorded_data } => {
-                if no_recorded_data {
-                    let unknown = lineage::nodes_with_unknown_data(&hold.lease, &hold.fences, &machine.nodes);
-                    out.extend(unknown.into_iter().map(Output::UnknownData));
-                }
+            Choice::None => {
+                let unknown = lineage::nodes_with_unknown_data(&hold.lease, &hold.fences, &machine.nodes);
+                out.extend(unknown.into_iter().map(Output::UnknownData));
                 return close(machine, Outcome::Undone, now, out);
             }
         }
@@ -171,8 +173,12 @@ fn choose_primary(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Output
         failover.fence = fence;
         failover.tried = tried;
         failover.candidate = Some(chosen);
+        failover.set_rules(grounds.and_then(|grounds| grounds.rules.names()));
     });
-    machine.change_hold(|hold| hold.founding_replicas = founding_replicas);
+    machine.change_hold(|hold| {
+        hold.founding_replicas = founding_replicas;
+        hold.grounds = grounds;
+    });
     // The commit must wait for this record. Ask for it now, to make that wait short.
     if missing {
         out.push(Output::Promise(epoch));
@@ -184,7 +190,7 @@ fn choose_primary(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Output
 fn overwriting(machine: &FailoverMachine, hold: &HeldLease, uid: &PodUid) -> Option<Instance> {
     let status =
         hold.fences.status(uid).filter(|it| !it.loading && !hold.not_promoted.contains(&it.run_id))?;
-    candidates::instance(uid, status, &machine.nodes)
+    super::messages::instance(uid, status, &machine.nodes)
         .filter(|it| !status.empty || !others_may_hold_data(hold, it))
 }
 
@@ -312,7 +318,7 @@ fn reconfigure(machine: &mut FailoverMachine, primary: &Primary, now: Time, out:
                     && !was_tried(other, &status.run_id) => {}
             Role::Replica { .. } | Role::Primary => {
                 let pod = machine.nodes.get(other).map(|node| node.pod.as_str()).unwrap_or_default();
-                match lineage::action_for(&hold.lease, (other, pod), status, leader) {
+                match lineage::action_for(&hold.lease, (other, pod), &hold.fences, leader) {
                     ReplicaAction::Follows => to_follow.push((other.clone(), status.run_id.clone())),
                     ReplicaAction::UnknownData => reports.push(Output::UnknownData(other.clone())),
                     ReplicaAction::DataKept => reports.push(Output::DataKept(other.clone())),
@@ -369,7 +375,7 @@ fn close(machine: &mut FailoverMachine, outcome: Outcome, now: Time, out: &mut V
         let leader = primary.instance.uid.clone();
         lineage::record_followers(&mut lease, &leader, &hold.fences, &machine.nodes);
         let linked = linked::observed(&leader, &hold.lease, &hold.fences, &machine.nodes);
-        lease.set_linked(linked.filter(|_| machine.records_links));
+        lease.set_linked(machine.link_list, linked);
     }
     if let Some(failover) = lease.failover.take().filter(|failover| failover.kind != Purpose::Repair) {
         let mut times = failover.times;

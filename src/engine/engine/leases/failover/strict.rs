@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 
 use super::held_lease::{After, HeldLease, Stage};
 use super::lease::GroupLease;
+use super::lineage;
 use super::messages::{Listed, NodeStatus, Output, may_hold_data};
 use super::progress::{Fence, Outcome, Step as Progress};
 use super::state::FailoverMachine;
-use super::{candidates, lineage};
+use crate::engine::policy::Rule;
 use crate::engine::strict::choose::{Insistence, Target};
 use crate::engine::strict::node::Node;
 use crate::engine::strict::run::{Request, Run};
@@ -98,7 +99,7 @@ pub(super) fn step(machine: &mut FailoverMachine, now: Time, out: &mut Vec<Outpu
         daemons: Some(machine.strict.daemons),
         is_down: gathered.is_some(),
         has_ended: has_restarted || gathered.is_some_and(|gathered| gathered.fence == Fence::Dead),
-        is_paused: machine.is_paused,
+        is_paused: machine.monitored.as_ref().is_some_and(|monitored| monitored.is_paused),
         max_lag: machine.strict.max_lag,
         skips_wait: machine.strict.skips_wait,
         parallel_syncs: machine.config.parallel_syncs,
@@ -163,7 +164,7 @@ fn promotion(
     now: Time,
 ) -> Option<GroupLease> {
     let status = hold.fences.status(uid)?;
-    let chosen = candidates::instance(uid, status, &machine.nodes)?;
+    let chosen = super::messages::instance(uid, status, &machine.nodes)?;
     let mut held = hold.clone();
     let from = held.lease.primary.as_ref().map(|primary| primary.instance.clone());
     let failover = held.lease.failover.as_mut()?;
@@ -172,6 +173,7 @@ fn promotion(
     }
     (failover.kind, failover.epoch, failover.from) = (Purpose::Failover, record.epoch, from);
     failover.candidate = Some(chosen.clone());
+    failover.set_rules(Some(Rule::StrictMode.name().to_owned()));
     if run.is_void() {
         failover.void_promises();
     }

@@ -6,13 +6,13 @@
 
 use std::time::Duration;
 
-use super::candidates;
 use super::held_lease::{After, HeldLease, Stage};
 use super::instance::Instance;
-use super::messages::{Command, Output, Role};
+use super::messages::{Command, NodeStatus, Output, Role, instance};
 use super::progress::Step;
 use super::state::FailoverMachine;
-use crate::engine::switchover::{Next, OldPrimary, Reports};
+use crate::engine::policy::Rank;
+use crate::engine::switchover::{MAX_LAG, Next, OldPrimary, Reports};
 use crate::types::time::Time;
 
 /// Chooses the candidate of a planned switchover. Nothing is changed yet. Returns false if no switchover is
@@ -23,9 +23,8 @@ pub(crate) fn choose_target(machine: &mut FailoverMachine, now: Time, out: &mut 
     let from = hold.failover().and_then(|failover| failover.from.clone());
     let leading = from.as_ref().filter(|from| hold.fences.is_primary(from) == Some(true));
     let leader = leading.and_then(|from| hold.fences.status(&from.uid));
-    let target =
-        leader.and_then(|leader| candidates::switchover_target(machine, hold, from.as_ref(), leader));
-    if let Some(chosen) = target {
+    let chosen = leader.and_then(|leader| target(machine, hold, leader));
+    if let Some(chosen) = chosen {
         let lease = hold.with_progress(now, |failover| {
             failover.step = Step::Chosen;
             failover.tried.push(chosen.clone());
@@ -40,6 +39,26 @@ pub(crate) fn choose_target(machine: &mut FailoverMachine, now: Time, out: &mut 
     }
     machine.refresh(Duration::ZERO, now, out);
     true
+}
+
+/// The replica that an administrator has named, or else the best one. It must be linked to the primary, and not far behind.
+fn target(machine: &FailoverMachine, hold: &HeldLease, leader: &NodeStatus) -> Option<Instance> {
+    let accepts_loss = hold.target.as_ref().is_some_and(|target| target.accepts_loss);
+    let eligible = hold.fences.statuses().filter(|(uid, status)| {
+        hold.target.as_ref().is_none_or(|target| target.uid == **uid)
+            && machine.nodes.get(*uid).is_some_and(|node| !node.leaving)
+            && (status.priority != 0 || accepts_loss)
+            && status.role != Role::Primary
+            && status.linked
+            && !status.busy
+            && status.replication_id == leader.replication_id
+            && leader.offset.saturating_sub(status.offset) <= MAX_LAG
+    });
+    let (uid, status) = eligible.min_by_key(|(uid, status)| {
+        let fitness = hold.fences.details(uid).fitness(!machine.unready.contains(*uid));
+        Rank::among_equals(fitness, status.priority, status.offset, status.run_id.as_str(), uid.as_str())
+    })?;
+    instance(uid, status, &machine.nodes)
 }
 
 /// The steps between the record of the candidate and its promotion. The last one enters the next stage.

@@ -350,41 +350,16 @@ fn restarted_and_followed(world: &mut World, b_too: bool) {
 }
 
 #[test]
-fn a_restarted_primary_is_chosen_only_if_all_replicas_follow_it() {
-    for (b_too, pod, run_id) in [(true, "a", "a2"), (false, "b", "b1")] {
-        let mut world = World::new();
+fn a_primary_that_restarts_with_data_is_committed_again_whatever_its_replicas_do() {
+    for (b_too, down) in [(true, vec![]), (false, vec![]), (true, vec!["b"])] {
+        let mut world = World { down, ..World::new() };
         restarted_and_followed(&mut world, b_too);
         let mut member = world.member("m");
-        let gathered = world.gathered();
-        world.feed(&mut member, gathered);
+        world.feed(&mut member, world.gathered());
         let primary = world.lease().primary.clone().unwrap();
-        assert_eq!((primary.instance.pod.as_str(), primary.instance.run_id.as_str()), (pod, run_id));
-        assert_eq!(primary.epoch, 8);
+        assert_eq!((primary.instance.run_id.as_str(), primary.epoch), ("a2", 8));
         assert_eq!(world.lease().holder, None);
     }
-}
-
-#[test]
-fn missing_nodes_are_awaited_if_no_node_has_the_recorded_history() {
-    let mut world = World::new();
-    restarted_and_followed(&mut world, true);
-    world.down.push("b");
-    let mut member = world.member("m");
-    let gathered = world.gathered();
-    world.feed(&mut member, gathered);
-    assert!(world.lease().holder.is_some());
-    assert_eq!(world.lease().epoch(), 7);
-    for millis in (0..=31_000).step_by(500) {
-        world.now = Time::from_millis(millis);
-        world.feed(&mut member, Input::Tick);
-        if millis < 30_000 {
-            assert_eq!(world.lease().epoch(), 7, "{millis}");
-        }
-    }
-    assert_eq!(
-        (world.lease().epoch(), world.lease().primary.as_ref().unwrap().instance.pod.as_str()),
-        (8, "a")
-    );
 }
 
 /// Nodes that never held any data, in a group that no member knows.

@@ -132,7 +132,7 @@ fn unknown_data_that_prevents_a_promotion_is_reported() {
 
 #[test]
 fn a_recorded_node_follows_whatever_its_history() {
-    for recorded in ["uid", "name", "primary", "followed"] {
+    for recorded in ["uid", "name", "followed"] {
         let mut world = World::new();
         let Some(lease) = &mut world.lease else { panic!("the group has a Lease") };
         let node = match recorded {
@@ -144,11 +144,7 @@ fn a_recorded_node_follows_whatever_its_history() {
                 lease.replicas.names.insert("b".to_owned());
                 "b"
             }
-            "primary" => {
-                // b is no longer the primary, but it was when the Lease was written.
-                lease.primary.as_mut().unwrap().instance = instance("b");
-                "b"
-            }
+
             _ => "b",
         };
         let mut member = world.member("m");
@@ -160,12 +156,8 @@ fn a_recorded_node_follows_whatever_its_history() {
         }
         world.nodes.insert(PodUid::from(node), with_unknown_data("b2"));
         world.nodes.get_mut(&PodUid::from("a")).unwrap().role = Role::Primary;
-        if recorded == "primary" {
-            let gathered = world.gathered();
-            world.feed(&mut member, gathered);
-        } else {
-            world.feed(&mut member, Input::RolesDiffer(true));
-        }
+
+        world.feed(&mut member, Input::RolesDiffer(true));
         world.pass(&mut member, Duration::from_secs(2));
         assert!(world.logged("b Follow"), "{recorded}: {:?}", world.log);
     }
@@ -282,25 +274,30 @@ fn diverged_data_is_checked_every_minute() {
 }
 
 #[test]
-fn an_empty_replica_is_promoted_after_the_wait_if_no_node_has_data() {
-    for (has_waited, c_is_empty, primary) in [(false, true, "a"), (true, false, "a"), (true, true, "b")] {
+fn an_empty_replica_is_promoted_after_the_wait_also_beside_one_with_priority_0() {
+    for (has_waited, c_is_empty, primary) in
+        [(false, true, "a"), (false, false, "a"), (true, false, "b"), (true, true, "b")]
+    {
         let mut world = World::new();
         world.down.push("a");
         for (pod, empty, priority) in [("b", true, 100), ("c", c_is_empty, 0)] {
             let status = world.nodes.get_mut(&PodUid::from(pod)).unwrap();
             (status.empty, status.priority) = (empty, priority);
             (status.linked, status.was_linked) = (false, !empty);
+            if empty {
+                status.replication_id = format!("of {pod}");
+            }
         }
         let mut member = world.member("m");
-        member.may_promote_empty = has_waited;
+        member.set_wait_over(has_waited);
         world.feed(&mut member, world.gathered());
         assert_eq!(world.lease().primary.as_ref().unwrap().instance.pod, primary);
     }
 }
 
 #[test]
-fn a_restarted_primary_with_more_writes_comes_before_a_replica_that_was_cut_off() {
-    for (offset, primary) in [(9, "b"), (90, "a")] {
+fn a_restarted_primary_is_replaced_only_by_a_replica_with_more_writes() {
+    for (offset, primary) in [(8, "b"), (9, "a"), (90, "a")] {
         let mut world = World::new();
         world.nodes.insert(PodUid::from("a"), status("a2", Some(NOWHERE), offset));
         let mut member = world.member("m");
@@ -317,7 +314,7 @@ fn before_the_first_strict_record_the_priority_costs_no_write() {
         world.down.push("a");
         world.nodes.get_mut(&PodUid::from("c")).unwrap().priority = 1;
         let mut member = world.member("m");
-        member.strict.is_set = is_set;
+        member.knows().limits.wants_strict = is_set;
         world.feed(&mut member, world.gathered());
         assert_eq!(world.lease().primary.as_ref().unwrap().instance.pod, primary);
     }

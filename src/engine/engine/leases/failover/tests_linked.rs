@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::linked::LinkList;
 use super::tests_world::{NOWHERE, World, status};
 use super::{Input, NodeStatus};
 use crate::engine::fence::messages::{Details, Lag};
@@ -15,7 +16,10 @@ impl World {
         let mut world = Self::new();
         let lease = world.lease.as_mut().unwrap();
         lease.replicas.names = ["a", "b", "c"].map(str::to_owned).into();
-        lease.set_linked(linked.map(|pods| pods.iter().map(ToString::to_string).collect()));
+        lease.set_linked(
+            Some(LinkList::WithMarks),
+            linked.map(|pods| pods.iter().map(ToString::to_string).collect()),
+        );
         world
     }
 
@@ -29,7 +33,8 @@ impl World {
     /// The primary's Pod after a new member has acted on the opinions that it is down.
     fn fail_over(&mut self, has_waited: bool) -> String {
         let mut member = self.member("m");
-        (member.records_links, member.may_promote_empty) = (true, has_waited);
+        member.link_list = Some(LinkList::WithMarks);
+        member.set_wait_over(has_waited);
         self.feed(&mut member, self.gathered());
         self.pass(&mut member, Duration::from_secs(31));
         self.lease().primary.as_ref().unwrap().instance.pod.clone()
@@ -37,7 +42,7 @@ impl World {
 
     fn repair(&mut self, records_links: bool) {
         let mut member = self.member("n");
-        member.records_links = records_links;
+        member.link_list = records_links.then_some(LinkList::WithMarks);
         self.feed(&mut member, Input::RolesDiffer(true));
         self.pass(&mut member, Duration::from_secs(2));
     }
@@ -99,17 +104,14 @@ fn the_priority_does_not_outweigh_writes_that_the_primary_has_reported() {
         let mut world = World::new();
         world.down.push("a");
         world.nodes.get_mut(&PodUid::from("c")).unwrap().priority = 1;
-        world.details.insert(
-            "c",
-            Details { lag: if is_behind { Lag::Behind } else { Lag::Unknown }, ..Details::default() },
-        );
+        world.lease.as_mut().unwrap().primary.as_mut().unwrap().offset = if is_behind { 9 } else { 8 };
         assert_eq!(world.fail_over(false), primary);
     }
 }
 
 #[test]
-fn a_primary_keeps_its_role_with_a_file_if_it_was_ahead_of_all_replicas() {
-    for (reported, lacks_file, primary) in [(9, false, "b"), (90, false, "a"), (90, true, "b")] {
+fn a_primary_keeps_its_role_with_an_aof_unless_that_was_outdated() {
+    for (reported, lacks_file, primary) in [(9, false, "a"), (90, false, "a"), (90, true, "b")] {
         let mut world = World::new();
         world.restart("a");
         let earlier =

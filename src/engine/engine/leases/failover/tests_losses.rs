@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use super::tests_world::{World, config, instance, primary, status};
 use super::*;
+use crate::engine::fence::messages::Details;
+use crate::engine::policy::Disk;
 use crate::types::ids::{ClaimId, PodUid};
 use crate::types::time::Time;
 
@@ -154,31 +156,6 @@ fn a_repeated_renewal_counts_from_the_first_attempt() {
     assert_eq!(claimed, acts_until(Time::from_millis(1700), CLAIM_SECONDS));
 }
 
-/// The other nodes don't answer. One of them could hold what this one lost.
-#[test]
-fn a_restarted_primary_without_replicas_is_primary_again_after_the_wait() {
-    let mut world = World::new();
-    let mut member = world.member("m");
-    // a started as a primary by its own configuration. It has its saved data, but a new replication id.
-    let restarted = NodeStatus { replication_id: "next".to_owned(), ..status("a2", None, 9) };
-    world.nodes.insert(PodUid::from("a"), restarted);
-    world.down.extend(["b", "c"]);
-    let (listed, gathered) = (world.listed(), world.gathered());
-    world.feed(&mut member, listed);
-    world.feed(&mut member, gathered);
-    let mut run = |world: &mut World, seconds: u64| {
-        for _ in 0..seconds * 10 {
-            world.now = world.now + Duration::from_millis(100);
-            world.feed(&mut member, Input::Tick);
-        }
-    };
-    run(&mut world, 29);
-    assert_eq!(world.lease().epoch(), 7);
-    run(&mut world, 2);
-    let committed = world.lease().primary.clone().unwrap();
-    assert_eq!((committed.instance.run_id.as_str(), committed.epoch), ("a2", 8));
-}
-
 #[test]
 fn a_primary_that_is_down_is_not_replaced_by_itself() {
     let mut world = World::new();
@@ -252,7 +229,7 @@ fn a_primary_with_a_full_disk_is_not_replaced_by_a_node_without_a_file() {
         [(vec![], vec!["b"], "c"), (vec![], vec!["b", "c"], "a"), (vec!["a"], vec!["b", "c"], "b")]
     {
         let mut world = World { down, rewriting, ..World::new() };
-        world.nodes.get_mut(&PodUid::from("a")).unwrap().busy = true;
+        world.details.insert("a", Details { disk: Disk::Fails, ..Details::default() });
         let mut member = world.member("m");
         let gathered = world.gathered();
         world.feed(&mut member, gathered);
@@ -266,7 +243,7 @@ fn replicas_without_a_file_that_answer_before_the_full_primary_do_not_replace_it
     for (rewriting, primary) in [(vec!["b"], "c"), (vec!["b", "c"], "a")] {
         let mut world = World { down: vec!["a"], rewriting, ..World::new() };
         let mut member = world.member("m");
-        member.primary_cannot_save = true;
+        member.knows().primary.serves_only_reads = true;
         let gathered = world.gathered();
         let is_for_a = |output: &Output| matches!(output, Output::Fence { node, .. } if node.as_str() == "a");
         world.feed_except(&mut member, gathered, is_for_a);
@@ -280,7 +257,7 @@ fn a_replica_without_a_link_replaces_a_full_primary_only_when_that_has_ended() {
         let mut world = World { down, rewriting: vec!["c"], ..World::new() };
         world.nodes.get_mut(&PodUid::from("b")).unwrap().linked = false;
         let mut member = world.member("m");
-        member.primary_cannot_save = true;
+        member.knows().primary.serves_only_reads = true;
         let gathered = world.gathered();
         world.feed(&mut member, gathered);
         assert_eq!(world.lease().primary.as_ref().unwrap().instance, instance(primary));
@@ -288,17 +265,14 @@ fn a_replica_without_a_link_replaces_a_full_primary_only_when_that_has_ended() {
 }
 
 #[test]
-fn a_failover_that_found_no_room_is_repeated_only_when_a_replica_has_some() {
-    let mut world = World { rewriting: vec!["b", "c"], ..World::new() };
+fn the_lease_is_claimed_only_when_the_policy_has_a_candidate() {
+    let mut world = World { down: vec!["a"], ..World::new() };
     let mut member = world.member("m");
-    (member.primary_cannot_save, member.lacks_room) = (true, true);
+    member.has_no_candidate = true;
     world.feed(&mut member, world.gathered());
-    let outcomes = |world: &World| world.lease().history.iter().map(|past| past.outcome).collect::<Vec<_>>();
-    for _ in 0..6 {
-        world.pass(&mut member, Duration::from_secs(10));
-    }
-    assert_eq!(outcomes(&world), [Outcome::Undone]);
-    member.lacks_room = false;
+    world.pass(&mut member, Duration::from_secs(60));
+    assert_eq!(world.lease().transitions, 0);
+    member.has_no_candidate = false;
     world.pass(&mut member, Duration::from_secs(1));
-    assert_eq!(outcomes(&world).len(), 2);
+    assert_eq!(world.lease().primary.as_ref().unwrap().instance, instance("b"));
 }

@@ -8,6 +8,7 @@ use super::{
     NodeStatus, Output, Primary, Purpose, Rest, Role, Rules, Service, Shown, Step, Written, machine,
 };
 use crate::engine::fence::messages::Details;
+use crate::engine::policy::{Disk, Situation};
 use crate::types::ids::{ClaimId, GroupName, PodUid, RunId, Version};
 use crate::types::time::Time;
 
@@ -189,7 +190,8 @@ impl World {
     pub(crate) fn answer(&self, claimant: &mut FailoverMachine, input: Input, outputs: &mut Vec<Output>) {
         if let Input::NodeAnswered(node, ..) = &input {
             let known = self.details.get(node.as_str()).copied().unwrap_or_default();
-            let details = Details { rewrites: self.rewriting.contains(&node.as_str()), ..known };
+            let disk = if self.rewriting.contains(&node.as_str()) { Disk::Rewriting } else { known.disk };
+            let details = Details { disk, ..known };
             claimant.change_hold(|hold| hold.fences.note_details(node, details));
         }
         let landed = matches!(input, Input::Put(_, Written::Landed(_)));
@@ -278,5 +280,18 @@ impl World {
 
     pub(crate) fn lease(&self) -> &GroupLease {
         self.lease.as_ref().unwrap()
+    }
+}
+
+impl FailoverMachine {
+    /// What monitoring knows, for a test to change.
+    pub(crate) fn knows(&mut self) -> &mut Situation {
+        self.monitored.get_or_insert_default()
+    }
+
+    pub(crate) fn set_wait_over(&mut self, is_over: bool) {
+        if is_over {
+            self.knows().limits.empty_replica_wait = Duration::ZERO;
+        }
     }
 }

@@ -38,8 +38,15 @@ fn samples(lines: &[(usize, &str)], reads_marks: bool, remembers: bool) -> Vec<S
         let evidence = copies.trace(node, info.run_id, evidence.marked(mark));
         if remembers {
             let (run_id, life) = (info.run_id.to_owned(), Life::new(&info, None, None, false));
-            let sighting =
-                Sighting { run_id, at: Time::ZERO, generation: 0, evidence, life, has_closed: false };
+            let sighting = Sighting {
+                run_id,
+                at: Time::ZERO,
+                generation: 0,
+                evidence,
+                life,
+                started_in_pause: false,
+                has_closed: false,
+            };
             copies.note(node.to_owned(), sighting, 3);
         }
         all.push(Sample { line: line + 1, writes, copy: evidence.copy });

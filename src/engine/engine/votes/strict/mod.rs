@@ -124,9 +124,21 @@ impl Claims {
             group,
             cx.now,
         );
-        manual::record_request(group, order, cx);
+        manual::record_request(group, order, planned, cx);
         cx.shared.marked.insert(group.id);
         Ok(())
+    }
+
+    /// Repeats the last SENTINEL FAILOVER without a hand-over, unless a claim is past that step.
+    pub(super) fn force_order(&mut self, group: &mut Group, cx: &mut Context<'_>) -> bool {
+        if group.failover.is_some() && self.hand_over(group.id).is_none_or(|it| it.demoted_at.is_some()) {
+            return false;
+        }
+        self.end(group, FailoverResult::PrimaryTimeout, cx);
+        let target = strict::target(group, &group.order, cx.shared);
+        let request = Request { target, hand_over: None, may_force: group.order.may_force() };
+        self.turns.entry(group.id).or_default().order(request, group, cx.now);
+        true
     }
 
     /// Another daemon's reply to a request of a claim.

@@ -75,7 +75,7 @@ impl Turn {
         if self.last.as_ref().is_none_or(|(last, ..)| *last != reason) {
             let at = match reason {
                 Reason::Ordered(_) => cx.now,
-                Reason::Down => group.turn_at.unwrap_or(cx.now),
+                Reason::Down => group.attempts.turn_at().unwrap_or(cx.now),
                 Reason::Repair(_) => cx.now + Duration::from_millis(cx.shared.jitter.below(CHANCE_MS)),
             };
             self.last = Some((reason.clone(), at, 0));

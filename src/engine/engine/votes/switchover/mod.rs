@@ -15,12 +15,13 @@ pub(crate) mod steps;
 
 use std::time::Duration;
 
-use super::{attempt, candidates, election};
+use super::choice;
+use super::{attempt, election};
 use crate::engine::manual::{self, NO_SUITABLE_REPLICA};
 use crate::engine::monitor::changes;
 use crate::engine::monitor::requests;
 use crate::engine::state::context::Context;
-use crate::engine::state::failover::Failover;
+use crate::engine::state::failover::{Failover, FailoverState};
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef};
 use crate::engine::state::links::Tag;
@@ -30,7 +31,6 @@ use crate::engine::switchover::{HandOver, Order};
 use crate::protocol::resp::Reply;
 use crate::protocol::role::Role;
 use crate::types::action::{Action, FailoverResult};
-use crate::types::explanation::Obstacle;
 
 /// OVERWRITE skips this many epochs, so that it also replaces failovers of daemons that this one doesn't reach.
 const HEAD_START: u64 = 100;
@@ -55,8 +55,8 @@ pub(crate) fn manual_failover(
     // Whether a replica is linked to the primary is checked again later: the last INFO may be as old as its
     // period.
     if !order.overwrites
-        && !candidates::may_be_found(group, &order, cx)
-        && !is_report_awaited(group, &order, cx)
+        && !choice::may_be_found(group, &order, cx)
+        && !choice::is_report_awaited(group, &order, cx)
     {
         return Err(NO_SUITABLE_REPLICA);
     }
@@ -67,7 +67,7 @@ pub(crate) fn manual_failover(
         cx.shared.current_epoch = cx.shared.current_epoch.saturating_add(HEAD_START);
     }
     let wanted = order.wanted;
-    manual::record_request(group, order, cx);
+    manual::record_request(group, order, planned, cx);
     let ready_until = cx.now + READY_LIMIT.min(group.options.failover_timeout);
     let hand_over = HandOver::new(manual::write_pause(group, cx), ready_until);
     election::start(group, true, planned.then(|| Switchover::new(wanted, hand_over, cx.now)), cx);
@@ -81,15 +81,27 @@ pub(crate) fn manual_failover(
     Ok(())
 }
 
-/// Whether a replica that the order allows lacks only a recent INFO, and has been asked for one.
-pub(super) fn is_report_awaited(group: &Group, order: &Order, cx: &Context<'_>) -> bool {
-    candidates::ranking(group, cx).iter().any(|(candidate, obstacle)| {
-        let data = group.replicas.get(&candidate.name).and_then(Instance::data);
-        *obstacle == Some(Obstacle::Silent)
-            && data.is_some_and(|data| data.info_pending > 0 && data.alive_at.or(data.info_at).is_some())
-            && order.to.as_ref().is_none_or(|to| *to == candidate.name)
-            && (candidate.priority != 0 || order.accepts_loss)
-    })
+/// Continues the planned switchover as a forced failover, or begins one if the switchover has been given up.
+pub(super) fn force_request(group: &mut Group, cx: &mut Context<'_>) -> bool {
+    if group.attempts.voted_at().is_some() || attempt::is_adopting(group, cx) {
+        return false;
+    }
+    let Some(failover) = &mut group.failover else {
+        manual::record_request(group, group.order.clone(), false, cx);
+        election::start(group, true, None, cx);
+        return true;
+    };
+    if failover.state > FailoverState::SendNoOne
+        || failover.switchover.take_if(|it| it.restoring_since.is_none()).is_none()
+    {
+        return false;
+    }
+    // The replica was chosen on the assumption that it would catch up.
+    failover.promoted = None;
+    let state = failover.state.min(FailoverState::SelectReplica);
+    attempt::enter(group, state, cx);
+    requests::ask_replicas_info(group, cx);
+    true
 }
 
 /// Stop hooks often pause the writes themselves before they request the switchover. A hello then blocks the
@@ -110,7 +122,7 @@ fn unblock_connection(group: &Group, cx: &mut Context<'_>) {
 /// connection: a hello blocks it while a stop hook pauses the writes.
 pub(super) fn primary_is_reachable(group: &Group, cx: &Context<'_>) -> bool {
     let Some(link) = cx.shared.links.get(group.primary.link) else { return false };
-    let is_primary = group.primary.data().is_some_and(|data| data.role == Role::Primary);
+    let is_primary = group.primary.data().is_some_and(|data| data.role == Role::Primary && !data.loading);
     let is_connected = link.is_established() && is_primary && !group.primary.is_down();
     let is_first_attempt = link.command.is_some() && link.command_retry.tries <= 1;
     let is_connecting = is_first_attempt && manual::primary_may_answer(group, cx.shared, cx.now);

@@ -92,8 +92,20 @@ fn a_primary_that_is_restored_during_a_pause_stays() {
 }
 
 #[test]
+fn a_parked_primary_that_is_restored_during_a_pause_regains_its_role_in_the_default_mode() {
+    in_both(3, 1, |fleet| {
+        fleet.leave_strict_mode();
+        let damage = fleet.stop_for_restore(0);
+        (0..3).for_each(|pod| fleet.world.start_container(pod, false));
+        fleet.expect_primary(Some(0));
+        fleet.resume();
+        fleet.expect("the restore lasts", fleet.primary() == Some(0) && fleet.holders(damage) == 0);
+    });
+}
+
+#[test]
 fn a_parked_primary_with_older_data_waits_for_overwrite() {
-    in_all(|fleet| {
+    in_both(3, 1, |fleet| {
         let damage = fleet.stop_for_restore(0);
         (0..3).for_each(|pod| fleet.world.start_container(pod, false));
         fleet.wait(30);
@@ -351,5 +363,64 @@ fn an_empty_primary_waits_for_the_nodes_that_a_reset_has_removed() {
         (1..3).for_each(|pod| fleet.world.start_container(pod, false));
         fleet.resume();
         fleet.expect("the data last", fleet.holders(write) == 3);
+    });
+}
+
+impl Fleet {
+    /// Only a request can replace the primary within a test.
+    fn make_patient(&mut self) {
+        for daemon in 0..SIZE {
+            self.world.command(daemon, &["SENTINEL", "SET", "g", "down-after-milliseconds", "300000"]);
+            self.wait(1);
+        }
+    }
+
+    fn request_failover(&mut self) {
+        let reply = self.world.command(1, &["SENTINEL", "FAILOVER", "g"]);
+        self.expect("the request is accepted", reply == Some(Reply::OK));
+    }
+
+    fn expect_successor(&mut self) {
+        let is_replaced = self.run_to(Duration::from_secs(12), |it| {
+            it.world.answer(1).is_some_and(|(host, _)| host != it.world.pods[0].ip)
+        });
+        self.expect("a replica is promoted", is_replaced);
+    }
+}
+
+#[test]
+fn sentinel_failover_replaces_a_frozen_primary() {
+    for seconds in [0, 4] {
+        in_all(|fleet| {
+            fleet.make_patient();
+            fleet.world.pods[0].frozen = true;
+            fleet.wait(seconds);
+            fleet.request_failover();
+            fleet.expect_successor();
+        });
+    }
+}
+
+#[test]
+fn sentinel_failover_replaces_a_primary_that_stops_right_after_it() {
+    in_all(|fleet| {
+        fleet.make_patient();
+        fleet.request_failover();
+        fleet.world.kill_container(0);
+        fleet.expect_successor();
+    });
+}
+
+#[test]
+fn sentinel_failover_is_not_forced_after_a_short_stall() {
+    in_all(|fleet| {
+        fleet.make_patient();
+        fleet.world.pods[0].frozen = true;
+        fleet.request_failover();
+        fleet.run_for(Duration::from_millis(800));
+        fleet.world.resume(0);
+        fleet.expect_successor();
+        fleet.wait(12);
+        fleet.expect("nothing is forced", !fleet.world.log.iter().any(|line| line.contains("is forced")));
     });
 }
