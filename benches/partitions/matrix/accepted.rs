@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use super::contender::Contender;
-use super::plan::{Group, Plan, Return};
+use super::plan::{Daemons, Data, Group, Plan, Return};
 use super::verdict::{AFTER_START, MARGIN, Outcome, Shortfall};
 use crate::servers::DOWN_AFTER;
 
@@ -13,6 +13,8 @@ use crate::servers::DOWN_AFTER;
 const EMPTY_REPLICA_WAIT: Duration = Duration::from_secs(60);
 /// The default of `cold-start-wait-milliseconds`.
 const COLD_START_WAIT: Duration = Duration::from_secs(30);
+/// The three members start one after the other, and each renews its Lease every two seconds.
+const FLEET_START: Duration = Duration::from_secs(6);
 /// The time from the end of a wait to the client's next write.
 const PROMOTION: Duration = Duration::from_secs(5);
 
@@ -22,7 +24,7 @@ pub(super) struct Kind {
     applies: fn(&Case<'_>) -> bool,
 }
 
-pub(super) static KINDS: [Kind; 4] = [
+pub(super) static KINDS: [Kind; 6] = [
     Kind {
         name: "traded writes",
         reason: "A primary that restarts with old data accepts writes until it is replaced (rule 2). \
@@ -42,9 +44,19 @@ pub(super) static KINDS: [Kind; 4] = [
     },
     Kind {
         name: "cold start",
-        reason: "Every candidate has restarted, and none was linked when the primary stopped. \
-                 Leases then wait, because it is unknown whether writes are missing (rule 5).",
+        reason: "Every candidate has restarted, and either was disconnected before the primary stopped or has an RDB file. \
+                 Leases, and groups with marks, then wait because writes may be missing (rule 5).",
         applies: has_waited_after_cold_start,
+    },
+    Kind {
+        name: "restarted fleet",
+        reason: "With Leases, restarted daemons first read the API server and see each other renew their Leases.",
+        applies: has_waited_for_members,
+    },
+    Kind {
+        name: "empty primary",
+        reason: "Without marks, Leases never let a primary without keys overwrite a server that has some.",
+        applies: has_kept_keys,
     },
 ];
 
@@ -79,14 +91,39 @@ fn has_waited_for_missing_data(case: &Case<'_>) -> bool {
 
 fn has_waited_after_cold_start(case: &Case<'_>) -> bool {
     let plan = case.plan;
-    case.contender.uses_leases()
-        && plan.candidates().all(|node| plan.stops(node) && plan.unlinks_early(node))
-        && case.is_wait_within(Some(COLD_START_WAIT))
+    // The loss of a replica causes a new mark, which is a write that the replica lacks.
+    let limit = match case.contender {
+        Contender::Marks => EMPTY_REPLICA_WAIT,
+        contender if contender.uses_leases() => COLD_START_WAIT,
+        _ => return false,
+    };
+    plan.candidates().all(|node| plan.stops(node) && (plan.unlinks_early(node) || !plan.appends()))
+        && case.is_wait_within(Some(limit + case.fleet_start()))
+}
+
+fn has_waited_for_members(case: &Case<'_>) -> bool {
+    let Shortfall::Outage(outage) = case.shortfall else { return false };
+    case.sentinels.iter().filter_map(Outcome::outage).any(|usual| *outage <= usual + case.fleet_start())
+}
+
+fn has_kept_keys(case: &Case<'_>) -> bool {
+    matches!(case.shortfall, Shortfall::NotWhole)
+        && case.contender.uses_leases()
+        && !case.contender.has_volumes(case.plan)
+        && case.plan.data == Data::Drained
 }
 
 impl Case<'_> {
     pub(super) fn accepted_kind(&self) -> Option<&'static Kind> {
         KINDS.iter().find(|kind| (kind.applies)(self))
+    }
+
+    fn fleet_start(&self) -> Duration {
+        if self.contender.uses_leases() && self.plan.daemons == Daemons::Restarted {
+            FLEET_START
+        } else {
+            Duration::ZERO
+        }
     }
 
     fn has_restarted_without_writes(&self, node: usize) -> bool {
