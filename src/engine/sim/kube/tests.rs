@@ -3,6 +3,7 @@
 mod overrides;
 mod pause;
 mod service;
+mod stalls;
 
 use std::time::Duration;
 

@@ -33,12 +33,19 @@ pub(crate) fn choose_target(machine: &mut FailoverMachine, now: Time, out: &mut 
         machine.put(lease, After::Go(Stage::HandOver), now, out);
         return true;
     }
-    if leader.is_none() || now >= planned.deadline() {
+    let is_stalled =
+        from.is_some_and(|from| hold.fences.status(&from.uid).is_none()) && is_primary_connected(machine);
+    if leader.is_none() && !is_stalled || now >= planned.deadline() {
         stop_switchover(machine, now, out);
         return false;
     }
     machine.refresh(Duration::ZERO, now, out);
     true
+}
+
+/// Whether monitoring still has a connection to the primary. A slow command may then be all that delays its reply.
+fn is_primary_connected(machine: &FailoverMachine) -> bool {
+    machine.monitored.as_ref().is_some_and(|monitored| monitored.primary.server.answers())
 }
 
 /// The replica that an administrator has named, or else the best one. It must be linked to the primary, and not far behind.
