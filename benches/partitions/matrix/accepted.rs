@@ -92,6 +92,12 @@ fn has_waited_for_missing_data(case: &Case<'_>) -> bool {
 fn has_waited_after_cold_start(case: &Case<'_>) -> bool {
     let plan = case.plan;
     // The loss of a replica causes a new mark, which is a write that the replica lacks.
+    if case.contender.has_volumes(plan)
+        && plan.candidates().all(|node| plan.stops(node) && plan.unlinks_early(node))
+    {
+        // The operator turns marks on, and makes the wait for a missing write unlimited.
+        return case.is_wait_within(None);
+    }
     let limit = match case.contender {
         Contender::Marks => EMPTY_REPLICA_WAIT,
         contender if contender.uses_leases() => COLD_START_WAIT,
