@@ -462,7 +462,7 @@ spec:
                     type: string
                   fastDownAfter:
                     default: 200ms
-                    description: "The primary is also considered down if its address has refused connections and all replicas have lost their link to it for this time. Default: 200ms."
+                    description: "The primary is also considered down if its address has refused connections and all replicas have lost their link to it for this time, or if its container has exited. This needs a replica that lacks no writes. Default: 200ms."
                     maxLength: 16
                     pattern: ^[0-9]+(ms|s|m|h)$
                     type: string

@@ -424,7 +424,8 @@ pub struct Failover {
     #[cfg_attr(test, schemars(length(max = 16), regex(pattern = "^[0-9]+(ms|s|m|h)$")))]
     pub down_after: String,
     /// The primary is also considered down if its address has refused connections and all replicas have lost
-    /// their link to it for this time. Default: 200ms.
+    /// their link to it for this time, or if its container has exited. This needs a replica that lacks no writes.
+    /// Default: 200ms.
     #[cfg_attr(test, schemars(length(max = 16), regex(pattern = "^[0-9]+(ms|s|m|h)$")))]
     pub fast_down_after: String,
     /// Number of replicas that must be in sync for the primary to accept writes. It must be less than
