@@ -12,7 +12,7 @@ use super::switchover::{Order, Wanted};
 use crate::engine::coordination::Coordination;
 use crate::engine::monitor::returned;
 use crate::engine::monitor::situation;
-use crate::engine::policy::{self, Request, Verdict};
+use crate::engine::policy::{self, Verdict};
 use crate::protocol::info::Info;
 use crate::protocol::resp::Reply;
 use crate::protocol::role::Role;
@@ -158,7 +158,8 @@ pub(crate) fn force_if_unanswered(
     if returned::is_heard_by_replica(group, since, cx) {
         return;
     }
-    // Whoever asks while the primary still works expects no loss.
+    // If the primary still worked at the time of the request, the administrator expected no loss. The failover is then
+    // forced only to a replica that stayed connected.
     let had_failed_before = since + HUNG_AFTER <= ordered_at;
     if (had_failed_before || has_connected_successor(group, cx)) && coordination.force_request(group, cx) {
         group.forceable_epoch = None;
@@ -173,7 +174,7 @@ pub(crate) fn force_if_unanswered(
 
 fn has_connected_successor(group: &Group, cx: &Context<'_>) -> bool {
     let mut situation = situation::of(group, cx).without_primary();
-    situation.request = Some(Request { to: group.order.to.clone(), accepts_loss: group.order.accepts_loss });
+    situation.request = Some(group.order.request());
     let Verdict::Promote { node, lack: None } = policy::decide(&situation).verdict else { return false };
     situation.replica(&node).is_some_and(|node| policy::stayed_connected(&situation, node))
 }

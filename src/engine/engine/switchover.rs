@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use super::policy::Request;
 use crate::types::explanation::Requested;
 use crate::types::time::Time;
 
@@ -28,6 +29,11 @@ pub(crate) struct Order {
 }
 
 impl Order {
+    /// What the failover policy needs to know of it.
+    pub(crate) fn request(&self) -> Request {
+        Request { to: self.to.clone(), accepts_loss: self.accepts_loss }
+    }
+
     /// Whether the replica is promoted by force if the primary can't hand its role over.
     pub(crate) fn may_force(&self) -> bool {
         self.accepts_loss && self.wanted == Wanted::Plain

@@ -65,10 +65,7 @@ pub(super) fn forecast<'g>(group: &'g Group, situation: Situation, cx: &Context<
 fn unreachable(group: &Group, instance: &Instance, contact: Contact, cx: &Context<'_>) -> Option<Obstacle> {
     Some(match contact {
         Contact::Answers => return None,
-        Contact::Down => {
-            let link = cx.shared.links.get(instance.link).filter(|link| link.was_ok);
-            Obstacle::Down { since: link.map(|link| link.ok_at.as_millis()) }
-        }
+        Contact::Down => Obstacle::Down { since: super::last_reply(instance, cx) },
         Contact::Disconnected => Obstacle::Disconnected,
         Contact::Silent => Obstacle::Silent,
         // With Leases only its replication history speaks against it, and an administrator can overrule that.

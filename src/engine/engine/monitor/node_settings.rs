@@ -1,8 +1,8 @@
-//! Reads settings that INFO doesn't show: those that decide whether clients could write after a promotion, for
-//! explanations, and the save points of a restarted replica, for the failover policy.
+//! Reads the server settings that INFO doesn't show. `explain` needs those that decide whether clients could write after
+//! a promotion. The failover policy needs `save`, to tell a restarted cache from a server with persistence.
 //!
-//! Each is read only where it matters, for example if INFO shows that a node has `min-replicas-to-write`. The
-//! rights that Redis documents for Sentinel lack CONFIG GET, and each refusal is an entry in the node's ACL LOG.
+//! A setting is read only where it matters, for example if INFO shows that a server has `min-replicas-to-write`. The
+//! permissions that Redis documents for Sentinel lack CONFIG GET, and each refusal is an entry in the server's ACL LOG.
 
 use std::time::Duration;
 

@@ -48,8 +48,8 @@ pub(crate) fn update(group: &mut Group, cx: &mut Context<'_>) {
     if group.is_strict() {
         return;
     }
-    let promoted = group.replicas.values().filter_map(|node| Some((node.name.clone(), promotion(node)?)));
-    for (name, mut known) in promoted.collect::<Vec<_>>() {
+    let promoted = group.replicas.values().filter_map(|node| Some((promotion(node)?, node.name.clone())));
+    for (mut known, name) in promoted.collect::<Vec<_>>() {
         known.is_apart = is_apart(group, &name, known, cx);
         if known.is_apart {
             let text = format!(

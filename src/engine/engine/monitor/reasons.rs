@@ -11,7 +11,9 @@ use crate::types::explanation::span;
 pub(super) fn of_trouble(group: &Group, trouble: Trouble) -> Option<String> {
     let what = match trouble {
         Trouble::NoValidReply | Trouble::Demoted | Trouble::SlowReboot => return None,
-        Trouble::Superseded => "was replaced by a replica that is now a primary",
+        Trouble::Superseded => {
+            "was replaced by a replica that an administrator or another daemon has promoted"
+        }
         Trouble::LostData => "has restarted without writes that a replica has or may have",
         Trouble::NoRoles => "has the role of a replica, and so have all other running servers",
         Trouble::Uncommitted => "has restarted, and the Lease still names its earlier process",

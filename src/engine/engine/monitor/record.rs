@@ -1,8 +1,8 @@
 //! Takes over a new record of a strict group, and reports the progress of a claim.
 
 use super::strict::{address_in, named};
-use super::{losses, requests};
-use crate::engine::policy::Rule;
+use super::{losses, reasons, requests};
+use crate::engine::policy::{Rule, Rules};
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::InstanceRef;
@@ -93,13 +93,7 @@ pub(crate) fn announce(group: &mut Group, note: &Note, cx: &mut Context<'_>) -> 
         }
         Note::Chosen(choice) => {
             let which = instance(group, &choice.name, cx).unwrap_or(InstanceRef::Primary);
-            cx.event(
-                Level::Notice,
-                "+failover-rule",
-                group,
-                &which,
-                &format!(" #{}", Rule::StrictMode.name()),
-            );
+            reasons::announce_rules(group, &which, Rules::only(Rule::StrictMode), cx);
             cx.event(Level::Warning, "+selected-slave", group, &which, "");
             if choice.is_void {
                 cx.event(Level::Warning, "+strict-void", group, &which, "");

@@ -1,7 +1,7 @@
 //! The failover policy: is the primary still good, and which server replaces it?
 //!
 //! By default vedette makes the decision that redis-sentinel would make from the same facts. That is the [`baseline`].
-//! It departs from the baseline only by these rules, and each [`Decision`] names those that it has applied:
+//! It departs from the baseline only by these rules, and each [`Decision`] lists the rules that changed its verdict:
 //!
 //! | rule | file |
 //! | --- | --- |

@@ -44,6 +44,12 @@ impl Rules {
     pub(crate) const ALL: Self = Self([true; Rule::ALL.len()]);
     pub(crate) const NONE: Self = Self([false; Rule::ALL.len()]);
 
+    pub(crate) const fn only(rule: Rule) -> Self {
+        let mut rules = Self::NONE;
+        rules.add(rule);
+        rules
+    }
+
     pub(crate) const fn contains(self, rule: Rule) -> bool {
         self.0[rule as usize]
     }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::retry::doubled;
 use crate::types::time::Time;
 
 /// Votes for other daemons delay this daemon's own attempt by at most this time, plus up to a second at random.
@@ -87,8 +88,8 @@ impl Attempts {
             let after_vote = self.voted_at().map(|at| at + DELAY_AFTER_VOTE.min(spacing));
             return self.own_at.map(|at| at + spacing).max(after_vote);
         }
-        let pause = FIRST_PAUSE.saturating_mul(2_u32.saturating_pow(self.failed.saturating_sub(1)));
-        self.own_at.map(|at| at + pause.min(LONGEST_PAUSE).min(spacing)).max(self.end_of_votes_delay(spacing))
+        let pause = doubled(FIRST_PAUSE, self.failed.saturating_sub(1), LONGEST_PAUSE);
+        self.own_at.map(|at| at + pause.min(spacing)).max(self.end_of_votes_delay(spacing))
     }
 
     /// True once for each attempt.

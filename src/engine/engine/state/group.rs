@@ -166,7 +166,7 @@ impl Group {
         if let Some(failover) = &self.failover {
             debug_assert!(
                 failover.forced || failover.switchover.is_none(),
-                "a switchover that nobody requested"
+                "a switchover needs an administrator's request"
             );
             debug_assert!(
                 failover.committing.is_none() || failover.promoted.is_some(),

@@ -9,8 +9,11 @@ use crate::types::time::Time;
 const FIRST: Duration = Duration::from_millis(20);
 /// After a connection that lasted for at least this time the waits start again from zero.
 const STEADY: Duration = Duration::from_millis(1000);
-/// After this many doublings a wait stays the same. By then it is far above every limit.
-const DOUBLINGS: u32 = 16;
+
+/// `first`, doubled this many times, but at most `longest`.
+pub(crate) fn doubled(first: Duration, times: u32, longest: Duration) -> Duration {
+    first.saturating_mul(2_u32.saturating_pow(times)).min(longest)
+}
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Retry {
@@ -30,7 +33,7 @@ impl Retry {
         let wait = match (self.refused, self.tries.checked_sub(1)) {
             (true, _) => after_error,
             (false, None) => Duration::ZERO,
-            (false, Some(before)) => (FIRST * (1 << before.min(DOUBLINGS))).min(longest),
+            (false, Some(before)) => doubled(FIRST, before, longest),
         };
         Some(tried_at + wait)
     }

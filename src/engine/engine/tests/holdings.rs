@@ -100,7 +100,9 @@ fn an_incomplete_replica_is_promoted_with_a_warning_after_the_wait() {
         let mut world = world(info);
         world.kill(REPLICA_B);
         assert_eq!(chosen_within(&mut world, 60), None, "{info}");
-        assert!(world.logs.iter().any(|line| line.contains("one is promoted in ")), "{:#?}", world.logs);
+        let announced =
+            world.logs.iter().find_map(|line| line.split_once("one is promoted in ")?.1.split(',').next());
+        assert!(matches!(announced, Some("1 min" | "59 s" | "58 s")), "{:#?}", world.logs);
         assert_eq!(chosen_within(&mut world, 5), Some(REPLICA_A), "{info}");
         assert!(world.logs.iter().any(|line| line.contains("is promoted although")), "{:#?}", world.logs);
     }

@@ -1,7 +1,7 @@
 //! Asks the failover policy which server the leader promotes.
 
 use crate::engine::monitor::situation;
-use crate::engine::policy::{self, Contact, Decision, Request};
+use crate::engine::policy::{self, Contact, Decision};
 use crate::engine::state::context::Context;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::Instance;
@@ -10,7 +10,7 @@ use crate::engine::switchover::Order;
 /// `order` is the administrator's request. A planned switchover can only choose among the linked replicas.
 pub(super) fn decide(group: &Group, order: Option<&Order>, is_planned: bool, cx: &Context<'_>) -> Decision {
     let mut situation = situation::of(group, cx);
-    situation.request = order.map(|order| Request { to: order.to.clone(), accepts_loss: order.accepts_loss });
+    situation.request = order.map(Order::request);
     situation.replicas.retain(|node| !is_planned || node.is_linked());
     policy::decide(&situation)
 }

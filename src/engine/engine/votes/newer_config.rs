@@ -345,11 +345,9 @@ fn capped_epoch(epoch: u64, cx: &Context<'_>) -> u64 {
 /// Each such hello makes this daemon send INFO, so that the next hello finds the reply.
 fn follows(primary: &Instance, to: &Address, cx: &Context<'_>) -> bool {
     primary.data().is_some_and(|data| {
-        let host = data.primary_host.as_deref().unwrap_or_default();
-        data.role == Role::Replica
+        data.follows(to, &cx.shared.names)
             && data.link_up
             && data.info_at.is_some_and(|at| cx.now.since(at) < VALID)
-            && cx.shared.names.equals(to, host, data.primary_port)
     })
 }
 

@@ -62,8 +62,7 @@ fn is_undisputed(group: &Group, cx: &mut Context<'_>) -> bool {
 /// The state of a replica that was sent SLAVEOF.
 fn progress(group: &Group, which: &InstanceRef, before: Reconf, cx: &mut Context<'_>) -> Reconf {
     let Some(data) = group.get(which).and_then(Instance::data) else { return Reconf::Done };
-    let host = data.primary_host.as_deref().unwrap_or_default();
-    let follows = cx.shared.names.equals(&group.primary.address, host, data.primary_port);
+    let follows = data.follows(&group.primary.address, &cx.shared.names);
     if let Reconf::Sent(at) = before {
         if follows {
             cx.event(Level::Notice, "+slave-reconf-inprog", group, which, "");

@@ -144,10 +144,9 @@ pub(crate) fn on_replica_reports_replica(group: &mut Group, name: &str, cx: &mut
     }
     let target = group.current().address.clone();
     let Some(data) = group.replicas.get(name).and_then(Instance::data) else { return };
-    let host = data.primary_host.as_deref().unwrap_or_default();
-    let follows = |address| cx.shared.names.equals(address, host, data.primary_port);
     let (reconf, link_up, changed_at) = (data.reconf, data.link_up, data.primary_changed_at);
-    let (follows_target, follows_primary) = (follows(&target), follows(&group.primary.address));
+    let follows_target = data.follows(&target, &cx.shared.names);
+    let follows_primary = data.follows(&group.primary.address, &cx.shared.names);
     match reconf {
         Reconf::Sent(_) if follows_target => reconfigured(group, name, Reconf::InProgress, link_up, cx),
         Reconf::InProgress if link_up => reconfigured(group, name, Reconf::Done, link_up, cx),

@@ -14,6 +14,7 @@ use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, Peer};
 use crate::engine::state::jitter::{self, DESYNC_MS};
 use crate::engine::state::links::Link;
+use crate::engine::state::retry::doubled;
 use crate::types::time::Time;
 
 /// How far apart daemons of neighbouring rank start their first election.
@@ -31,10 +32,6 @@ const LONGEST_STEP: Duration = Duration::from_secs(4);
 const NO_CANDIDATE_DELAY: Duration = Duration::from_secs(3);
 /// How long a vote, or a candidate's reply about itself, is awaited. That reply also counts for this time.
 const ANSWER: Duration = Duration::from_secs(1);
-
-fn doubled(time: Duration, times: u32, longest: Duration) -> Duration {
-    time.saturating_mul(2_u32.saturating_pow(times)).min(longest)
-}
 
 /// How many daemons start an election before this one.
 ///

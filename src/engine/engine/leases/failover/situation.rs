@@ -144,7 +144,6 @@ fn take_fenced_reply(facts: &mut NodeFacts, machine: &FailoverMachine, hold: &He
     if earlier.is_none() {
         facts.history = History {
             missed_writes_at: facts.history.missed_writes_at,
-
             has_outdated_file: details.earlier.is_some_and(|earlier| earlier.lacks_file),
             started_in_pause: machine.monitored.as_ref().is_some_and(|monitored| monitored.is_paused),
             ..History::default()
