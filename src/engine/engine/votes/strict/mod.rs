@@ -225,7 +225,11 @@ fn advance(
         return Err(lost);
     }
     let nodes = claim.connect(group, cx);
-    let step = next_step(claim, &nodes, group, cx);
+    // The record that a claim has read may be stored on a minority only, so this daemon follows it only after the claim
+    // has written it again. That write comes first, because a run that can't reach the primary ends without one.
+    let must_adopt = claim.serial == 0
+        && claim.record.as_ref().is_some_and(|record| !progress::is_followed(group, record, cx));
+    let step = if must_adopt { Step::Confirm } else { next_step(claim, &nodes, group, cx) };
     for note in claim.run.take_notes() {
         show(claim, &note, group, cx);
     }

@@ -205,3 +205,10 @@ fn no_confirmed_write_is_lost_and_no_old_primary_accepts_one() {
     // Otherwise the faults no longer happen, or most failovers promise nothing.
     assert!(runs < RUNS || promotions > runs && void * 4 < promotions);
 }
+
+/// The leader is killed after it has stored a record, and before any daemon follows it. Then the recorded primary goes
+/// down, and the network is so slow that a claim ends before a node has answered.
+#[test]
+fn the_daemons_follow_a_record_whose_primary_is_down() {
+    assert_eq!(run(711_216).failure(50), None);
+}
