@@ -16,7 +16,7 @@ pub(super) fn find<'n>(record: &Record, nodes: impl Iterator<Item = &'n Node>) -
     let line =
         DataCopy::new(&record.id, record.fork, false).continuing(&record.earlier_id, Some(record.fork));
     let all: Vec<Loaded<'n>> =
-        nodes.filter_map(|node| Some((node, node.details.copy(node.status.as_ref()?)))).collect();
+        nodes.filter_map(|node| Some((node, compared_copy(record, &line, node)?))).collect();
     let others =
         |node: &'n Node| all.iter().filter(move |(it, _)| it.name != node.name).map(|(_, copy)| copy);
     let is_foremost = |(node, own): &&Loaded<'n>| {
@@ -59,6 +59,25 @@ pub(super) fn find<'n>(record: &Record, nodes: impl Iterator<Item = &'n Node>) -
         (rank, (*node, wins || standing == Standing::Foremost))
     });
     ranked.min_by(|a, b| a.0.cmp(&b.0)).map(|(_, found)| found)
+}
+
+/// The copy by which a node is compared. An empty node that was promoted outside the record counts as it was before that
+/// promotion, because its new stream has neither keys nor confirmed writes.
+///
+/// Example: a replica restarts from an empty snapshot and gets REPLICAOF NO ONE. It doesn't take over, because it is empty.
+/// If its new stream counted, it would seem to have diverged from the nodes with data, and none could be promoted.
+fn compared_copy(record: &Record, line: &DataCopy, node: &Node) -> Option<DataCopy> {
+    let status = node.status.as_ref()?;
+    let copy = node.details.copy(status);
+    // A failover parks the node before the final comparison.
+    let has_own_stream = !node.is_recorded(record) && (node.is_primary() || !status.was_linked);
+    // A branch of `line` is already ignored by the comparison.
+    let is_ignored = has_own_stream && !node.has_data() && !copy.is_related(line);
+    let Some(fork) = node.details.fork.filter(|_| is_ignored) else { return Some(copy) };
+    let before = DataCopy::new(&status.earlier_id, fork, true);
+    // Any other node may have received the deletion of all keys before its promotion.
+    let has_received_nothing = fork <= 1 && copy.mark().is_none();
+    Some(if has_received_nothing { before } else { copy.within(&before).unwrap_or(copy) })
 }
 
 /// A later mark has a higher value. Marks of streams that the record has forgotten have no order.
@@ -152,6 +171,29 @@ mod tests {
             (RESTARTED, RESTARTED, RESTARTED, "p"),
         ] {
             assert_eq!(outcome(&nodes([(a, 0), (b, 0), (p, 0)])), expected, "{a}; {b}; {p}");
+        }
+    }
+
+    #[test]
+    fn the_promotion_of_an_empty_node_by_hand_does_not_change_the_comparison() {
+        // The record no longer has the stream `w`.
+        let snapshot = format!("{SNAPSHOT} master_replid:w master_repl_offset:60");
+        for (stream, offset, keys, expected, case) in [
+            ("w", 40, "", "p", "a snapshot from before the first key"),
+            ("v", 0, "", "p", "no file"),
+            ("w", 80, "", "a", "a snapshot from after the deletion of all keys"),
+            ("v", 80, "", "offers p:1", "a snapshot that can't be compared"),
+            ("w", 40, "db0:keys=1", "offers p:1", "a client has written since"),
+        ] {
+            for role in ["role:master", PARKED] {
+                let promoted = format!(
+                    "{role} run_id:new master_replid:made-up master_replid2:{stream} master_repl_offset:{offset} \
+                     second_repl_offset:{} repl_backlog_active:0 {keys}",
+                    offset + 1
+                );
+                let nodes = nodes([(&promoted, 0), (RESTARTED, 0), (&snapshot, 0)]);
+                assert_eq!(outcome(&nodes), expected, "{case}; {role}");
+            }
         }
     }
 
