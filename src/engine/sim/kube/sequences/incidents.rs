@@ -83,6 +83,7 @@ impl Sequence {
             let erases = self.world.rng.chance(100);
             self.kill(node, erases);
         }
+        self.after_tied_mark = self.writes_after_tied_mark();
         // The default mode needs a node that kept running, and a quorum that saw the primary before its restart.
         if !self.is_strict && (nodes.len() == self.members.len() || daemons > 1) {
             self.required = nodes.iter().fold(self.required.clone(), |kept, node| &kept & &self.held(*node));

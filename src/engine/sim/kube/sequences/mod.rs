@@ -33,6 +33,8 @@ struct Sequence {
     next_write: u32,
     /// The writes that the primary must have after the incident.
     required: Writes,
+    /// The writes that this incident may lose if its failover is announced as void.
+    after_tied_mark: Writes,
 }
 
 impl Sequence {
@@ -61,6 +63,7 @@ impl Sequence {
             snapshots: BTreeMap::new(),
             next_write: 100,
             required: Writes::new(),
+            after_tied_mark: Writes::new(),
         };
         (0..SIZE).for_each(|daemon| sequence.set_up_daemon(daemon));
         sequence
@@ -172,6 +175,22 @@ impl Sequence {
         self.required = &self.required - &(&before - &self.held_by(&self.members));
     }
 
+    /// The writes that exist only in the AOFs of stopped replicas whose last mark a running node has too.
+    ///
+    /// No daemon can see what an AOF has after its last mark, so the running node wins that tie. Strict mode's guarantee
+    /// excludes these writes, because all nodes that have them restart.
+    fn writes_after_tied_mark(&self) -> Writes {
+        let running_marks: Vec<_> =
+            self.members.iter().filter_map(|node| self.process(*node)?.durable().mark).collect();
+        let (tied, others): (Vec<usize>, Vec<usize>) = self.members.iter().partition(|node| {
+            **node != self.members[0]
+                && self.persistence.appends()
+                && self.process(**node).is_none()
+                && self.world.pods[**node].durable.mark.is_some_and(|mark| running_marks.contains(&mark))
+        });
+        &self.held_by(&tied) - &self.held_by(&others)
+    }
+
     /// Whether the daemons choose no primary, and have said since this line of the log that a person must decide.
     fn is_refused(&self, since: usize) -> bool {
         let is_refusal =
@@ -197,6 +216,10 @@ impl Sequence {
         }
         let primary = self.primary().filter(|node| self.write(*node).is_some());
         let kept = primary.map_or_else(|| self.held_by(&self.members), |node| self.held(node));
+        let after_tied_mark = std::mem::take(&mut self.after_tied_mark);
+        if self.world.log[since..].iter().any(|line| line.contains("+strict-void")) {
+            self.required = &self.required - &after_tied_mark;
+        }
         let lost = &self.required - &kept;
         if let Some(last) = lost.last() {
             self.world.rules.break_rule(
@@ -227,6 +250,21 @@ fn run(seed: u64) -> (World, bool) {
             sequence.check(since)
         });
     (sequence.world, is_complete)
+}
+
+fn assert_completes(seed: u64) {
+    let (world, is_complete) = run(seed);
+    assert!(is_complete, "seed {seed}: {:?}", world.rules.broken);
+}
+
+#[test]
+fn an_empty_replica_that_is_promoted_by_hand_does_not_block_a_strict_failover() {
+    assert_completes(710_179);
+}
+
+#[test]
+fn a_running_replica_wins_a_tie_of_marks_if_the_primary_has_lost_its_files() {
+    assert_completes(710_305);
 }
 
 #[test]
