@@ -1,4 +1,9 @@
-//! Lets the forwarders hold their clients before a planned switchover blocks writes, in both coordinations.
+//! Lets the proxies hold their clients before a planned switchover blocks writes, in both coordinations.
+//!
+//! A library repeats its request if its connection is closed, so a switchover waits for a moment at which no client is
+//! busy. Each attempt begins with a notice, during which the clients go on working. The hold follows when all proxies
+//! are ready. If a client is still busy then, for example between MULTI and EXEC, its proxy declines the hold, all clients
+//! are released, and the next attempt begins. The last attempt can't be declined.
 //!
 //! A forwarder with subscribers asks for a second step: writes are paused, the candidate has all of them, and so no
 //! message is on its way. It then subscribes at the candidate.
@@ -7,15 +12,23 @@
 //! event can't leave a forwarder in a wrong state.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use super::coordination::Coordination;
 use super::manual;
+use super::state::addresses::Address;
 use super::state::context::Context;
-use super::state::forwarders::Hold;
+use super::state::forwarders::{Hold, Notice};
 use super::state::group::Group;
 use super::state::instance::InstanceRef;
 use super::switchover::Gate;
 use crate::types::action::Level;
+
+/// For how long busy clients can postpone a switchover.
+const ATTEMPTS_TIME: Duration = Duration::from_secs(3);
+const LONGEST_NOTICE: Duration = Duration::from_secs(1);
+/// Between two holds, the commands that were held get this time to pass.
+const SHORTEST_RELEASE: Duration = Duration::from_millis(50);
 
 /// Called after each evaluation of a group.
 pub(super) fn advance(group: &mut Group, coordination: &mut dyn Coordination, cx: &mut Context<'_>) {
@@ -23,6 +36,7 @@ pub(super) fn advance(group: &mut Group, coordination: &mut dyn Coordination, cx
     match planned.map(|planned| planned.gate) {
         Some(Gate::Open) => {
             group.forwarders.forget_expired(cx.now);
+            group.forwarders.unmoved.clear();
             if !group.forwarders.registered.is_empty()
                 && let Some(planned) = coordination.hand_over(group)
             {
@@ -30,23 +44,17 @@ pub(super) fn advance(group: &mut Group, coordination: &mut dyn Coordination, cx
             }
         }
         Some(Gate::Reached) => {
-            begin(group, cx);
+            group.forwarders.attempts_until = cx.now + ATTEMPTS_TIME;
+            begin_attempt(group, coordination, Duration::ZERO, cx);
             if let Some(planned) = coordination.hand_over(group) {
-                planned.wait_at_gate(cx.now, cx.shared.periods.hold_wait());
+                planned.wait_at_gate(
+                    cx.now,
+                    ATTEMPTS_TIME + SHORTEST_RELEASE + cx.shared.periods.hold_wait() * 2,
+                );
             }
-            cx.shared.marked.insert(group.id);
         }
-        Some(Gate::Waiting) if is_wait_over(group, |hold| &hold.awaited, cx) => {
-            let has_subscribers =
-                group.forwarders.hold.as_ref().is_some_and(|hold| !hold.subscribing.is_empty());
-            if let Some(planned) = coordination.hand_over(group) {
-                planned.gate = Gate::Passed;
-                planned.second_gate = if has_subscribers { Gate::Closed } else { Gate::Open };
-            }
-            coordination.continue_hand_over(group, cx);
-            cx.shared.marked.insert(group.id);
-        }
-        Some(Gate::Closed | Gate::Waiting | Gate::Passed) | None => {}
+        Some(Gate::Waiting) => advance_attempt(group, coordination, cx),
+        Some(Gate::Closed | Gate::Passed) | None => group.forwarders.notice = None,
     }
     advance_second_step(group, coordination, cx);
     let Some(hold) = &group.forwarders.hold else { return };
@@ -54,16 +62,96 @@ pub(super) fn advance(group: &mut Group, coordination: &mut dyn Coordination, cx
         || !coordination.leads(group)
         || cx.due(hold.ends_at, "end of the hold")
     {
-        group.forwarders.hold = None;
-        cx.event(Level::Notice, "-hold", group, &InstanceRef::Primary, "");
+        end_hold(group, cx);
     }
+}
+
+fn advance_attempt(group: &mut Group, coordination: &mut dyn Coordination, cx: &mut Context<'_>) {
+    if let Some(notice) = &group.forwarders.notice {
+        if is_notice_over(group, notice, cx) {
+            begin_hold(group, cx);
+        }
+    } else if must_be_repeated(group, cx) {
+        end_hold(group, cx);
+        begin_attempt(group, coordination, SHORTEST_RELEASE, cx);
+    } else if is_wait_over(group, |hold| &hold.awaited, cx) {
+        pass_gate(group, coordination, cx);
+    }
+}
+
+/// Gives notice, for at least the time `shortest`.
+fn begin_attempt(
+    group: &mut Group,
+    coordination: &dyn Coordination,
+    shortest: Duration,
+    cx: &mut Context<'_>,
+) {
+    let candidate = candidate(group, coordination, cx);
+    let forwarders = &mut group.forwarders;
+    forwarders.forget_expired(cx.now);
+    forwarders.attempt += 1;
+    forwarders.attempt_at = cx.now;
+    let awaited = forwarders.registered.iter().filter(|(_, registration)| registration.takes_notice);
+    let lasts_until = cx.now + shortest;
+    forwarders.notice = Some(Notice {
+        awaited: awaited.map(|(id, _)| id.clone()).collect(),
+        lasts_until,
+        waits_until: (cx.now + LONGEST_NOTICE).min(forwarders.attempts_until).max(lasts_until),
+        candidate,
+    });
+    cx.event(Level::Notice, "+hold-notice", group, &InstanceRef::Primary, "");
+    cx.shared.marked.insert(group.id);
+}
+
+fn is_notice_over(group: &Group, notice: &Notice, cx: &mut Context<'_>) -> bool {
+    let forwarders = &group.forwarders;
+    let end = if notice.awaited.is_empty() {
+        notice.lasts_until
+    } else if notice.awaited.iter().any(|id| forwarders.is_attentive(id)) {
+        notice.waits_until
+    } else {
+        // A proxy that has exited stays registered for some seconds.
+        notice.waits_until.min(forwarders.attempt_at + cx.shared.periods.hold_wait())
+    };
+    group.primary.is_down() || cx.due(end, "the end of the notice")
+}
+
+/// Whether a proxy has declined the hold, or is running but hasn't confirmed it in time.
+fn must_be_repeated(group: &Group, cx: &Context<'_>) -> bool {
+    let forwarders = &group.forwarders;
+    let Some(hold) = forwarders.hold.as_ref().filter(|hold| hold.is_repeatable) else { return false };
+    hold.is_declined
+        || cx.now >= hold.waits_until && hold.awaited.iter().any(|id| forwarders.is_attentive(id))
+}
+
+/// The clients are held, so the switchover can block writes.
+fn pass_gate(group: &mut Group, coordination: &mut dyn Coordination, cx: &mut Context<'_>) {
+    for clients in &group.forwarders.unmoved {
+        let text = format!("The switchover of '{}' can't move these clients of the {clients}", group.name);
+        cx.log(Level::Warning, Some(group), text);
+    }
+    let hold = group.forwarders.hold.as_ref();
+    let has_subscribers = hold.is_some_and(|hold| !hold.subscribing.is_empty());
+    for id in hold.map(|hold| hold.awaited.clone()).unwrap_or_default() {
+        group.forwarders.note_unmoved(&id, "any that were busy, because the proxy didn't confirm the hold");
+    }
+    if let Some(planned) = coordination.hand_over(group) {
+        planned.gate = Gate::Passed;
+        planned.second_gate = if has_subscribers { Gate::Closed } else { Gate::Open };
+    }
+    coordination.continue_hand_over(group, cx);
+    cx.shared.marked.insert(group.id);
+}
+
+fn candidate(group: &Group, coordination: &dyn Coordination, cx: &Context<'_>) -> Option<Address> {
+    let which = coordination.candidate(group, cx.shared)?;
+    Some(group.get(&which)?.address.clone())
 }
 
 fn advance_second_step(group: &mut Group, coordination: &mut dyn Coordination, cx: &mut Context<'_>) {
     let next = match coordination.hand_over(group).map(|planned| (planned.second_gate, planned.deadline())) {
         Some((Gate::Reached, deadline)) => {
-            let candidate = coordination.candidate(group, cx.shared);
-            let address = candidate.and_then(|which| Some(group.get(&which)?.address.clone()));
+            let address = candidate(group, coordination, cx);
             if let (Some(hold), Some(_)) = (&mut group.forwarders.hold, &address) {
                 // The rest of the pause is for the demotion.
                 hold.waits_until = cx.now + cx.shared.periods.hold_wait().min(deadline.since(cx.now) / 2);
@@ -92,20 +180,29 @@ fn advance_second_step(group: &mut Group, coordination: &mut dyn Coordination, c
     }
 }
 
-fn begin(group: &mut Group, cx: &mut Context<'_>) {
+fn begin_hold(group: &mut Group, cx: &mut Context<'_>) {
     group.forwarders.forget_expired(cx.now);
     let waits_until = cx.now + cx.shared.periods.hold_wait();
-    group.forwarders.holds += 1;
+    group.forwarders.notice = None;
+    group.forwarders.unmoved.clear();
     group.forwarders.hold = Some(Hold {
         epoch: group.config_epoch,
         awaited: group.forwarders.registered.keys().cloned().collect(),
         waits_until,
+        is_repeatable: cx.now < group.forwarders.attempts_until && !group.primary.is_down(),
+        is_declined: false,
         subscribing: BTreeSet::new(),
         candidate: None,
         is_still: false,
         ends_at: waits_until + manual::write_pause(group, cx) * 2,
     });
     cx.event(Level::Notice, "+hold", group, &InstanceRef::Primary, "");
+    cx.shared.marked.insert(group.id);
+}
+
+fn end_hold(group: &mut Group, cx: &mut Context<'_>) {
+    group.forwarders.hold = None;
+    cx.event(Level::Notice, "-hold", group, &InstanceRef::Primary, "");
 }
 
 fn is_wait_over(group: &Group, awaited: fn(&Hold) -> &BTreeSet<String>, cx: &mut Context<'_>) -> bool {

@@ -126,9 +126,9 @@ const SUBCOMMANDS: [CommandSpec; 39] = [
         .doc("8.0.0", "O(N), N forwarders", "Register a forwarder, which switchovers then wait for")
         .arguments(&[text("master-name"), text("id"), integer("confirmed-hold")])
         .help(&[
-            "FORWARDER <master-name> <id> <confirmed-hold> [SUBSCRIBING|SUBSCRIBED]",
-            "    Used by 'vedette forward'. A switchover waits up to 250 ms until each",
-            "    forwarder holds its clients.",
+            "FORWARDER <master-name> <id> <confirmed-hold> [<step> [<clients>]]",
+            "    Used by 'vedette forward'. A switchover waits up to 4 s until each",
+            "    proxy holds its clients.",
         ])
         .listed_by(Listing::Own, "sentinel|forwarder"),
     sentinel("sentinel|get-master-addr-by-name", 3)

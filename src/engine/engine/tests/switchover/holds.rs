@@ -128,3 +128,120 @@ fn a_forwarder_that_subscribes_too_late_gets_no_proof_and_stops_no_switchover() 
     assert_eq!((reply.field("port"), reply.field("handed-over-from")), (None, Some("0")));
     assert!(matches!(step(&mut world, "a", "OTHER"), Reply::Error(_)));
 }
+
+fn report(world: &mut World, id: &str, attempt: &str, step: &str) -> Reply {
+    world.ask(&["sentinel", "forwarder", "mymaster", id, attempt, step])
+}
+
+/// The proxies "a" and "b" have been given the first notice. `old` are proxies that only know holds.
+fn announced(old: &[&str]) -> World {
+    let mut world = World::new(settings());
+    world.run(11_000);
+    for id in ["a", "b"] {
+        assert_eq!(report(&mut world, id, "0", "LISTENING").field("gives-notice"), Some("1"));
+    }
+    for id in old {
+        ask(&mut world, id, "0");
+    }
+    world.run(10);
+    assert_eq!(world.ask(&["sentinel", "failover", "mymaster"]), Reply::OK);
+    world.run(100);
+    world
+}
+
+/// Lets "a" and "b" report the same step.
+fn both(world: &mut World, attempt: &str, step: &str) {
+    for id in ["a", "b"] {
+        report(world, id, attempt, step);
+    }
+    world.run(10);
+}
+
+#[test]
+fn the_hold_begins_when_all_proxies_that_take_a_notice_are_ready() {
+    let mut world = announced(&["old"]);
+    let reply = report(&mut world, "a", "1", "READY");
+    assert_eq!((reply.field("notice"), reply.field("hold")), (Some("1"), None));
+    assert!(reply.field("next-port").is_some());
+    world.run(10);
+    assert!(!world.saw(HOLD));
+    both(&mut world, "1", "READY");
+    assert!(world.saw(HOLD));
+    both(&mut world, "1", "READY");
+    ask(&mut world, "old", "1");
+    world.run(10);
+    assert!(!has_paused(&world), "READY doesn't confirm the hold");
+    both(&mut world, "1", "HELD");
+    assert!(has_paused(&world));
+}
+
+#[test]
+fn a_notice_waits_a_second_for_a_running_proxy_and_less_for_a_silent_one() {
+    for (is_running, millis) in [(true, 880), (false, 130)] {
+        let mut world = announced(&[]);
+        if is_running {
+            report(&mut world, "a", "0", "LISTENING");
+        }
+        world.run(millis);
+        assert!(!world.saw(HOLD));
+        world.run(50);
+        assert!(world.saw(HOLD));
+        world.run(260);
+        assert_eq!(has_paused(&world), !is_running, "only a running proxy gets another attempt");
+    }
+}
+
+#[test]
+fn a_declined_hold_releases_all_proxies_and_its_confirmations_expire() {
+    let mut world = announced(&[]);
+    both(&mut world, "1", "READY");
+    report(&mut world, "a", "1", "HELD");
+    report(&mut world, "b", "1", "BUSY");
+    world.run(1);
+    both(&mut world, "2", "READY");
+    let reply = ask(&mut world, "*", "0");
+    assert_eq!((reply.field("notice"), reply.field("hold")), (Some("2"), None));
+    assert!(world.saw(RELEASE));
+    world.run(50);
+    report(&mut world, "a", "1", "HELD");
+    report(&mut world, "b", "2", "HELD");
+    world.run(10);
+    assert!(!has_paused(&world));
+    both(&mut world, "2", "HELD");
+    assert!(has_paused(&world));
+}
+
+#[test]
+fn after_three_seconds_the_switchover_goes_ahead_and_names_the_busy_clients() {
+    let mut world = announced(&[]);
+    let last = (1..40).map(|attempt| attempt.to_string()).find(|attempt| {
+        both(&mut world, attempt, "READY");
+        world.run(80);
+        let is_last = ask(&mut world, "*", "0").field("hold-repeatable") == Some("0");
+        both(&mut world, attempt, "BUSY");
+        is_last
+    });
+    let last = last.unwrap();
+    assert!((29..=32).contains(&last.parse().unwrap()), "{last}");
+    assert!(!has_paused(&world));
+    let words = |clients| ["sentinel", "forwarder", "mymaster", "a", &last, "HELD", clients];
+    assert!(matches!(world.ask(&words("two\nlines")), Reply::Error(_)));
+    world.ask(&words("10.0.0.9:4000: it was inside MULTI"));
+    both(&mut world, &last, "HELD");
+    world.run(50);
+    let named = "proxy 'a': 10.0.0.9:4000: it was inside MULTI";
+    assert_eq!(ask(&mut world, "*", "0").field("unmoved"), Some(named));
+    assert!(world.logs.iter().any(|line| line.contains(named)));
+}
+
+#[test]
+fn the_attempts_end_when_the_primary_is_down() {
+    let mut world = announced(&[]);
+    world.kill(PRIMARY);
+    for _ in 0..20 {
+        both(&mut world, "0", "LISTENING");
+        world.run(90);
+    }
+    let reply = ask(&mut world, "*", "0");
+    assert_eq!((reply.field("notice"), reply.field("hold")), (None, None));
+}
