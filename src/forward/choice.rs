@@ -23,6 +23,9 @@ pub(crate) struct View {
     pub(crate) is_registered: bool,
     /// `None` if it is unknown.
     pub(crate) strict: Option<Strict>,
+    /// False for a daemon of version 0.1.1, which begins a hold at once.
+    pub(crate) gives_notice: bool,
+    pub(crate) notice: Option<Notice>,
     pub(crate) hold: Option<Hold>,
     /// The primary has all writes of the primary of that epoch.
     pub(crate) handed_over_from: Option<u64>,
@@ -36,11 +39,21 @@ pub(crate) struct Strict {
 }
 
 #[derive(Clone, Debug)]
+pub(crate) struct Notice {
+    /// The number of the hold that will follow.
+    pub(crate) number: u64,
+    /// The next primary.
+    pub(crate) next: Option<Address>,
+}
+
+#[derive(Clone, Debug)]
 pub(crate) struct Hold {
     pub(crate) number: u64,
     /// How long the daemon waits for the confirmation.
     pub(crate) wait: Duration,
     pub(crate) ends_at: Instant,
+    /// The daemon tries again if this hold is declined.
+    pub(crate) is_repeatable: bool,
     /// The daemon has the step for subscribers.
     pub(crate) has_second_step: bool,
     /// During that step: the next primary, and how long the daemon still waits.
@@ -95,6 +108,12 @@ impl Choice {
         let daemons = views.iter().map(|view| view.daemons).max()?;
         self.followed = Some(View { daemons, ..best.clone() });
         (!is_same).then_some(change)
+    }
+
+    /// Whether a daemon has given notice of a hold for the followed primary.
+    pub(crate) fn has_notice(&self, views: &[&View]) -> bool {
+        let epoch = self.followed.as_ref().map(|followed| followed.epoch);
+        views.iter().any(|view| Some(view.epoch) == epoch && view.notice.is_some())
     }
 
     /// The end of the hold for the followed primary, if there is one.
@@ -162,6 +181,7 @@ mod tests {
                 number: 1,
                 wait: Duration::ZERO,
                 ends_at,
+                is_repeatable: false,
                 has_second_step: false,
                 still: None,
             }),

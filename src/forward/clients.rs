@@ -12,7 +12,32 @@ use axum::routing::get;
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::task::spawn_local;
 
-use crate::session::Awaited;
+use crate::metrics::OBSTACLES;
+use crate::session::{Awaited, Obstacle};
+
+/// A daemon gets the names of this many clients that can't move. They fit into its limit of 2,048 characters.
+const LISTED: usize = 6;
+
+/// What a hold would have to wait for if it began now.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Load {
+    #[default]
+    Light,
+    /// A transaction, a command or a reply has begun. Its end depends on the client.
+    Unfinished,
+    /// Too many commands are in flight. The server works them off during the notice.
+    Backlog,
+}
+
+/// What a switchover knows about a client. A relay updates it only during a notice or a hold.
+#[derive(Default)]
+pub(crate) struct Outlook {
+    pub(crate) load: Load,
+    /// What the client would lose if the switchover went ahead now.
+    pub(crate) obstacle: Option<Obstacle>,
+    /// Its address, its name and its library. It is set once the client has an obstacle.
+    pub(crate) name: Option<String>,
+}
 
 /// What a hold knows about a blocked command.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -33,6 +58,7 @@ pub(crate) struct Client {
     awaited: Cell<Awaited>,
     needs_standby: Cell<bool>,
     unblocking: Cell<Unblocking>,
+    pub(crate) outlook: RefCell<Outlook>,
 }
 
 impl Client {
@@ -44,8 +70,12 @@ impl Client {
         self.own.set(own);
     }
 
-    pub(crate) fn awaits_unblock(&self) -> bool {
-        self.awaited.get() == Awaited::Unblock
+    pub(crate) fn address(&self) -> String {
+        self.peer.map_or_else(|| "unix".to_owned(), |peer| peer.to_string())
+    }
+
+    pub(crate) fn is_awaited(&self) -> bool {
+        self.awaited.get() != Awaited::Nothing
     }
 
     pub(crate) fn needs_standby(&self) -> bool {
@@ -87,6 +117,37 @@ impl Clients {
             .values()
             .filter(|(client, _)| is_meant(client))
             .for_each(|(_, waker)| waker.wake_by_ref());
+    }
+
+    /// Asks the relays that have work in progress for their outlook. Until one answers, the worst is assumed of it.
+    pub(crate) fn survey(&self) {
+        for (client, waker) in self.all.borrow().values() {
+            if client.is_awaited() {
+                client.outlook.borrow_mut().load = Load::Backlog;
+                waker.wake_by_ref();
+            }
+        }
+    }
+
+    pub(crate) fn heaviest_load(&self) -> Load {
+        let all = self.all.borrow();
+        let awaited = all.values().filter(|(client, _)| client.is_awaited());
+        awaited.map(|(client, _)| client.outlook.borrow().load).max().unwrap_or_default()
+    }
+
+    /// The clients that can't move now, in words.
+    pub(crate) fn unmoved(&self) -> Option<String> {
+        let all = self.all.borrow();
+        let mut unmoved = all.values().filter_map(|(client, _)| {
+            let outlook = client.outlook.borrow();
+            Some(format!("{}: {}", outlook.name.as_ref()?, OBSTACLES[outlook.obstacle? as usize].1))
+        });
+        let mut listed: Vec<String> = unmoved.by_ref().take(LISTED).collect();
+        let further = unmoved.count();
+        if further > 0 {
+            listed.push(format!("and {further} more"));
+        }
+        (!listed.is_empty()).then(|| listed.join("; "))
     }
 
     /// Takes what a hold has to wait for at one client.
@@ -157,7 +218,7 @@ impl Clients {
     pub(crate) fn list(&self) -> String {
         let mut text = String::new();
         for (id, (client, _)) in &*self.all.borrow() {
-            let peer = client.peer.map_or_else(|| "unix".to_owned(), |peer| peer.to_string());
+            let peer = client.address();
             let own = client.own.get().map(|own| own.to_string()).unwrap_or_default();
             // Writing to a String can't fail.
             let _ = writeln!(text, "id={id} client={peer} addr={own}");

@@ -10,8 +10,8 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
 use crate::ask::{accepted, ask};
-use crate::choice::{Hold, Strict, View};
-use crate::hold::{Holds, Step, Steps};
+use crate::choice::{Hold, Notice, Strict, View};
+use crate::hold::{Attempt, Holds};
 use crate::link::client::{Error, Refusal};
 use crate::link::login::Address;
 use crate::link::wire::Wire;
@@ -25,11 +25,15 @@ const SHORT_PERIOD: Duration = Duration::from_millis(100);
 const LIMIT: Duration = Duration::from_secs(3);
 /// The leader of a failover names the new primary from `+promoted-slave` on.
 const EVENTS: [&str; 5] = ["+switch-master", "+promoted-slave", "+hold", "+hold-still", "-hold"];
+/// It has a SUBSCRIBE of its own, because an ACL may allow only the channels above.
+const NOTICE_EVENT: &str = "+hold-notice";
 /// The longest wait of a daemon, and twice its longest pause of writes.
 const LONGEST_HOLD: Duration = Duration::from_secs(121);
+const GIVES_NOTICE: &str = "gives-notice";
 /// Groups that an error lists.
 const LISTED: usize = 20;
 
+#[expect(clippy::large_enum_variant, reason = "nearly every answer is the large one")]
 pub(crate) enum Answer {
     /// With the addresses and ids of the other daemons.
     Primary(View, Vec<(Address, String)>),
@@ -89,6 +93,8 @@ impl Daemon {
                 event.notify_one();
             }
         }
+        wire.queue(&[b"SUBSCRIBE", NOTICE_EVENT.as_bytes()]);
+        wire.flush().await?;
         event.notify_one();
         loop {
             let message = match wire.reply().await {
@@ -112,34 +118,41 @@ impl Daemon {
             (Err(_), None) => shown(&self.at),
             (id, _) => id?,
         };
-        let mut held: Option<Rc<Steps>> = None;
+        // The reply shows which words the daemon knows. With this id, the request registers nothing.
+        let [state] =
+            ask(&mut wire, [&["SENTINEL", "FORWARDER", &self.shared.settings.group, "*", "0"]]).await?;
+        let mut gives_notice = state.field(GIVES_NOTICE).is_some();
+        let mut attempt: Option<Rc<Attempt>> = None;
         loop {
-            let reported = held.as_ref().map(|steps| (steps.number, steps.step()));
-            let answer = self.ask(&mut wire, &id, reported).await?;
-            let hold = if let Answer::Primary(view, _) = &answer { view.hold.clone() } else { None };
+            let reported = attempt.as_ref().map(|attempt| attempt.progress()).unwrap_or_default();
+            let answer = self.ask(&mut wire, &id, &reported.words(gives_notice)).await?;
+            let view = if let Answer::Primary(view, _) = &answer { view.clone() } else { View::default() };
             (self.report)(answer);
-            held = hold.map(|hold| self.holds.join(&self.shared, &id, &hold, reported));
+            gives_notice |= view.gives_notice;
+            attempt = match (&view.hold, &view.notice) {
+                (Some(hold), _) => Some(self.holds.join_hold(&self.shared, &id, hold, &reported)),
+                (None, Some(notice)) => Some(self.holds.join_notice(&self.shared, &id, notice)),
+                (None, None) => None,
+            };
             let advanced = async {
-                match &held {
-                    Some(steps) => steps.differs_from(reported).await,
+                match &attempt {
+                    Some(attempt) => attempt.differs_from(&reported).await,
                     None => pending().await,
                 }
             };
             tokio::select! {
                 () = advanced => {}
                 () = event.notified() => {}
-                () = sleep(if held.is_some() { SHORT_PERIOD } else { PERIOD }) => {}
+                () = sleep(if attempt.is_some() { SHORT_PERIOD } else { PERIOD }) => {}
             }
         }
     }
 
-    /// `reported` is the number of a hold, and how far this forwarder has come with it.
-    async fn ask(&self, wire: &mut Wire, id: &str, reported: Option<(u64, Step)>) -> Result<Answer, Error> {
-        let (number_reported, step) =
-            reported.filter(|(_, step)| *step != Step::Draining).unwrap_or((0, Step::Held));
-        let (group, confirmed) = (self.shared.settings.group.as_str(), number_reported.to_string());
-        let state: Vec<&str> =
-            ["SENTINEL", "FORWARDER", group, &self.me, &confirmed].into_iter().chain(step.word()).collect();
+    /// `progress` says how far this proxy has come with the daemon's attempt.
+    async fn ask(&self, wire: &mut Wire, id: &str, progress: &[String]) -> Result<Answer, Error> {
+        let group = self.shared.settings.group.as_str();
+        let mut state = vec!["SENTINEL", "FORWARDER", group, &self.me];
+        state.extend(progress.iter().map(String::as_str));
         // SENTINEL MASTER has the old address with the new epoch until a failover ends. So the address needs a question of
         // its own, and belongs to the epoch only if that is the same before and after.
         let requests: [&[&str]; 5] = [
@@ -196,10 +209,16 @@ impl Daemon {
         View {
             is_registered: state != Reply::Nil,
             strict: parse_strict(&state),
+            gives_notice: state.field(GIVES_NOTICE).is_some(),
+            notice: number(&state, "notice").map(|own| Notice {
+                number: own,
+                next: parse_address(state.field("next-ip"), state.field("next-port")),
+            }),
             hold: number(&state, "hold").map(|own| Hold {
                 number: own,
                 wait: time("hold-wait"),
                 ends_at: Instant::now() + time("hold-left"),
+                is_repeatable: state.field("hold-repeatable") == Some("1"),
                 has_second_step: number::<u8>(&state, "hold-steps") >= Some(2),
                 still: parse_address(state.field("ip"), state.field("port"))
                     .map(|at| (at, time("still-left"))),

@@ -46,6 +46,8 @@ pub(crate) struct Fleet {
     /// This forwarder's id at the daemons.
     id: String,
     holds: Rc<Holds>,
+    /// One switchover can have several holds, and counts once.
+    is_switchover_counted: bool,
     members: BTreeMap<Key, Member>,
     choice: Choice,
     first_answer_at: Option<Instant>,
@@ -67,6 +69,7 @@ impl Fleet {
                 this: this.clone(),
                 id: format!("{host}-{:016x}", vedette_io::random::seed()),
                 holds: Rc::default(),
+                is_switchover_counted: false,
                 members: BTreeMap::new(),
                 choice: Choice::default(),
                 first_answer_at: None,
@@ -147,23 +150,35 @@ impl Fleet {
         }
         let change = self.choice.update(&views, self.is_denied.get(), now);
         let held_until = self.choice.held_until(&views, now);
+        let has_notice = self.choice.has_notice(&views);
         self.follow(change);
-        self.hold(held_until.is_some());
+        self.hold(held_until.is_some(), has_notice);
         self.update_at(held_until);
     }
 
-    fn hold(&mut self, is_wanted: bool) {
+    fn hold(&mut self, is_wanted: bool, has_notice: bool) {
         let route = self.shared.route.borrow();
-        let holding = match (route.holding == Holding::Yes, is_wanted) {
-            (false, true) => Holding::Yes,
-            (true, false) if route.primary.is_some() => Holding::UntilChecked,
-            (true, false) => Holding::No,
-            (true, true) | (false, false) => return,
+        let before = route.holding;
+        let holding = match before {
+            _ if is_wanted => Holding::Yes,
+            // A daemon that gives notice again has changed no server.
+            Holding::Yes if route.primary.is_some() && !has_notice => Holding::UntilChecked,
+            Holding::Yes | Holding::No => Holding::No,
+            Holding::UntilChecked => Holding::UntilChecked,
         };
+        if holding == before && has_notice == route.has_notice {
+            return;
+        }
         drop(route);
-        self.shared.metrics.holds.inc_by(is_wanted.into());
-        self.shared.change_route(|route| route.holding = holding);
-        if holding == Holding::UntilChecked {
+        if is_wanted && !self.is_switchover_counted {
+            self.shared.metrics.holds.inc();
+        }
+        self.is_switchover_counted = is_wanted || has_notice && self.is_switchover_counted;
+        self.shared.change_route(|route| {
+            route.holding = holding;
+            route.has_notice = has_notice;
+        });
+        if holding == Holding::UntilChecked && before != holding {
             self.check_anew();
         }
     }

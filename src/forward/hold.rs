@@ -1,193 +1,252 @@
-//! The steps before a switchover: the clients get their replies and their blocked commands end. Then, while writes are
-//! paused, the subscribers get a second connection.
+//! One attempt to hold the clients for a switchover.
+//!
+//! After the [notice], the clients get their replies and their blocked commands end. If a client is still busy then, the
+//! proxy declines the hold, and the daemon begins another attempt. Otherwise the daemon pauses writes, and the subscribers
+//! get a second connection.
 
 use std::cell::{Cell, RefCell};
-use std::convert::Infallible;
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
 use tokio::sync::watch;
 use tokio::task::spawn_local;
-use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::ask::accepted;
-use crate::choice::Hold;
-use crate::clients::{Client, Clients};
+use crate::choice::{Hold, Notice};
+use crate::clients::Client;
 use crate::dns;
-use crate::link::client::Error;
+use crate::drain::drain;
 use crate::link::login::Address;
-use crate::protocol::resp::Reply;
+use crate::notice::{self, NextPrimary};
 use crate::session::Awaited;
 use crate::shared::{Candidate, Shared, Window};
 
-/// Clients may use this part of a daemon's wait to end their transactions. All other clients wait for them.
-const CLIENT_SHARE: u32 = 5;
-const LIMIT: Duration = Duration::from_secs(3);
-/// The pause before CLIENT UNBLOCK is repeated for a command that the server had not read yet.
-const UNBLOCK_RETRY: Duration = Duration::from_millis(1);
-
-/// How far the forwarder has come.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// How far the proxy has come.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Step {
-    Draining,
+    /// It has nothing to report yet.
+    #[default]
+    Listening,
+    /// The hold may begin.
+    Ready,
+    /// It declines the hold.
+    Busy,
     Held,
     /// The same, and it needs the second step.
     Subscribing,
     Subscribed,
 }
 
-impl Step {
-    /// The last word of SENTINEL FORWARDER.
-    pub(crate) const fn word(self) -> Option<&'static str> {
-        match self {
-            Self::Draining | Self::Held => None,
-            Self::Subscribing => Some("SUBSCRIBING"),
-            Self::Subscribed => Some("SUBSCRIBED"),
+/// What the proxy reports to the daemon.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Progress {
+    pub(crate) attempt: u64,
+    pub(crate) step: Step,
+    /// The clients that it can't move, in words.
+    pub(crate) unmoved: Option<String>,
+}
+
+impl Progress {
+    /// The last words of SENTINEL FORWARDER. A daemon that gives no notice takes a number alone as a confirmation, and refuses
+    /// the words that it doesn't know.
+    pub(crate) fn words(&self, gives_notice: bool) -> Vec<String> {
+        let step = match (self.step, gives_notice) {
+            (Step::Listening | Step::Ready | Step::Busy, false) => return vec!["0".to_owned()],
+            (Step::Held, false) => return vec![self.attempt.to_string()],
+            (Step::Listening, true) => "LISTENING",
+            (Step::Ready, true) => "READY",
+            (Step::Busy, true) => "BUSY",
+            (Step::Held, true) => "HELD",
+            (Step::Subscribing, _) => "SUBSCRIBING",
+            (Step::Subscribed, _) => "SUBSCRIBED",
+        };
+        let mut words = vec![self.attempt.to_string(), step.to_owned()];
+        if gives_notice {
+            words.extend(self.unmoved.clone());
         }
+        words
     }
 }
 
-/// One hold. It ends when it is dropped.
-pub(crate) struct Steps {
+/// It ends when it is dropped.
+pub(crate) struct Attempt {
     daemon: String,
-    pub(crate) number: u64,
-    step: watch::Receiver<Step>,
-    still: watch::Sender<Option<(Address, Duration)>>,
+    number: u64,
+    progress: watch::Receiver<Progress>,
+    /// The daemon's last description of the hold. `None` during the notice.
+    hold: watch::Sender<Option<Hold>>,
     /// Empty until the second step has begun. The route may have the candidate of a later hold, which a late answer to
     /// this one must not prove.
     candidate: Rc<RefCell<Weak<Candidate>>>,
     _task: AbortOnDropHandle<()>,
 }
 
-impl Steps {
-    pub(crate) fn step(&self) -> Step {
-        *self.step.borrow()
+impl Attempt {
+    pub(crate) fn progress(&self) -> Progress {
+        self.progress.borrow().clone()
     }
 
     /// Waits until there is a later step than `reported` for the daemon.
-    pub(crate) async fn differs_from(&self, reported: Option<(u64, Step)>) {
-        let is_new = |step: &Step| *step != Step::Draining && reported != Some((self.number, *step));
-        if self.step.clone().wait_for(is_new).await.is_err() {
+    pub(crate) async fn differs_from(&self, reported: &Progress) {
+        let mut progress = self.progress.clone();
+        if progress.wait_for(|now| now.step != Step::Listening && now != reported).await.is_err() {
             std::future::pending::<()>().await;
         }
     }
 }
 
-/// The present hold. One daemon may be asked at two addresses, and it must get the same reports at both.
+/// The present attempt. One daemon may be asked at two addresses, and it must get the same reports at both.
 #[derive(Default)]
-pub(crate) struct Holds(RefCell<Weak<Steps>>);
+pub(crate) struct Holds(RefCell<Weak<Attempt>>);
 
 impl Holds {
+    /// Takes a notice from the answer of `daemon`.
+    pub(crate) fn join_notice(&self, shared: &Rc<Shared>, daemon: &str, notice: &Notice) -> Rc<Attempt> {
+        // The answer from the daemon's other address can be outdated.
+        let known = self.0.borrow().upgrade().filter(|it| it.daemon == daemon && it.number >= notice.number);
+        let attempt = known.unwrap_or_else(|| Rc::new(begin(shared, daemon, notice)));
+        self.0.replace(Rc::downgrade(&attempt));
+        attempt
+    }
+
     /// Takes a hold from the answer of `daemon` to `reported`.
-    pub(crate) fn join(
+    pub(crate) fn join_hold(
         &self,
         shared: &Rc<Shared>,
         daemon: &str,
         hold: &Hold,
-        reported: Option<(u64, Step)>,
-    ) -> Rc<Steps> {
-        let known = self.0.borrow().upgrade().filter(|it| it.daemon == daemon && it.number == hold.number);
-        let steps = known.unwrap_or_else(|| Rc::new(begin(shared, daemon, hold)));
-        self.0.replace(Rc::downgrade(&steps));
-        if hold.still.is_some() {
-            steps.still.send_replace(hold.still.clone());
-            if reported == Some((hold.number, Step::Subscribed)) {
-                steps.candidate.borrow().upgrade().inspect(|candidate| candidate.window.set(Window::Proven));
-            }
+        reported: &Progress,
+    ) -> Rc<Attempt> {
+        let attempt = self.join_notice(shared, daemon, &Notice { number: hold.number, next: None });
+        if attempt.number != hold.number {
+            return attempt;
         }
-        steps
+        if attempt.hold.borrow().is_none() || hold.still.is_some() {
+            attempt.hold.send_replace(Some(hold.clone()));
+        }
+        if hold.still.is_some() && reported.attempt == hold.number && reported.step == Step::Subscribed {
+            attempt.candidate.borrow().upgrade().inspect(|candidate| candidate.window.set(Window::Proven));
+        }
+        attempt
     }
 }
 
-fn begin(shared: &Rc<Shared>, daemon: &str, hold: &Hold) -> Steps {
-    let patience = Instant::now() + hold.wait / CLIENT_SHARE;
-    shared.change_route(|route| (route.patience, route.candidate) = (Some(patience), None));
-    let (progress, step) = watch::channel(Step::Draining);
-    let (still, mut paused) = watch::channel(None);
+fn begin(shared: &Rc<Shared>, daemon: &str, notice: &Notice) -> Attempt {
+    let (reporter, progress) = watch::channel(Progress { attempt: notice.number, ..Progress::default() });
+    let (hold, holds) = watch::channel(None);
     let candidate: Rc<RefCell<Weak<Candidate>>> = Rc::default();
-    let (shared, chosen, has_second_step) = (Rc::clone(shared), Rc::clone(&candidate), hold.has_second_step);
-    let task = spawn_local(async move {
-        drain(&shared, patience).await;
-        let subscribes =
-            has_second_step && shared.clients.any_needs_standby() && shared.route.borrow().is_held();
-        progress.send_replace(if subscribes { Step::Subscribing } else { Step::Held });
-        if subscribes
-            && let Ok(Some((name, left))) = paused.wait_for(Option::is_some).await.map(|it| it.clone())
-        {
-            // The rest of the time is for the daemon's proof.
-            let _ = timeout(left * 3 / 4, subscribe(&shared, &name, &chosen)).await;
-            chosen.borrow().upgrade().inspect(|candidate| candidate.window.set(Window::Closed));
-            progress.send_replace(Step::Subscribed);
+    let steps = Steps { shared: Rc::clone(shared), reporter, holds, candidate: Rc::clone(&candidate) };
+    let task = AbortOnDropHandle::new(spawn_local(steps.run(notice.next.clone())));
+    Attempt { daemon: daemon.to_owned(), number: notice.number, progress, hold, candidate, _task: task }
+}
+
+/// The task of an [`Attempt`].
+struct Steps {
+    shared: Rc<Shared>,
+    reporter: watch::Sender<Progress>,
+    holds: watch::Receiver<Option<Hold>>,
+    candidate: Rc<RefCell<Weak<Candidate>>>,
+}
+
+impl Steps {
+    async fn run(self, next: Option<Address>) {
+        let mut prepared = None;
+        tokio::select! {
+            biased;
+            _ = self.wait_for_hold(|_| true) => {}
+            () = self.prepare(next, &mut prepared) => self.report(Step::Ready),
         }
-    });
-    Steps {
-        daemon: daemon.to_owned(),
-        number: hold.number,
-        step,
-        still,
-        candidate,
-        _task: AbortOnDropHandle::new(task),
+        let Some(hold) = self.wait_for_hold(|_| true).await else { return };
+        let shared = &self.shared;
+        if !self.hold_clients(&hold, prepared).await && hold.is_repeatable {
+            return self.report(Step::Busy);
+        }
+        self.reporter.send_modify(|progress| progress.unmoved = shared.clients.unmoved());
+        if !(hold.has_second_step && shared.clients.any_needs_standby() && shared.route.borrow().is_held()) {
+            return self.report(Step::Held);
+        }
+        self.report(Step::Subscribing);
+        let Some(Hold { still: Some((name, left)), .. }) =
+            self.wait_for_hold(|hold| hold.still.is_some()).await
+        else {
+            return;
+        };
+        // The rest of the time is for the daemon's proof.
+        let _ = timeout(left * 3 / 4, self.subscribe(&name)).await;
+        self.candidate.borrow().upgrade().inspect(|candidate| candidate.window.set(Window::Closed));
+        self.report(Step::Subscribed);
     }
-}
 
-async fn subscribe(shared: &Shared, (host, port): &Address, chosen: &RefCell<Weak<Candidate>>) {
-    let Some(addr) = dns::lookup(host, *port).await.ok().and_then(|addrs| addrs.first().copied()) else {
-        return;
-    };
-    let candidate = Rc::new(Candidate { host: host.clone(), addr, window: Cell::new(Window::Open) });
-    chosen.replace(Rc::downgrade(&candidate));
-    shared.change_route(|route| route.candidate = Some(candidate));
-    shared.clients.wake(Client::needs_standby);
-    shared.clients.until(|clients| !clients.any_needs_standby()).await;
-}
-
-/// During a hold: waits until no reply is due. Clients get until `patience` to end what they have begun.
-pub(crate) async fn drain(shared: &Shared, patience: Instant) {
-    let is_held = shared.route.borrow().is_held();
-    shared.clients.wake(Client::awaits_unblock);
-    tokio::select! {
-        () = wait_for_replies(&shared.clients, patience, is_held) => return,
-        Err(error) = unblock(shared) => shared.warn(&format!(
-            "Failed to end the blocked commands with CLIENT UNBLOCK, so their connections may be closed: {}",
-            shared.explain(&error, "--node-pass-file")
-        )),
+    fn report(&self, step: Step) {
+        self.reporter.send_modify(|progress| progress.step = step);
     }
-    wait_for_replies(&shared.clients, patience, false).await;
-}
 
-async fn wait_for_replies(clients: &Clients, patience: Instant, unblocks: bool) {
-    let is_answered =
-        |clients: &Clients| !(clients.any(Awaited::Server) || unblocks && clients.any(Awaited::Unblock));
-    let _ =
-        timeout_at(patience, clients.until(|clients| is_answered(clients) && !clients.any(Awaited::Client)))
-            .await;
-    clients.until(is_answered).await;
-}
+    async fn wait_for_hold(&self, is_meant: fn(&Hold) -> bool) -> Option<Hold> {
+        let mut holds = self.holds.clone();
+        let hold = holds.wait_for(|hold| hold.as_ref().is_some_and(is_meant)).await.ok()?;
+        hold.clone()
+    }
 
-/// Ends the blocked commands whose relays ask for it.
-async fn unblock(shared: &Shared) -> Result<Infallible, Error> {
-    let is_due = |clients: &Clients| clients.any(Awaited::Unblock) && !clients.to_unblock().is_empty();
-    shared.clients.until(is_due).await;
-    let primary = shared
-        .route
-        .borrow()
-        .primary
-        .clone()
-        .ok_or_else(|| Error::other("there is no primary".to_owned()))?;
-    let client = shared.credentials.borrow().nodes.client(&(primary.host.clone(), primary.addr.port()));
-    let mut wire = client.wire_at(primary.addr, LIMIT).await?;
-    loop {
-        let due = shared.clients.to_unblock();
-        due.iter()
-            .for_each(|(_, id)| wire.queue(&[b"CLIENT", b"UNBLOCK", id.to_string().as_bytes(), b"ERROR"]));
-        wire.flush().await?;
-        for (client, id) in due {
-            if accepted(wire.reply().await?)? == Reply::Int(1) {
-                client.unblocked(id);
+    /// The notice. The hold can interrupt it, so `prepared` is set as soon as the next primary has the scripts.
+    async fn prepare(&self, next: Option<Address>, prepared: &mut Option<NextPrimary>) {
+        if let Some(next) = next {
+            *prepared = NextPrimary::new(next.clone()).load_scripts(&self.shared).await;
+            let has_subscriber = self.shared.common.borrow().has_keyspace_subscriber;
+            if has_subscriber {
+                notice::compare_notifications(&self.shared, &next).await;
             }
         }
-        sleep(UNBLOCK_RETRY).await;
-        shared.clients.until(is_due).await;
+        notice::wait_for_calm(&self.shared.clients).await;
+    }
+
+    /// Returns whether all clients have finished in time.
+    async fn hold_clients(&self, hold: &Hold, next: Option<NextPrimary>) -> bool {
+        let shared = &self.shared;
+        let limits = Limits::of(hold);
+        let start = Instant::now();
+        let patience = start + limits.transactions;
+        let end = start + limits.replies;
+        shared.named_clients.set(0);
+        shared.change_route(|route| {
+            route.patience = Some(patience);
+            route.candidate = None;
+        });
+        let is_answered = timeout_at(end, drain(shared, patience)).await.is_ok();
+        shared.change_route(|route| route.patience = None);
+        if let Some(next) = next {
+            let _ = timeout_at(end, next.load_scripts(shared)).await;
+        }
+        is_answered && !shared.clients.any(Awaited::Client)
+    }
+
+    async fn subscribe(&self, (host, port): &Address) {
+        let Some(addr) = dns::lookup(host, *port).await.ok().and_then(|addrs| addrs.first().copied()) else {
+            return;
+        };
+        let candidate = Rc::new(Candidate { host: host.clone(), addr, window: Cell::new(Window::Open) });
+        self.candidate.replace(Rc::downgrade(&candidate));
+        self.shared.change_route(|route| route.candidate = Some(candidate));
+        self.shared.clients.wake(Client::needs_standby);
+        self.shared.clients.until(|clients| !clients.any_needs_standby()).await;
+    }
+}
+
+/// How long a hold waits for open transactions, and for the server's replies. All other clients are stalled meanwhile.
+struct Limits {
+    transactions: Duration,
+    replies: Duration,
+}
+
+impl Limits {
+    /// The daemon waits 250 ms by default. That is also the default timeout of Valkey GLIDE, so a repeatable hold leaves half
+    /// of it to the switchover itself. The last hold waits longer for replies, but it ends before the daemon's wait does:
+    /// otherwise one slow command would cost all subscribers their second step.
+    fn of(hold: &Hold) -> Self {
+        if hold.is_repeatable {
+            Self { transactions: hold.wait * 2 / 5, replies: hold.wait / 2 }
+        } else {
+            Self { transactions: hold.wait / 5, replies: hold.wait * 4 / 5 }
+        }
     }
 }

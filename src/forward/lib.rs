@@ -11,19 +11,24 @@ mod choice;
 mod clients;
 mod confirm;
 mod daemon;
+mod drain;
 mod fleet;
 mod hold;
 mod listener;
 mod metrics;
+mod notice;
 mod pipe;
 mod probe;
 mod relay;
+mod script_cache;
 mod session;
 mod settings;
 mod shared;
 mod sockets;
 mod standby;
 mod stop;
+#[cfg(test)]
+mod tests;
 
 use std::io;
 use std::net::SocketAddr;
@@ -82,7 +87,7 @@ async fn serve(shared: Rc<Shared>) -> Result<(), Error> {
     // It comes first, so that a start which fails here takes no socket from another process.
     if let Some(addr) = settings.admin {
         let port = if settings.reuses_port {
-            let socket = sockets.bind(addr).map_err(|error| Error::SharedAdmin(addr, error))?;
+            let socket = sockets.bind_admin(addr).map_err(|error| Error::SharedAdmin(addr, error))?;
             web::admin::Port::of(socket.into(), addr)
         } else {
             web::admin::Port::open(&addr.to_string())?

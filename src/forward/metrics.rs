@@ -44,10 +44,10 @@ pub(crate) const OBSTACLES: [(&str, &str); 8] = [
         "it has sent MONITOR, CLIENT REPLY, bytes that are no command, or too many commands without reading",
     ),
     ("state", "it has sent a command that leaves a state at its server, or an unknown one"),
-    ("tracking", "its CLIENT TRACKING can't be repeated"),
-    ("transaction", "it was inside MULTI"),
+    ("tracking", "it takes part in CLIENT TRACKING that can't be repeated"),
+    ("transaction", "it had an open transaction"),
     ("blocked", "it was blocked in a command that can't be repeated"),
-    ("pipeline", "it still awaited or sent something"),
+    ("pipeline", "it had not received all its replies, or not sent all of a command"),
     ("subscriptions", "its subscriptions could not be moved without missing a message"),
     ("scripts", "it relies on a script that the new primary lacks"),
 ];

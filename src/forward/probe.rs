@@ -1,12 +1,12 @@
 //! Checks the server that the daemons name, before clients are connected to it and then once a second.
 
 use std::cell::Cell;
+use std::collections::BTreeSet;
 use std::io;
 use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use tokio::net::TcpSocket;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -17,6 +17,7 @@ use crate::link::client::{Error, Refusal};
 use crate::link::login::{Address, Login};
 use crate::link::wire::Wire;
 use crate::protocol::info::Info;
+use crate::script_cache;
 use crate::session::Commands;
 use crate::settings::shown;
 use crate::shared::{Holding, Primary, Route, Shared};
@@ -219,6 +220,7 @@ impl Probe {
         }
         if self.present().is_none_or(|primary| primary.history != history) {
             let scripts = self.load_scripts(addr).await;
+            self.look_for_scripts(addr).await;
             self.adopt(addr, history, scripts);
         }
         Ok(())
@@ -306,10 +308,10 @@ impl Probe {
 
     /// Sends the server the clients' scripts. Returns the number of the newest, or 0 if it has refused them.
     async fn load_scripts(&mut self, addr: SocketAddr) -> u64 {
-        let (bodies, newest) = self.shared.common.borrow().scripts.all();
+        let (bodies, newest) = self.shared.common.borrow().scripts.after(0);
         let result = match self.wire.as_mut().filter(|_| !self.is_locked_out) {
             _ if bodies.is_empty() => Ok(()),
-            Some((_, wire)) => load(wire, &bodies).await,
+            Some((_, wire)) => script_cache::load(wire, &bodies).await,
             None => Err(Error::other("the forwarder has no login there".to_owned())),
         };
         let Err(error) = result else { return newest };
@@ -321,6 +323,27 @@ impl Probe {
             error.to_string().trim_end_matches('.')
         ));
         0
+    }
+
+    /// Asks the server for the scripts that came through other proxies. These have loaded them before they confirmed the hold.
+    async fn look_for_scripts(&mut self, addr: SocketAddr) {
+        let wanted = self.shared.common.borrow().scripts.to_look_for();
+        let result = match &mut self.wire {
+            Some((_, wire)) if !wanted.is_empty() && !self.is_locked_out => {
+                script_cache::find(wire, &wanted).await
+            }
+            Some(_) | None => Ok(BTreeSet::new()),
+        };
+        if let Err(error) = &result {
+            // The reply may still come.
+            self.wire = None;
+            self.shared.warn(&format!(
+                "Connections that rely on the scripts of another proxy are closed in a switchover, because SCRIPT EXISTS \
+                 has failed at '{addr}': {}. The proxy's user needs +script|exists",
+                error.to_string().trim_end_matches('.')
+            ));
+        }
+        self.shared.common.borrow_mut().scripts.set_found(result.unwrap_or_default());
     }
 
     fn adopt(&self, addr: SocketAddr, history: Option<String>, scripts: u64) {
@@ -347,23 +370,6 @@ impl Probe {
         });
         shared.note(&format!("Forwarding the clients of '{}' to '{addr}'", shared.settings.group));
     }
-}
-
-async fn load(wire: &mut Wire, bodies: &[Bytes]) -> Result<(), Error> {
-    bodies.iter().for_each(|body| wire.queue(&[b"SCRIPT", b"LOAD", body]));
-    wire.flush().await?;
-    for _ in bodies {
-        let reply = wire.reply().await?;
-        // The last server has refused such a script too, so no client relies on it.
-        let is_faulty = |text: &str| {
-            text.starts_with("ERR")
-                && ["compiling", "shebang", "engine"].iter().any(|word| text.contains(word))
-        };
-        if !reply.text().is_some_and(is_faulty) {
-            accepted(reply)?;
-        }
-    }
-    Ok(())
 }
 
 /// Whether the server will refuse the same request again.

@@ -3,14 +3,16 @@
 use std::cell::{Cell, RefCell};
 use std::net::SocketAddr;
 use std::rc::Rc;
+use std::sync::Arc;
 
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::clients::Clients;
 use crate::link::client::Error;
 use crate::metrics::Metrics;
+use crate::pipe::{Connector, connect_socket};
 use crate::session::Common;
 use crate::settings::{Credentials, Settings};
 use crate::telemetry::Telemetry;
@@ -20,6 +22,11 @@ use crate::types::warning_history::WarningHistory;
 
 /// Bytes that are read from a connection at a time.
 pub(crate) const CHUNK: usize = 64 * 1024;
+/// The memory for the replies that a switchover reads ahead of slow clients, for all clients together. The sample sidecar
+/// has a limit of twice this size.
+const READ_AHEAD: usize = 128 << 20;
+/// In one switchover, the log names this many clients.
+const NAMED_CLIENTS: u32 = 100;
 
 /// A server that clients are connected to.
 pub(crate) struct Primary {
@@ -79,6 +86,8 @@ pub(crate) struct Route {
     pub(crate) primary: Option<Rc<Primary>>,
     /// Counts the changes that may have lost writes. No connection lasts through one.
     pub(crate) breaks: u64,
+    /// A daemon has given notice of a hold.
+    pub(crate) has_notice: bool,
     pub(crate) holding: Holding,
     /// During a hold: until when clients may end their transactions.
     pub(crate) patience: Option<Instant>,
@@ -93,6 +102,11 @@ pub(crate) struct Route {
 impl Route {
     pub(crate) fn is_held(&self) -> bool {
         self.holding != Holding::No
+    }
+
+    /// Whether a switchover is being prepared or carried out.
+    pub(crate) fn is_switching(&self) -> bool {
+        (self.has_notice || self.is_held()) && self.ending == Ending::No
     }
 
     /// The primary, if clients may be connected to it now.
@@ -117,6 +131,11 @@ pub(crate) struct Shared {
     /// Only [`Self::change_route`] changes it.
     pub(crate) route: RefCell<Route>,
     pub(crate) clients: Clients,
+    pub(crate) connector: Connector,
+    /// A permit for each free [`CHUNK`] of [`READ_AHEAD`].
+    pub(crate) read_ahead: Arc<Semaphore>,
+    /// How many clients the log has named since the last hold began.
+    pub(crate) named_clients: Cell<u32>,
     /// The clients for which there are two descriptors.
     pub(crate) max_clients: Cell<u64>,
     /// The number of the last [`Primary`].
@@ -153,6 +172,9 @@ impl Shared {
             lacks_rights: Cell::default(),
             route: RefCell::default(),
             clients: Clients::default(),
+            connector: Box::new(connect_socket),
+            read_ahead: Arc::new(Semaphore::new(READ_AHEAD / CHUNK)),
+            named_clients: Cell::default(),
             max_clients: Cell::default(),
             primaries: Cell::default(),
             scratch: RefCell::new(vec![0; CHUNK]),
@@ -217,6 +239,16 @@ impl Shared {
 
     pub(crate) fn note(&self, text: &str) {
         self.log.line(Level::Notice, None, text);
+    }
+
+    /// Logs what a switchover has done to this client.
+    pub(crate) fn warn_about(&self, client: &str, what: &str) {
+        if self.named_clients.get() >= NAMED_CLIENTS {
+            return self
+                .warn(&format!("{what}. Only the first {NAMED_CLIENTS} clients of a switchover are named"));
+        }
+        self.named_clients.update(|count| count + 1);
+        self.log.line(Level::Warning, None, &format!("{what}. The client is {client}"));
     }
 
     /// The same text is logged once an hour, because each client or each check may cause it.

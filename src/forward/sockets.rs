@@ -5,7 +5,7 @@
 
 use std::fs;
 use std::io::{self, ErrorKind};
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::fd::AsFd as _;
 use std::os::unix::fs::{FileTypeExt as _, PermissionsExt as _};
 use std::os::unix::net::UnixStream;
@@ -59,9 +59,14 @@ impl<'s> Sockets<'s> {
         let mut sockets = Vec::new();
         for addr in place.addrs() {
             match self.take_or(addr.to_string(), |own| own.bind(addr)) {
-                // Kernels and sandboxes refuse IPv6 with different errors.
-                Err(error) if !sockets.is_empty() && error.kind() != ErrorKind::AddrInUse => {}
-                socket => sockets.push(socket?),
+                Ok(socket) => sockets.push(socket),
+                Err(error) if !sockets.is_empty() && may_lack_ipv6(&error) => {}
+                Err(error) => {
+                    let instead = without_ipv6(addr, &error).ok_or(error)?;
+                    if self.settings.addrs().all(|other| other != instead) {
+                        sockets.push(self.take_or(instead.to_string(), |own| own.bind(instead))?);
+                    }
+                }
             }
         }
         Ok(sockets)
@@ -95,7 +100,12 @@ impl<'s> Sockets<'s> {
         self.passed.drain(..).map(release).collect()
     }
 
-    pub(crate) fn bind(&self, addr: SocketAddr) -> io::Result<Socket> {
+    /// Opens the admin port, which another process may have open too.
+    pub(crate) fn bind_admin(&self, addr: SocketAddr) -> io::Result<Socket> {
+        self.bind(addr).or_else(|error| self.bind(without_ipv6(addr, &error).ok_or(error)?))
+    }
+
+    fn bind(&self, addr: SocketAddr) -> io::Result<Socket> {
         let socket = Socket::new(Domain::for_address(addr), Type::STREAM.nonblocking(), None)?;
         if addr.is_ipv6() && self.settings.addrs().any(|other| other.is_ipv4() && other.port() == addr.port())
         {
@@ -108,6 +118,17 @@ impl<'s> Sockets<'s> {
         socket.bind(&addr.into())?;
         socket.listen(BACKLOG.into()).map(|()| socket)
     }
+}
+
+/// Kernels and sandboxes refuse IPv6 with different errors.
+fn may_lack_ipv6(error: &io::Error) -> bool {
+    error.kind() != ErrorKind::AddrInUse
+}
+
+/// The address to try after this error. On a system without IPv6, `[::]` means `0.0.0.0`.
+fn without_ipv6(addr: SocketAddr, error: &io::Error) -> Option<SocketAddr> {
+    let is_any = addr.ip() == Ipv6Addr::UNSPECIFIED;
+    (is_any && may_lack_ipv6(error)).then(|| (Ipv4Addr::UNSPECIFIED, addr.port()).into())
 }
 
 /// Replaces a socket that an earlier process has left, but no other file.

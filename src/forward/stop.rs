@@ -6,7 +6,7 @@ use tokio::task::yield_now;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 use crate::clients::Clients;
-use crate::hold::drain;
+use crate::drain::drain;
 use crate::session::Awaited;
 use crate::shared::{Ending, Holding, Shared};
 

@@ -2,8 +2,12 @@
 //!
 //! A side is read only while the other side has taken what was read before. The two directions don't wait for each
 //! other, because a client may send a whole pipeline before it reads.
+//!
+//! A switchover is the exception. The old primary will close the connection, so its replies are read ahead of a slow
+//! client, and delivered from memory.
 
 mod moves;
+mod outlook;
 
 use std::future::poll_fn;
 use std::io;
@@ -17,7 +21,7 @@ use bytes::BytesMut;
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::oneshot;
 use tokio::task::yield_now;
-use tokio::time::{Instant, Sleep, sleep, timeout};
+use tokio::time::{Instant, Sleep, sleep, sleep_until, timeout};
 
 use crate::clients::Client;
 use crate::link::raw::Duplex;
@@ -58,7 +62,7 @@ pub(crate) struct Relay {
     /// Bytes of the client that have not passed yet.
     input: BytesMut,
     has_client_ended: bool,
-    /// Its connection has taken no more bytes at the last attempt.
+    /// Its connection has taken no more bytes at the last attempt, and no replies can be read ahead.
     is_client_slow: bool,
     /// It has left a primary, and the move isn't counted yet.
     has_left: bool,
@@ -70,6 +74,8 @@ pub(crate) struct Relay {
     confirmation: Option<oneshot::Receiver<()>>,
     /// The limit of the present wait, and its result.
     deadline: Option<(End, Pin<Box<Sleep>>)>,
+    /// Ends the session's rest after a slow transaction.
+    rest: Option<Pin<Box<Sleep>>>,
     /// What the other tasks see of it.
     seen: Rc<Client>,
     /// During the second step of a hold.
@@ -96,6 +102,7 @@ impl Relay {
             breaks: 0,
             confirmation: None,
             deadline: None,
+            rest: None,
             seen: Rc::new(Client::new(peer)),
             standby: None,
         }
@@ -114,6 +121,7 @@ impl Relay {
         // The end of the process would reset a connection that has unread input.
         let lingers = self.shared.route.borrow().ending != Ending::No && !self.input.is_empty();
         self.shared.clients.set(&self.seen, if lingers { Awaited::Server } else { Awaited::Nothing }, false);
+        self.seen.outlook.take();
         end.inspect(|reason| self.shared.metrics.count(*reason));
         if self.confirmation.is_some() {
             self.client.output.clear();
@@ -125,7 +133,13 @@ impl Relay {
                 "Closed a client's connection: the primary of '{group}' was not reached in 10 s"
             ));
         }
-        let _ = Box::pin(timeout(PATIENCE, self.close())).await;
+        // A client that is still reading the replies that were read ahead gets all of them.
+        loop {
+            let backlog = self.client.backlog();
+            if Box::pin(timeout(PATIENCE, self.close())).await.is_ok() || self.client.backlog() == backlog {
+                break;
+            }
+        }
     }
 
     /// To close with unread input would reset the connection, and the client could lose its last replies.
@@ -141,34 +155,18 @@ impl Relay {
     fn poll_turn(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), End>> {
         let shared = Rc::clone(&self.shared);
         let (route, mut scratch) = (shared.route.borrow(), shared.scratch.borrow_mut());
+        let now = Instant::now();
         let mut is_busy = true;
         for _ in 0..ROUNDS {
-            is_busy = self.follow(&route, cx)? | self.pass_replies(&mut scratch, cx)?;
+            is_busy = self.follow(&route, cx)? | self.pass_replies(&route, &mut scratch, cx)?;
             is_busy |= self.prepare(&route, &mut scratch, cx);
-            is_busy |= self.pass_commands(&route, &mut scratch, cx)?;
+            is_busy |= self.pass_commands(&route, &mut scratch, now, cx)?;
             if !is_busy {
                 break;
             }
         }
-        let is_open = matches!(self.upstream, Upstream::Open(..));
-        let awaited = match self.session.awaited() {
-            _ if self.confirmation.is_some() => Awaited::Server,
-            _ if !is_open => Awaited::Nothing,
-            _ if !self.client.is_flushed() => Awaited::Client,
-            awaited @ (Awaited::Nothing
-            | Awaited::Client
-            | Awaited::Server
-            | Awaited::Unblock
-            | Awaited::Element) => awaited,
-        };
-        let needs_standby = is_open
-            && self.session.needs_standby()
-            && !self.is_client_slow
-            && self.standby.as_ref().is_none_or(|standby| !standby.is_settled());
-        shared.clients.set(&self.seen, awaited, needs_standby);
-        if awaited == Awaited::Unblock && route.is_held() {
-            shared.clients.unblock(&self.seen, || self.session.unblock());
-        }
+        is_busy |= self.is_rest_over(cx);
+        let awaited = self.publish(&route, now);
         if route.ending != Ending::No
             && awaited == Awaited::Nothing
             && !is_busy
@@ -178,6 +176,21 @@ impl Relay {
         }
         self.limit_wait(&route, cx)?;
         if is_busy { Poll::Ready(Ok(())) } else { Poll::Pending }
+    }
+
+    /// Whether a command that has waited for the end of the session's rest can pass now.
+    fn is_rest_over(&mut self, cx: &mut Context<'_>) -> bool {
+        let Some(until) = self.session.rests_until() else {
+            self.rest = None;
+            return false;
+        };
+        self.rest.take_if(|timer| timer.deadline() != until);
+        let timer = self.rest.get_or_insert_with(|| Box::pin(sleep_until(until)));
+        let is_over = timer.as_mut().poll(cx).is_ready();
+        if is_over {
+            self.session.end_rest();
+        }
+        is_over
     }
 
     /// Whether the connection leads to a server that is no longer the primary.
@@ -263,7 +276,7 @@ impl Relay {
         Ok(())
     }
 
-    fn pass_replies(&mut self, scratch: &mut [u8], cx: &mut Context<'_>) -> Result<bool, End> {
+    fn pass_replies(&mut self, route: &Route, scratch: &mut [u8], cx: &mut Context<'_>) -> Result<bool, End> {
         if let Some(confirmation) = &mut self.confirmation {
             let Poll::Ready(result) = Pin::new(confirmation).poll(cx) else { return Ok(false) };
             result.map_err(|_| Closed::Unconfirmed)?;
@@ -271,6 +284,9 @@ impl Relay {
             return Ok(true);
         }
         self.is_client_slow = self.client.poll_flush(cx).map_err(|_| None)?.is_pending();
+        if self.is_client_slow && (route.is_switching() || self.is_outdated(route)) {
+            self.is_client_slow = !self.client.make_room(&self.shared.read_ahead);
+        }
         // Its commands wait for the forwarder's own replies, and it may read only when it has written them.
         if self.is_client_slow && !(self.session.awaits_own_reply() && self.client.output.len() < 2 * CHUNK) {
             return Ok(false);
@@ -295,11 +311,11 @@ impl Relay {
             Err(Broken::Unblocked) => return Err(self.unmoved(Obstacle::Blocked)),
             Err(Broken::Stuck) => return Err(self.unmoved(Obstacle::Protocol)),
             Err(Broken::Refused(code)) => {
-                self.shared.warn(&format!(
-                    "Closed a client's connection after a switchover: '{}' has replied {code} to its repeated setup, to \
+                let addr = primary.addr;
+                self.shared.warn_about(&self.name(), &format!(
+                    "Closed a client's connection after a switchover: '{addr}' has replied {code} to its repeated setup, to \
                      the SPUBLISH before its WAIT, or to the DISCARD for its EXEC. Give all data nodes the same users, and \
-                     see ACL LOG there",
-                    primary.addr
+                     see ACL LOG there"
                 ));
                 return Err(Some(Closed::SetupRefused));
             }
@@ -309,6 +325,11 @@ impl Relay {
             // A failure drops the sender, and the receiver reports that.
             let _ = confirmer.try_send(sender);
             self.confirmation = Some(receiver);
+        }
+        if self.session.take_conflict() {
+            let what =
+                "Answered a client's EXEC as a conflict, because its WATCH was from before a switchover";
+            self.shared.warn_about(&self.name(), what);
         }
         Ok(true)
     }
@@ -321,6 +342,7 @@ impl Relay {
         &mut self,
         route: &Route,
         scratch: &mut [u8],
+        now: Instant,
         cx: &mut Context<'_>,
     ) -> Result<bool, End> {
         let mut is_busy = false;
@@ -336,8 +358,8 @@ impl Relay {
         if self.has_client_ended && route.open().is_none() {
             self.input.clear();
         }
-        let now = Instant::now();
         let admit = match (self.is_outdated(route) || self.standby.is_some(), route.is_held()) {
+            (false, false) if route.has_notice && !self.has_client_ended => Admit::Paced,
             (false, false) => Admit::All,
             (false, true) if route.patience.is_some_and(|end| now < end) => Admit::Transaction,
             (true, _) | (false, true) => Admit::None,
@@ -372,8 +394,8 @@ impl Relay {
             return Err(Some(Closed::Unconfirmable));
         }
         let may_send_more =
-            !self.input.is_empty() && (admit != Admit::All || self.session.awaited() == Awaited::Server);
-        let gives_up = route.ending == Ending::WithoutWaiting && self.session.awaited().is_blocked();
+            !self.input.is_empty() && (admit != Admit::All || self.session.awaited(now) == Awaited::Server);
+        let gives_up = route.ending == Ending::WithoutWaiting && self.session.awaited(now).is_blocked();
         if (self.has_client_ended && !may_send_more || gives_up) && server.is_flushed() {
             // A blocked command must end now: the server would give it an element that no client receives.
             self.input.clear();

@@ -24,10 +24,9 @@ impl Relay {
     /// Counts and logs why the connection ends.
     pub(super) fn unmoved(&self, obstacle: Obstacle) -> End {
         self.shared.metrics.count_unmoved(obstacle);
-        self.shared.warn(&format!(
-            "Closed a client's connection in a switchover: {}",
-            OBSTACLES[obstacle as usize].1
-        ));
+        let what =
+            format!("Closed a client's connection in a switchover: {}", OBSTACLES[obstacle as usize].1);
+        self.shared.warn_about(&self.name(), &what);
         Some(Closed::CannotMove)
     }
 
@@ -73,6 +72,7 @@ impl Relay {
 
     /// Closing hundreds of connections takes longer than the rest of a switchover, so that comes afterwards.
     fn replace_upstream(&mut self, next: Upstream) {
+        self.session.list_unknown_scripts(&mut self.shared.common.borrow_mut());
         let (clients, most) =
             (self.shared.metrics.clients.get().unsigned_abs(), self.shared.max_clients.get());
         if let Upstream::Open(_, old) = std::mem::replace(&mut self.upstream, next)
@@ -95,10 +95,13 @@ impl Relay {
         }
     }
 
-    /// Ends a move, unless the new primary lacks the client's scripts.
+    /// Ends a move, unless the new primary lacks the client's scripts, or another connection relies on this one's id.
     pub(super) fn arrive(&mut self, primary: &Primary) -> Result<(), End> {
         if !self.session.finds_its_scripts(primary.scripts, &self.shared.common.borrow()) {
             return Err(self.unmoved(Obstacle::Scripts));
+        }
+        if self.session.is_redirect_target(&self.shared.common.borrow()) {
+            return Err(self.unmoved(Obstacle::Tracking));
         }
         self.shared.metrics.moved.inc_by(std::mem::take(&mut self.has_left).into());
         Ok(())

@@ -9,12 +9,12 @@ use super::requests::Request;
 use super::setup::Setting;
 use super::subscriptions::{Change, Channels};
 
-/// The subcommands of CLIENT that set nothing for their own connection.
+/// The subcommands of CLIENT that set nothing lasting for their own connection.
 const STATELESS: [&str; 11] = [
+    "caching",
     "getname",
     "getredir",
     "help",
-    "id",
     "info",
     "kill",
     "list",
@@ -31,6 +31,8 @@ pub(super) enum Effect {
     Set(Setting, Vec<Bytes>),
     /// It leaves a state that only this server has, or it is unknown.
     Pin,
+    /// Another connection may name this id after REDIRECT.
+    ClientId,
     Reset,
     Multi,
     Exec,
@@ -72,6 +74,7 @@ impl Effect {
             b"client" if is(1, "tracking") => {
                 request.whole().map_or(Self::Pin, |words| Self::Set(Setting::Tracking, words))
             }
+            b"client" if is(1, "id") => Self::ClientId,
             b"client" if is(1, "reply") => Self::Opaque,
             b"client" if STATELESS.iter().any(|word| is(1, word)) => return None,
             // It isn't replicated. Some applications send it again whenever they connect.

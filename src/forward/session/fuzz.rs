@@ -200,7 +200,10 @@ impl World {
 
     /// A hold ends the blocked command, or the demotion does. No command passes until its error has arrived.
     fn unblock(&mut self, way: usize) {
-        if self.session.awaited() != Awaited::Unblock || self.blocked.is_none() || self.is_postponed {
+        if self.session.awaited(Instant::now()) != Awaited::Unblock
+            || self.blocked.is_none()
+            || self.is_postponed
+        {
             return;
         }
         let is_demoted = way.is_multiple_of(3)
@@ -244,7 +247,7 @@ impl World {
             return;
         }
         (self.to_server, self.from_server, self.blocked) = Default::default();
-        self.server = Server { has_script: !self.common.scripts.all().0.is_empty(), ..Server::default() };
+        self.server = Server { has_script: !self.common.scripts.after(0).0.is_empty(), ..Server::default() };
         self.session.repeat_setup(self.received.len() as u64 + 1, &mut self.to_server);
     }
 
@@ -288,7 +291,8 @@ pub fn fuzz(data: &[u8]) {
                     world.acknowledgements.push(expected.len());
                 }
             }
-            2 | 3 => world.send(count, Admit::All, step > 230),
+            2 => world.send(count, Admit::All, step > 230),
+            3 => world.send(count, Admit::Paced, step > 230),
             4 => world.send(count, Admit::Transaction, false),
             5 | 6 => world.receive(count),
             7 => world.push(),

@@ -11,6 +11,7 @@ mod effect;
 pub(crate) mod fuzz;
 mod moves;
 mod receive;
+mod redirects;
 mod replies;
 mod requests;
 mod scripts;
@@ -20,10 +21,13 @@ mod state;
 mod subscriptions;
 #[cfg(test)]
 mod tests;
+mod transactions;
+mod window;
 
 use std::collections::VecDeque;
 
 use bytes::{Bytes, BytesMut};
+use tokio::time::Instant;
 
 use self::blocked::{Blocked, Stage};
 pub(crate) use self::commands::Commands;
@@ -31,11 +35,14 @@ use self::commands::Entry;
 use self::cursors::{Cursor, Cursors};
 use self::effect::Effect;
 pub(crate) use self::moves::Obstacle;
+use self::redirects::{ConnectionId, Redirects};
 use self::replies::Scanner;
 use self::requests::Rest;
+pub(crate) use self::scripts::Hash;
 use self::scripts::{Reliance, ScriptCheck, Scripts};
 pub(crate) use self::send::{Admit, Turn};
 use self::state::{State, Transaction};
+use self::window::Window;
 use crate::protocol::resp::encode_request;
 
 /// After these commands, WAIT covers all writes that the server has executed. Since Redis 7.2 it otherwise covers only
@@ -49,6 +56,9 @@ pub(crate) struct Common {
     pub(crate) commands: Commands,
     pub(crate) scripts: Scripts,
     cursors: Cursors,
+    redirects: Redirects,
+    /// A client has subscribed to keyspace notifications.
+    pub(crate) has_keyspace_subscriber: bool,
 }
 
 /// What a hold waits for at a connection.
@@ -168,6 +178,16 @@ pub(crate) struct Session {
     lacks_last_ids: bool,
     reliance: Reliance,
     script_check: ScriptCheck,
+    /// CLIENT CACHING applies to the next command.
+    is_caching_next: bool,
+    /// When the last of its [`transactions`] began.
+    transaction_at: Option<Instant>,
+    rests_until: Option<Instant>,
+    window: Window,
+    /// An EXEC was answered as a conflict because of a move, and that is not logged yet.
+    has_new_conflict: bool,
+    /// What the client has last learnt from CLIENT ID.
+    known_id: Option<ConnectionId>,
     /// The server has accepted a command, so the client has logged in or needs no login.
     is_accepted: bool,
     /// The last command's name in lower case, and its entry in [`Commands`]. This saves most look-ups.
@@ -230,7 +250,17 @@ impl Session {
         self.is_stuck || self.confirms && self.mode == Mode::Opaque
     }
 
-    pub(crate) fn awaited(&self) -> Awaited {
+    /// Whether more commands are in flight than a hold could wait for.
+    pub(crate) fn has_backlog(&self) -> bool {
+        self.mode == Mode::Counted && self.sent - self.answered > self.window.size()
+    }
+
+    /// The client's name and library, as far as it has sent them.
+    pub(crate) fn description(&self) -> String {
+        self.state.setup.description()
+    }
+
+    pub(crate) fn awaited(&self, now: Instant) -> Awaited {
         if self.mode != Mode::Counted || !self.rest.is_empty() && !self.is_accepted {
             Awaited::Nothing
         } else if !self.link.own.is_empty() {
@@ -241,7 +271,7 @@ impl Session {
             Awaited::Client
         } else if self.awaits_reply() {
             Awaited::Server
-        } else if self.expected.is_open() || self.script_check == ScriptCheck::Asked {
+        } else if self.is_transaction_awaited(now) {
             Awaited::Client
         } else {
             Awaited::Nothing

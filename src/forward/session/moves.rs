@@ -21,12 +21,15 @@ pub(crate) enum Obstacle {
 
 impl Session {
     /// What waiting for replies doesn't remove.
-    pub(super) fn lasting_obstacle(&self) -> Option<Obstacle> {
+    pub(crate) fn lasting_obstacle(&self) -> Option<Obstacle> {
         if self.mode != Mode::Counted || self.is_stuck {
             Some(Obstacle::Protocol)
         } else if self.state.is_pinned {
             Some(Obstacle::State)
-        } else if !self.state.setup.can_repeat_tracking() {
+        } else if !self.state.setup.can_repeat_tracking()
+            || self.state.subscriptions.receives_invalidations()
+            || self.is_caching_next
+        {
             Some(Obstacle::Tracking)
         } else {
             self.state.transaction.queues.then_some(Obstacle::Transaction)
@@ -60,6 +63,16 @@ impl Session {
     /// `loaded` is the number of the newest script that the server was sent.
     pub(crate) fn finds_its_scripts(&self, loaded: u64, common: &Common) -> bool {
         self.reliance.is_met(loaded, self.script_check, &common.scripts)
+    }
+
+    /// Names the scripts that it relies on, but whose bodies this proxy lacks. The next server is asked whether it has them.
+    pub(crate) fn list_unknown_scripts(&self, common: &mut Common) {
+        self.reliance.list_unknown(&mut common.scripts);
+    }
+
+    /// Whether another connection of this proxy has named this one after REDIRECT.
+    pub(crate) fn is_redirect_target(&self, common: &Common) -> bool {
+        self.known_id.is_some_and(|id| common.redirects.contains(id))
     }
 
     /// Whether the client awaits something of the server although it sends nothing.

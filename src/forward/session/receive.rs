@@ -4,10 +4,11 @@ use bytes::BytesMut;
 
 use super::blocked::Stage;
 use super::effect::Effect;
+use super::redirects::ConnectionId;
 use super::replies::Unreadable;
 use super::requests::number;
 use super::scripts::ScriptCheck;
-use super::setup::Setting;
+use super::setup::{Setting, redirect_target};
 use super::{Broken, Common, Fate, Mode, Own, Session};
 
 const DEMOTED: &[u8] = b"-UNBLOCKED force";
@@ -126,6 +127,7 @@ impl Session {
                         (false, false) => b"*-1\r\n",
                     },
                 );
+                self.has_new_conflict = true;
                 self.state.transaction.apply(&Effect::Conflict);
                 self.take_effect();
                 self.end_command();
@@ -201,7 +203,7 @@ impl Session {
         }
         let code = if is_error { self.link.reply.error_code() } else { String::new() };
         if is_error {
-            self.state.refuse(effect.as_ref(), &code);
+            self.state.refuse(effect.as_ref(), &code, &self.link.reply);
         } else if let Some(effect) = effect
             && let Some(unfinished) = self.apply(effect, common)?
         {
@@ -230,6 +232,14 @@ impl Session {
         if let (Effect::Scan(scan), false) = (&effect, self.state.transaction.queues) {
             let next = number(link.reply.first_word()).ok_or(Unreadable)?;
             link.last_cursor = Some(common.cursors.answered(*scan, link.server, next));
+        } else if matches!(effect, Effect::ClientId) && link.reply.starts_with(b":") {
+            self.known_id = Some(ConnectionId { server: link.server, id: link.reply.last_number() });
+        } else if let Effect::Set(Setting::Tracking, words) = &effect
+            && let Some(id) = redirect_target(words)
+        {
+            common.redirects.add(ConnectionId { server: link.server, id });
+        } else if let Effect::Subscriptions(change) = &effect {
+            common.has_keyspace_subscriber |= change.is_for_keyspace;
         } else if matches!(effect, Effect::FlushScripts) {
             common.scripts.flush();
         } else if matches!(effect, Effect::Set(Setting::Auth | Setting::Hello, _)) {

@@ -3,21 +3,21 @@
 //! ioredis sends a script's body once for each connection, and redis-py asks SCRIPT EXISTS before a transaction. Inside
 //! MULTI, NOSCRIPT comes only when the other commands have run. Outside it, libraries send the body and try again.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use sha1::{Digest as _, Sha1};
 
 use super::requests::Request;
 
-/// A server never evicts a loaded script, and clients wait while it compiles them.
+/// A server keeps a script that it first got by SCRIPT LOAD for ever, so their number needs a limit.
 const MAX_SCRIPTS: usize = 1000;
 const MAX_BYTES: usize = 4 << 20;
 /// For one connection: scripts whose bodies aren't stored, and the bytes of those that await their reply.
 const MAX_UNKNOWN: usize = 128;
 const MAX_OFFERED: usize = 512 << 10;
 
-type Hash = [u8; 20];
+pub(crate) type Hash = [u8; 20];
 
 /// The bodies that a server has accepted, from all clients. They are numbered from 1, in the order of their arrival.
 #[derive(Debug, Default)]
@@ -25,12 +25,28 @@ pub(crate) struct Scripts {
     bodies: BTreeMap<Hash, (u64, Bytes)>,
     size: usize,
     newest: u64,
+    /// Scripts that clients rely on, and that came through another proxy.
+    wanted: BTreeSet<Hash>,
+    /// Those of them that the present primary had when it was first used.
+    found: BTreeSet<Hash>,
 }
 
 impl Scripts {
-    /// All bodies, and the number of the newest.
-    pub(crate) fn all(&self) -> (Vec<Bytes>, u64) {
-        (self.bodies.values().map(|(_, body)| body.clone()).collect(), self.newest)
+    /// The bodies after the one with the number `known`, and the number of the newest.
+    pub(crate) fn after(&self, known: u64) -> (Vec<Bytes>, u64) {
+        let later = self.bodies.values().filter(|(number, _)| *number > known);
+        (later.map(|(_, body)| body.clone()).collect(), self.newest)
+    }
+
+    /// The scripts to look for at a new primary. An idle client may not have been connected to the last one, so the
+    /// scripts that were found there are included.
+    pub(crate) fn to_look_for(&self) -> Vec<Hash> {
+        self.wanted.iter().chain(self.found.difference(&self.wanted)).take(MAX_SCRIPTS).copied().collect()
+    }
+
+    pub(crate) fn set_found(&mut self, found: BTreeSet<Hash>) {
+        self.wanted.clear();
+        self.found = found;
     }
 
     pub(super) fn flush(&mut self) {
@@ -157,10 +173,19 @@ impl Reliance {
         });
     }
 
+    pub(super) fn list_unknown(&self, all: &mut Scripts) {
+        for hash in self.unknown.iter().chain(&self.checked) {
+            if all.number(hash).is_none() && all.wanted.len() < MAX_SCRIPTS {
+                all.wanted.insert(*hash);
+            }
+        }
+    }
+
     /// Whether a server that has all scripts up to the number `loaded` has those of this client.
     pub(super) fn is_met(&self, loaded: u64, check: ScriptCheck, all: &Scripts) -> bool {
         let checked = self.checked.iter().filter(|_| check != ScriptCheck::None);
-        let is_loaded = |hash| all.number(hash).is_some_and(|number| number <= loaded);
+        let is_loaded =
+            |hash| all.found.contains(hash) || all.number(hash).is_some_and(|number| number <= loaded);
         !self.is_beyond && self.newest <= loaded && self.unknown.iter().chain(checked).all(is_loaded)
     }
 }

@@ -8,6 +8,7 @@ use super::commands::is_script;
 use super::effect::{self, Effect};
 use super::requests::{LARGE, Request, SMALL, Stop};
 use super::scripts::{Reliance, ScriptCheck};
+use super::window::Window;
 use super::{Common, MARK, Mode, Own, Session};
 use crate::protocol::resp::encode_request;
 
@@ -24,9 +25,18 @@ const MAX_NAME: usize = 64;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Admit {
     All,
+    /// During a notice: all, but only as many at a time as fit into the [window](super::window).
+    Paced,
     /// At the start of a hold: those of a transaction that has begun.
     Transaction,
     None,
+}
+
+impl Admit {
+    /// Whether every command passes in the end.
+    pub(crate) const fn is_open(self) -> bool {
+        matches!(self, Self::All | Self::Paced)
+    }
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -54,6 +64,11 @@ impl Session {
     ) -> usize {
         if self.has_to_send() {
             self.continue_blocked(turn, out);
+        }
+        match turn.admit {
+            Admit::All => self.window = Window::default(),
+            Admit::Paced => self.window.adapt(self.answered, turn.now),
+            Admit::Transaction | Admit::None => {}
         }
         let (mut copied, mut at, is_lifted) = (0, 0, turn.is_lifted);
         self.is_starved = false;
@@ -89,18 +104,33 @@ impl Session {
         if self.mode == Mode::Opaque && !self.is_unconfirmable() {
             at = input.len();
         }
+        if turn.admit != Admit::Paced || at == input.len() {
+            self.window.cancel_measurement();
+        } else if self.is_window_full() {
+            self.window.begin_measurement(self.sent, self.answered, turn.now);
+        }
         out.extend_from_slice(&input[copied..at]);
         at
+    }
+
+    /// The server only queues the commands after MULTI, so they aren't limited.
+    const fn is_window_full(&self) -> bool {
+        self.sent - self.answered >= self.window.size() && !self.expected.queues
     }
 
     fn admits(&self, turn: Turn) -> bool {
         let is_admitted = match turn.admit {
             Admit::All => true,
-            Admit::Transaction => self.expected.is_open() || self.script_check != ScriptCheck::None,
+            Admit::Paced => self.rests_until.is_none(),
+            Admit::Transaction => {
+                self.is_transaction_awaited(turn.now) || self.script_check == ScriptCheck::Used
+            }
             Admit::None => false,
         };
         let has_room = || {
-            let is_full = self.sent - self.answered >= IN_FLIGHT.0 || self.pending_size >= IN_FLIGHT.1;
+            let is_full = self.sent - self.answered >= IN_FLIGHT.0
+                || self.pending_size >= IN_FLIGHT.1
+                || turn.admit != Admit::All && self.is_window_full();
             // An UNWATCH that is refused must not let the next EXEC pass.
             let is_unsure = self.state.transaction.is_lost && !self.expected.is_lost;
             self.mode != Mode::Counted || !is_full && !is_unsure
@@ -109,7 +139,7 @@ impl Session {
             && self.link.own.is_empty()
             && match self.stage() {
                 None => turn.is_lifted || has_room(),
-                Some(Stage::Sent(_)) => turn.is_lifted && turn.admit == Admit::All,
+                Some(Stage::Sent(_)) => turn.is_lifted && turn.admit.is_open(),
                 Some(Stage::Unblocked | Stage::Proving | Stage::Withdrawn) => false,
             }
     }
@@ -127,7 +157,11 @@ impl Session {
             name.extend(word.iter().take(MAX_NAME).map(u8::to_ascii_lowercase));
             *entry = common.commands.get(name);
         }
-        if !entry.is_stateless || entry.may_block || self.script_check != ScriptCheck::None {
+        if !entry.is_stateless
+            || entry.may_block
+            || self.script_check != ScriptCheck::None
+            || self.is_caching_next
+        {
             return Ok(None);
         }
         self.count(&request);
@@ -178,8 +212,12 @@ impl Session {
             Some(words) => encode_request(&words, out),
             None => out.extend_from_slice(&input[..request.len]),
         }
+        let was_open = self.is_in_transaction();
         self.count(&request);
         let name = &self.last_name.0;
+        // The server keeps the flag of CLIENT CACHING until a command other than CLIENT has run.
+        self.is_caching_next =
+            name == b"client" && (self.is_caching_next || request.word(1).eq_ignore_ascii_case(b"caching"));
         if is_script(name) {
             self.last_script = self.sent;
         }
@@ -195,6 +233,7 @@ impl Session {
             self.expected.apply(&effect);
             self.expect(effect);
         }
+        self.time_transaction(was_open, turn);
         Ok(request.len)
     }
 
@@ -249,7 +288,7 @@ impl Session {
             // A server whose disk is full refuses PING.
             self.ask(&["ECHO", "__vedette__"], Own::Proof, out);
             blocked.stage = Stage::Proving;
-        } else if turn.admit == Admit::All && self.link.own.is_empty() && !self.link.is_demoted {
+        } else if turn.admit.is_open() && self.link.own.is_empty() && !self.link.is_demoted {
             self.ask_id(out);
             blocked.repeat(turn.now, out);
             self.sent += 1;

@@ -2,6 +2,9 @@
 
 use bytes::Bytes;
 
+use super::requests::number;
+use crate::types::text::cut;
+
 /// In the order in which they are repeated: the others need the login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Setting {
@@ -17,7 +20,10 @@ pub(super) enum Setting {
 }
 
 /// The libraries that are tested to empty their cache when the server invalidates all keys. That of Lettuce fails.
-const EMPTY_THEIR_CACHE: [&[u8]; 2] = [b"redis-py", b"node-redis"];
+/// valkey-go calls itself "valkey".
+const EMPTY_THEIR_CACHE: [&[u8]; 4] = [b"redis-py", b"node-redis", b"valkey", b"rueidis"];
+/// Longer names are cut in the log.
+const LONGEST_SHOWN: usize = 48;
 
 /// The last accepted command for each [`Setting`]. It is empty if there was none.
 #[derive(Clone, Default)]
@@ -76,9 +82,20 @@ impl Setup {
 
     /// The id after REDIRECT would be that of another client at the next server.
     pub(super) fn can_repeat_tracking(&self) -> bool {
-        let redirects =
-            || self.0[Setting::Tracking as usize].iter().any(|word| word.eq_ignore_ascii_case(b"redirect"));
-        !self.is_tracking() || self.is_resp3() && !redirects() && EMPTY_THEIR_CACHE.contains(&self.library())
+        !self.is_tracking()
+            || self.is_resp3()
+                && redirect_target(&self.0[Setting::Tracking as usize]).is_none()
+                && EMPTY_THEIR_CACHE.contains(&self.library())
+    }
+
+    /// The connection's name and its library in printable ASCII, as in `name=shop lib-name=redis-py`.
+    pub(super) fn description(&self) -> String {
+        let name = self.0[Setting::Name as usize].get(2).or(self.0[Setting::Hello as usize].get(3));
+        let fields = [("name", name), ("lib-name", self.0[Setting::Library as usize].get(3))];
+        let known = fields.into_iter().filter_map(|(field, value)| {
+            Some(format!("{field}={}", cut(&value?.escape_ascii().to_string(), LONGEST_SHOWN)))
+        });
+        known.collect::<Vec<_>>().join(" ")
     }
 
     /// Its name, without those of the programs that use it.
@@ -92,4 +109,12 @@ impl Setup {
         let all = self.0.iter().enumerate().filter(|(_, words)| !words.is_empty());
         all.map(|(index, words)| (words.as_slice(), index == Setting::Tracking as usize))
     }
+}
+
+/// The id after REDIRECT in the words of CLIENT TRACKING.
+pub(super) fn redirect_target(words: &[Bytes]) -> Option<u64> {
+    words
+        .windows(2)
+        .filter(|pair| pair[0].eq_ignore_ascii_case(b"redirect"))
+        .find_map(|pair| number(&pair[1]))
 }

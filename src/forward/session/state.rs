@@ -86,14 +86,16 @@ impl State {
     }
 
     /// Some commands change the connection although they fail.
-    pub(super) fn refuse(&mut self, effect: Option<&Effect>, code: &str) {
+    pub(super) fn refuse(&mut self, effect: Option<&Effect>, code: &str, reply: &Scanner) {
         match (effect, code) {
             (Some(Effect::Exec), "EXECABORT") => self.transaction = Transaction::default(),
             // Before Redis 7.2, HELLO applies its options one by one.
             (Some(Effect::Set(Setting::Hello, words)), code) if code != "NOPROTO" && words.len() > 5 => {
                 self.is_pinned = true;
             }
-            (Some(Effect::Multi | Effect::Watch), _) => {}
+            // These errors of Redis leave the transaction intact. Valkey 9 refuses both commands with another, and aborts it.
+            (Some(Effect::Multi), _) if reply.starts_with(b"-ERR MULTI calls") => {}
+            (Some(Effect::Watch), _) if reply.starts_with(b"-ERR WATCH inside") => {}
             _ => self.transaction.is_aborted |= self.transaction.queues,
         }
     }

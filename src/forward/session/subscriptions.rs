@@ -28,6 +28,8 @@ pub(super) enum Channels {
 pub(super) struct Change {
     kind: Channels,
     begins: bool,
+    /// It names a channel or a pattern of keyspace notifications.
+    pub(super) is_for_keyspace: bool,
     /// `None` if there are too many.
     names: Option<Vec<Bytes>>,
     /// About the memory that it takes.
@@ -43,7 +45,15 @@ impl Change {
         let bytes: usize = names.iter().flatten().map(size).sum();
         let names = names.filter(|_| bytes <= MAX_BYTES);
         let size = size_of::<Self>() + if names.is_some() { bytes } else { 0 };
-        Self { kind, begins: !name.ends_with(b"unsubscribe"), names, size, replies: request.count - 1 }
+        let is_for_keyspace = names.iter().flatten().any(|name| name.starts_with(b"__key"));
+        Self {
+            kind,
+            begins: !name.ends_with(b"unsubscribe"),
+            is_for_keyspace,
+            names,
+            size,
+            replies: request.count - 1,
+        }
     }
 }
 
@@ -62,6 +72,11 @@ pub(super) struct Subscriptions([Kind; 3]);
 impl Subscriptions {
     pub(super) fn is_empty(&self) -> bool {
         self.0.iter().all(|kind| kind.count == 0)
+    }
+
+    /// Whether it listens for the invalidations of connections that track with REDIRECT, perhaps through another proxy.
+    pub(super) fn receives_invalidations(&self) -> bool {
+        self.0[Channels::Named as usize].names.contains(b"__redis__:invalidate".as_slice())
     }
 
     pub(super) fn are_known(&self) -> bool {

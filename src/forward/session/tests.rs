@@ -120,7 +120,7 @@ fn any_other_connection_stays_and_delays_a_hold_only_if_that_helps() {
         ("", "-DENIED;", Awaited::Nothing),
     ] {
         let session = after(requests, replies);
-        assert_eq!((session.can_move(), session.awaited()), (false, awaited), "{requests}");
+        assert_eq!((session.can_move(), session.awaited(Instant::now())), (false, awaited), "{requests}");
     }
 }
 
@@ -134,7 +134,7 @@ fn a_hold_lets_only_an_open_transaction_end() {
 #[test]
 fn a_hold_lets_the_transaction_pass_whose_scripts_were_checked() {
     let mut session = after("SCRIPT EXISTS a;", "*1;:0;");
-    assert_eq!(session.awaited(), Awaited::Client);
+    assert_eq!(session.awaited(Instant::now()), Awaited::Client);
     let transaction = "SCRIPT LOAD body;MULTI;INCR a;EVALSHA a 0;EXEC;";
     assert_eq!(
         send(&mut session, &format!("{transaction}SCRIPT EXISTS a;"), Admit::Transaction),
@@ -146,7 +146,7 @@ fn a_hold_lets_the_transaction_pass_whose_scripts_were_checked() {
 fn a_hold_does_not_divide_the_pipeline_whose_scripts_were_checked() {
     let mut session = after("SCRIPT EXISTS a;", "*1;:1;");
     assert_eq!(send(&mut session, "INCR a;EVALSHA a 0;", Admit::Transaction), "INCR a;EVALSHA a 0;");
-    assert_eq!(session.awaited(), Awaited::Server);
+    assert_eq!(session.awaited(Instant::now()), Awaited::Server);
     receive(&mut session, ":1;:1;").unwrap();
     assert_eq!(send(&mut session, "GET a;", Admit::Transaction), "");
 }

@@ -58,7 +58,7 @@ fn the_stored_scripts_are_bounded_and_end_with_script_flush() {
     for (reply, left) in [("-NOPERM;", 1000), ("+OK;", 0)] {
         send(&mut rig, "SCRIPT FLUSH;", Admit::All);
         receive(&mut rig, reply).unwrap();
-        assert_eq!(rig.common.scripts.all().0.len(), left);
+        assert_eq!(rig.common.scripts.after(0).0.len(), left);
     }
 }
 
@@ -84,7 +84,7 @@ fn a_command_that_was_unblocked_is_repeated_with_the_rest_of_its_time() {
         ),
     ] {
         let mut rig = blocked(command, ":7;");
-        assert_eq!((rig.awaited(), rig.session.unblock()), (Awaited::Unblock, Some(7)));
+        assert_eq!((rig.awaited(Instant::now()), rig.session.unblock()), (Awaited::Unblock, Some(7)));
         assert_eq!(receive(&mut rig, UNBLOCKED).unwrap(), "");
         assert_eq!(
             (words(&send(&mut rig, "", Admit::None)).as_str(), rig.can_move()),
@@ -129,7 +129,10 @@ fn the_client_gets_the_errors_that_no_switchover_has_caused() {
 #[test]
 fn xread_goes_on_after_the_last_entry_also_without_an_id() {
     let mut rig = blocked("XREAD BLOCK 0 STREAMS a b c $ 5-0 +", "-NOPERM;*1;*2;$3;7-1;*2;$1;f;$1;v;*0;");
-    assert_eq!((rig.awaited(), receive(&mut rig, DEMOTED)), (Awaited::Element, Ok(String::new())));
+    assert_eq!(
+        (rig.awaited(Instant::now()), receive(&mut rig, DEMOTED)),
+        (Awaited::Element, Ok(String::new()))
+    );
     assert_eq!(send(&mut rig, "", Admit::All), "");
     move_to(&mut rig, 1);
     assert_eq!(words(&send(&mut rig, "", Admit::All)), "CLIENT ID XREAD BLOCK 0 STREAMS a b c 7-1 5-0 0-0");
@@ -148,7 +151,7 @@ fn a_hold_does_not_wait_long_for_an_unknown_command_that_blocks() {
     let mut rig = Rig::default();
     rig.common.commands = Commands::parse(&Reply::Array(vec![Reply::Array(entry.collect())]));
     send(&mut rig, "BLMOVEM a b;", Admit::All);
-    assert_eq!(rig.awaited(), Awaited::Client);
+    assert_eq!(rig.awaited(Instant::now()), Awaited::Client);
     receive(&mut rig, "*0;").unwrap();
     assert_eq!(rig.obstacle(), Some(Obstacle::State));
 }
@@ -235,4 +238,18 @@ fn a_long_pipeline_passes_in_parts_unless_its_client_reads_nothing() {
     assert_eq!(send(&mut rig, &pipeline, Admit::All), "INCR a;");
     rig.is_lifted = true;
     assert_eq!(send(&mut rig, &pipeline, Admit::All), pipeline);
+}
+
+#[test]
+fn after_a_move_a_nested_multi_aborts_the_transaction_only_on_valkey() {
+    for (error, result) in [
+        ("-ERR MULTI calls can not be nested;", "*-1;"),
+        ("-ERR Command 'multi' not allowed inside a transaction;", "-EXECABORT"),
+    ] {
+        let mut rig = after("WATCH a;", "+OK;");
+        move_to(&mut rig, 1);
+        send(&mut rig, "MULTI;MULTI;EXEC;", Admit::All);
+        receive(&mut rig, &format!("+OK;{error}")).unwrap();
+        assert!(receive(&mut rig, "+OK;").unwrap().starts_with(result), "{error}");
+    }
 }
