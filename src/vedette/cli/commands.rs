@@ -93,8 +93,8 @@ pub(super) enum Command {
     /// Give clients without Sentinel support one address that leads to the primary
     ///
     /// Clients log in with their own passwords. In a planned switchover their connections stay open, and one reply is
-    /// slow. After a failover they are closed. No command runs twice. It runs until it is stopped, and asks all daemons
-    /// in --at.
+    /// slow. After a failover they are closed. The proxy repeats no command, but a library may do so after a closed
+    /// connection. The proxy runs until it is stopped, and asks all daemons in --at.
     Forward(ForwardArgs),
     /// Write the configuration file for a running group, and print the next commands
     ///
