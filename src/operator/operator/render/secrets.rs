@@ -29,7 +29,8 @@ const PUBLISHER_RIGHTS: &str =
 /// The ACL user by which the forwarders ask the primary. Their clients log in themselves.
 pub(in crate::operator) const FORWARDER_USER: &str = "vedette-forwarder";
 /// Its rights.
-const FORWARDER_RIGHTS: &str = "resetchannels -@all +role +info +command +script|load +client|unblock";
+const FORWARDER_RIGHTS: &str =
+    "resetchannels -@all +role +info +command +script|load +script|exists +client|unblock";
 /// What it needs to confirm writes. Redis 6.2 refuses a file with SPUBLISH, so only a strict group gets these.
 const CONFIRM_RIGHTS: &str = " +wait +spublish &__vedette__:*";
 /// The key with the CA certificates of the group and of `spec.source.address`.

@@ -90,7 +90,7 @@ fn the_field_adds_logins_and_an_address_and_changes_no_instance() {
     assert!(render::text(&objects[0], "forwarder-uri").unwrap().ends_with("@cache-forwarder.shop.svc:6379"));
     assert!(render::text(&objects[0], "uri").unwrap().ends_with("@cache.shop.svc:6379"));
     assert!(objects[2]["metadata"]["labels"]["vedette.dev/forwarder-login"].is_string());
-    assert_eq!(rights(&group, &seen), "+role +info +command +script|load +client|unblock");
+    assert_eq!(rights(&group, &seen), "+role +info +command +script|load +script|exists +client|unblock");
     assert!(template(&seen)["metadata"]["labels"]["vedette.dev/redisgroup"].is_null());
     assert_eq!(condition(&group, &seen, "Forwarding").reason, "ForwardersChanging");
     start(&mut seen);
