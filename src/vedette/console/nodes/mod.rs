@@ -2,6 +2,7 @@
 
 mod acl;
 mod clients;
+mod notifications;
 mod rights;
 mod settings;
 mod users;
@@ -83,7 +84,7 @@ pub(super) fn has_answered(check: &str, facts: &Facts, gaps: &[Gap]) -> bool {
     [CUT_OFF, PERSISTENCE].contains(&check) && !facts.primary.down && !is_skipped
 }
 
-/// For a switchover to the replica `to`, or to any: why it might refuse the primary's clients. Empty without a login
+/// For a switchover to the replica `to`, or to any: why it might not serve the primary's clients. Empty without a login
 /// on the data nodes.
 pub(super) async fn warnings(facts: &Facts, to: Option<&str>, connect: &ConnectArgs) -> Vec<String> {
     // A switchover needs no such login, so it goes on without one that can be read.
@@ -138,7 +139,7 @@ async fn check_clients(facts: &Facts, nodes: &mut [Surveyed<'_>], results: &mut 
     if primary.node.address != facts.primary.address {
         return results.skip(&[USERS, PROTECTED_MODE], &facts.primary, Some(Reason::NoAnswer));
     }
-    for replica in replicas {
+    for replica in &mut *replicas {
         let node = replica.node;
         if facts.fit().all(|fit| fit.node.address != node.address) {
             continue;
@@ -160,6 +161,7 @@ async fn check_clients(facts: &Facts, nodes: &mut [Surveyed<'_>], results: &mut 
     }
     results.done.extend(has_users.then(|| clients::other_users(facts, &differences)));
     results.done.extend(has_modes.then(|| clients::protected_mode(facts, &protected)));
+    results.done.extend(notifications::check(facts, primary, replicas).await.map(Some));
 }
 
 fn refused_login(facts: &Facts, nodes: &[Surveyed<'_>]) -> Option<Finding> {
