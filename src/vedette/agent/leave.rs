@@ -14,8 +14,8 @@ use clap::Args;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::boot::is_server;
-use super::hints;
 use super::options::{ConnOptions, OptionsError, seconds};
+use super::{hints, unmoved};
 use crate::link::client::{Client, Error};
 use crate::protocol::info::Info;
 use crate::protocol::instance_flags::{CLOSED, is_unreachable};
@@ -34,6 +34,9 @@ const DAEMONS_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long to wait while no replica could take the role, now or later. When a StatefulSet is deleted or
 /// scaled to zero, its last Pod must not wait for the whole grace period.
 const NO_REPLICA_TIMEOUT: Duration = Duration::from_secs(30);
+/// A switchover that begins shortly before that timeout gets this time to finish. Busy clients of the proxies can delay
+/// it by 4 s, and the write pause follows.
+const SWITCHOVER_TIME: Duration = Duration::from_secs(6);
 /// How long to wait for a server that is starting.
 const START_TIMEOUT: Duration = Duration::from_secs(20);
 /// Time between two progress lines in the log.
@@ -62,6 +65,7 @@ pub struct LeaveArgs {
     pub conn: ConnOptions,
     /// Longest time to wait, in seconds or with a unit, such as 5m. Set it a few seconds below the Pod's
     /// terminationGracePeriodSeconds. After 30 seconds the wait continues only while a replica synchronizes.
+    /// Allow at least 10 seconds if the group has proxies, because busy clients can delay the switchover by 4 seconds.
     #[arg(long, value_name = "TIME", default_value_t = 20, value_parser = |text: &str| seconds(text, 1..=86_400))]
     pub within: u64,
     /// Also write progress and result to this file. Kubernetes discards the output of a preStop hook; with
@@ -144,6 +148,11 @@ pub fn leave(args: &LeaveArgs) -> io::Result<Outcome> {
                     log.print("waiting until the Service no longer leads to this Pod");
                     sleep_until((Instant::now() + PROXY_DELAY).min(start + within)).await;
                 }
+                if matches!(outcome, Outcome::HandedOver) && Instant::now() < start + within {
+                    for line in unmoved::clients(&mut handover.fleet, &args.group).await {
+                        log.print(&format!("{} {line}", unmoved::WARNING));
+                    }
+                }
                 if !matches!(outcome, Outcome::Silent(_) | Outcome::Refused(..)) {
                     wait_until_stoppable(&mut handover.node, start + within, &mut log).await;
                 }
@@ -225,12 +234,14 @@ struct Wait {
     end: Instant,
     /// When a synchronizing replica was last seen. It can become the primary once it is in sync.
     replica_seen_at: Instant,
+    /// When the last switchover that the daemons accepted should be over.
+    switchover_end: Instant,
     logged_at: Option<Instant>,
 }
 
 impl Wait {
     fn new(now: Instant, within: Duration) -> Self {
-        Self { end: now + within, replica_seen_at: now, logged_at: None }
+        Self { end: now + within, replica_seen_at: now, switchover_end: now, logged_at: None }
     }
 
     /// Records that a replica is synchronizing. Returns whether a progress line is due.
@@ -243,8 +254,15 @@ impl Wait {
         is_due
     }
 
+    /// Records an accepted request. Switchovers that fail again and again must not prolong the wait for ever.
+    fn switchover_begins(&mut self, now: Instant) {
+        if now - self.replica_seen_at < NO_REPLICA_TIMEOUT {
+            self.switchover_end = now + SWITCHOVER_TIME;
+        }
+    }
+
     fn is_over(&self, now: Instant) -> bool {
-        now >= self.end || now - self.replica_seen_at >= NO_REPLICA_TIMEOUT
+        now >= self.end || now - self.replica_seen_at >= NO_REPLICA_TIMEOUT && now >= self.switchover_end
     }
 }
 
@@ -291,7 +309,12 @@ impl Handover {
                             if requested_at.is_none_or(|at| now - at >= REQUEST_INTERVAL) {
                                 requested_at = Some(now);
                                 match self.try_switchover(&own).await {
-                                    Ok(Attempt::Requested(reply)) => last_result = reply,
+                                    Ok(Attempt::Requested(reply)) => {
+                                        if reply == "OK" {
+                                            wait.switchover_begins(now);
+                                        }
+                                        last_result = reply;
+                                    }
                                     Ok(Attempt::Waits(replica)) => {
                                         last_result = format!("replica {replica} is not in sync yet");
                                         if wait.replica_synchronizes(now) {
@@ -422,6 +445,16 @@ mod tests {
             assert_eq!(has_replica_in_sync(&Info::parse(&text).unwrap()), expected, "{state}");
         }
         assert!(!has_replica_in_sync(&Info::default()));
+    }
+
+    #[test]
+    fn a_late_switchover_gets_time_to_finish_once() {
+        let start = Instant::now();
+        let at = |seconds| start + Duration::from_secs(seconds);
+        let mut wait = Wait::new(start, Duration::from_secs(580));
+        wait.switchover_begins(at(29));
+        wait.switchover_begins(at(33));
+        assert!(!wait.is_over(at(34)) && wait.is_over(at(35)));
     }
 
     #[test]

@@ -13,6 +13,7 @@ pub(crate) mod options;
 mod ready;
 pub(crate) mod rights;
 pub(crate) mod settings;
+pub(crate) mod unmoved;
 
 use std::io;
 

@@ -2,6 +2,7 @@
 
 use super::connection::ConnectArgs;
 use super::{Failure, sentinel};
+use crate::agent::unmoved;
 use crate::link::client::{Client, Error, Refusal};
 use crate::protocol::resp::Reply;
 use crate::types::explanation::{Access, Explanation, GroupDetails};
@@ -120,6 +121,11 @@ impl Source {
             .history(group)
             .await?
             .map(|all| all.into_iter().filter(FailoverRecord::is_failover).collect()))
+    }
+
+    /// See [`unmoved::clients`].
+    pub(super) async fn unmoved_clients(&mut self, group: &str) -> Vec<String> {
+        if self.is_genuine { Vec::new() } else { unmoved::clients(&mut self.client, group).await }
     }
 
     fn explanations(&self, reply: &Reply) -> Result<Vec<GroupDetails>, Failure> {

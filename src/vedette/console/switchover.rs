@@ -10,6 +10,7 @@ use super::report::Report;
 use super::source::Source;
 use super::table::Terminal;
 use super::{Exit, Failure, nodes, outlook, within};
+use crate::agent::unmoved;
 use crate::types::explanation::{Activity, Explanation, Facts, millis, shell_word, size};
 use crate::types::history::FailoverRecord;
 use crate::types::maintenance::{NO_WRITE_PAUSE, is_unknown_subcommand};
@@ -91,6 +92,7 @@ pub(super) async fn run(args: &SwitchoverArgs, report: &mut Report) -> Result<Ex
     let following = follow(&mut source, &args.group, &from, to, before.as_ref(), report);
     let mut done = within(args.timeout, &what, following).await?;
     report.set("switched", true);
+    report_unmoved(&source.unmoved_clients(&args.group).await, report)?;
     if is_up {
         outlook::after(&mut source, facts, to, deadline).await?;
     } else if warning.is_some() {
@@ -99,6 +101,14 @@ pub(super) async fn run(args: &SwitchoverArgs, report: &mut Report) -> Result<Ex
     }
     report.terminal.line(&done)?;
     Ok(Exit::Done)
+}
+
+fn report_unmoved(lines: &[String], report: &mut Report) -> Result<(), Failure> {
+    report.set("unmoved", lines);
+    if !lines.is_empty() {
+        report.terminal.paragraph("", unmoved::WARNING)?;
+    }
+    Ok(lines.iter().try_for_each(|line| report.terminal.paragraph("  ", line))?)
 }
 
 /// Rejects a switchover that can't succeed. The error suggests an alternative.
