@@ -4,7 +4,9 @@ use std::fs;
 use std::net::TcpStream;
 use std::process::Command;
 
-use crate::support::{Network, Process, poll, vedette};
+use crate::forward::switchovers::with_password;
+use crate::support::group::NAME;
+use crate::support::{Client, Network, Port, Process, poll, vedette};
 
 /// Runs a program under a seccomp filter that refuses IPv6 sockets, as `ipv6.disable=1` does.
 const WITHOUT_IPV6: &str = r#"
@@ -38,4 +40,20 @@ fn a_daemon_and_a_server_listen_at_the_addresses_of_the_manifests() {
             host.run(|| poll("the port is open", || TcpStream::connect((host.address(), *port))));
         }
     }
+}
+
+#[test]
+fn a_proxy_listens_at_the_addresses_of_the_operator() {
+    let group = with_password().start();
+    let [port, admin] = [Port::reserve(), Port::reserve()];
+    let directory = tempfile::tempdir().unwrap();
+    let mut command = Command::new("python3");
+    command.args(["-c", WITHOUT_IPV6, vedette(), "forward", NAME]).args([
+        format!("--at=127.0.0.1:{}", group.sentinels[0].port()),
+        format!("--listen=[::]:{}", port.number()),
+        format!("--admin=[::]:{}", admin.number()),
+    ]);
+    let _process = Process::spawn("proxy", command, directory.path());
+    poll("the proxy replies", || Client::connect("127.0.0.1", port.number())?.command(&["PING"]));
+    poll("the admin port is open", || TcpStream::connect(("127.0.0.1", admin.number())));
 }

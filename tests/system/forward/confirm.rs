@@ -6,7 +6,7 @@ use crate::support::group::NAME;
 use crate::support::{Group, Login, Value, eventually, poll};
 
 /// The primary goes on accepting writes while its replicas are frozen.
-fn strict() -> Group {
+pub(super) fn strict() -> Group {
     let mut spec = patient();
     let guide = std::fs::read_to_string(crate::support::project().join("docs/forward.md")).unwrap();
     let users = guide.lines().filter(|line| line.starts_with("user forwarder "));

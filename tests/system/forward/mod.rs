@@ -2,6 +2,7 @@
 
 mod applications;
 mod bad_input;
+mod busy;
 mod confirm;
 mod failovers;
 mod haproxy;
@@ -11,7 +12,7 @@ mod restarts;
 mod roles;
 mod scripts;
 mod streams;
-mod switchovers;
+pub(crate) mod switchovers;
 
 use std::time::Duration;
 

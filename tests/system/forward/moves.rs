@@ -147,7 +147,7 @@ fn a_switchover_that_is_undone_leaves_workers_and_subscribers_where_they_are() {
 fn a_scan_misses_no_key_a_watch_becomes_a_conflict_and_a_long_pipeline_goes_on() {
     let group = patient().start();
     let forwarder = holding(&group, &[]);
-    // The open WATCH delays the hold by a fifth of this.
+    // The open WATCH can delay a hold by a part of this time.
     group.set_period("HOLD-WAIT", 5000);
     group.nodes[0].call(&["EVAL", "for i = 1, 2000 do redis.call('sadd', 'set', 'm' .. i) end", "0"]);
     let (mut found, mut cursor) = (BTreeSet::new(), "0".to_owned());

@@ -13,7 +13,7 @@ use crate::support::group::NAME;
 use crate::support::released::{check, metric_items};
 use crate::support::{Certs, Client, Forwarder, Group, Login, Spec, Value, eventually, poll};
 
-fn with_password() -> Spec {
+pub(crate) fn with_password() -> Spec {
     Spec {
         node_lines: vec!["requirepass hunter2".to_owned(), "masterauth hunter2".to_owned()],
         group_lines: vec![format!("auth-pass {NAME} hunter2")],

@@ -15,7 +15,19 @@ fn begin_switchover(world: &World) {
     });
 }
 
-/// A transaction is open when the hold begins, and the connection goes on at the next primary. Workers and
+fn set_hold_wait(world: &World, milliseconds: &str) {
+    for member in world.running() {
+        assert_eq!(member.command(&["SENTINEL", "DEBUG", "HOLD-WAIT", milliseconds]).unwrap().text(), "OK");
+    }
+}
+
+/// The number of the running attempt to hold the clients.
+fn attempt(world: &World) -> Option<u64> {
+    let fields = world.members[2].command(&["SENTINEL", "FORWARDER", GROUP, "*", "0"]).unwrap().fields();
+    fields.get("notice").or_else(|| fields.get("hold"))?.parse().ok()
+}
+
+/// A transaction outlasts the first hold, and the connection goes on at the next primary. Workers and
 /// subscribers pass a second switchover.
 fn switch_over(world: &World, options: &[&str]) -> Forwarder {
     let mut command = Command::new(vedette());
@@ -27,12 +39,16 @@ fn switch_over(world: &World, options: &[&str]) -> Forwarder {
     for words in [&["SELECT", "3"][..], &["SET", "a", "0"], &["MULTI"], &["INCR", "a"]] {
         assert!(!client.call(words).is_error());
     }
+    // A longer hold would use up the time for further attempts.
+    set_hold_wait(world, "1000");
     begin_switchover(world);
-    host.run(|| forwarder.wait_for("holds_total", 1));
+    let first = poll("the first attempt begins", || attempt(world).ok_or("none"));
+    eventually("the attempt is repeated", || attempt(world) > Some(first));
+    set_hold_wait(world, "60000");
     assert_eq!(client.call(&["EXEC"]).items(), [Value::Int(1)]);
+    let second = world.wait_for_other_primary(&old);
     assert_eq!(client.call(&["INCR", "a"]), Value::Int(2));
     assert_eq!(host.run(|| forwarder.metric("moved_total")), Some(1), "{}", forwarder.log());
-    let second = world.wait_for_other_primary(&old);
     pass_numbers(&|| host.run(|| forwarder.connect()), || {
         begin_switchover(world);
         world.wait_for_other_primary(&second);
@@ -58,7 +74,6 @@ fn a_connection_moves_in_the_default_mode_and_in_strict_mode() {
     let world = World::build(0, 0, |text| text, &[&pause]).start_members();
     set(&world, "down-after-milliseconds", "20000");
     for member in world.running() {
-        assert_eq!(member.command(&["SENTINEL", "DEBUG", "HOLD-WAIT", "60000"]).unwrap().text(), "OK");
         eventually("the member has the setting", || {
             let group = member.command(&["SENTINEL", "MASTER", GROUP]).unwrap();
             group.fields()["down-after-milliseconds"] == "20000"
