@@ -29,6 +29,10 @@ const ATTEMPTS_TIME: Duration = Duration::from_secs(3);
 const LONGEST_NOTICE: Duration = Duration::from_secs(1);
 /// Between two holds, the commands that were held get this time to pass.
 const SHORTEST_RELEASE: Duration = Duration::from_millis(50);
+/// The same if there is a proxy of version 0.1.1, which checks the primary before it releases its clients.
+const CHECKED_RELEASE: Duration = Duration::from_millis(250);
+/// Clients stay held for at least this time while the candidate catches up.
+const CATCH_UP_TIME: Duration = Duration::from_millis(100);
 
 /// Called after each evaluation of a group.
 pub(super) fn advance(group: &mut Group, coordination: &mut dyn Coordination, cx: &mut Context<'_>) {
@@ -37,24 +41,17 @@ pub(super) fn advance(group: &mut Group, coordination: &mut dyn Coordination, cx
         Some(Gate::Open) => {
             group.forwarders.forget_expired(cx.now);
             group.forwarders.unmoved.clear();
+            group.forwarders.attempts_until = None;
             if !group.forwarders.registered.is_empty()
                 && let Some(planned) = coordination.hand_over(group)
             {
                 planned.gate = Gate::Closed;
             }
         }
-        Some(Gate::Reached) => {
-            group.forwarders.attempts_until = cx.now + ATTEMPTS_TIME;
-            begin_attempt(group, coordination, Duration::ZERO, cx);
-            if let Some(planned) = coordination.hand_over(group) {
-                planned.wait_at_gate(
-                    cx.now,
-                    ATTEMPTS_TIME + SHORTEST_RELEASE + cx.shared.periods.hold_wait() * 2,
-                );
-            }
-        }
+        Some(Gate::Reached) => begin_attempt(group, coordination, cx),
         Some(Gate::Waiting) => advance_attempt(group, coordination, cx),
-        Some(Gate::Closed | Gate::Passed) | None => group.forwarders.notice = None,
+        Some(Gate::Passed) => release_unless_ready(group, coordination, cx),
+        Some(Gate::Closed) | None => group.forwarders.notice = None,
     }
     advance_second_step(group, coordination, cx);
     let Some(hold) = &group.forwarders.hold else { return };
@@ -73,32 +70,39 @@ fn advance_attempt(group: &mut Group, coordination: &mut dyn Coordination, cx: &
         }
     } else if must_be_repeated(group, cx) {
         end_hold(group, cx);
-        begin_attempt(group, coordination, SHORTEST_RELEASE, cx);
+        begin_attempt(group, coordination, cx);
     } else if is_wait_over(group, |hold| &hold.awaited, cx) {
         pass_gate(group, coordination, cx);
     }
 }
 
-/// Gives notice, for at least the time `shortest`.
-fn begin_attempt(
-    group: &mut Group,
-    coordination: &dyn Coordination,
-    shortest: Duration,
-    cx: &mut Context<'_>,
-) {
-    let candidate = candidate(group, coordination, cx);
+/// Gives notice.
+fn begin_attempt(group: &mut Group, coordination: &mut dyn Coordination, cx: &mut Context<'_>) {
+    let is_first = group.forwarders.attempts_until.is_none();
+    let Some(planned) = coordination.hand_over(group) else { return };
+    if is_first {
+        planned.wait_at_gate(cx.now, ATTEMPTS_TIME + CHECKED_RELEASE + cx.shared.periods.hold_wait() * 2);
+    } else {
+        planned.wait_at_gate_again();
+        coordination.continue_hand_over(group, cx);
+    }
+    group.forwarders.next_primary = candidate(group, coordination, cx);
     let forwarders = &mut group.forwarders;
     forwarders.forget_expired(cx.now);
     forwarders.attempt += 1;
     forwarders.attempt_at = cx.now;
+    let attempts_until = *forwarders.attempts_until.get_or_insert(cx.now + ATTEMPTS_TIME);
     let awaited = forwarders.registered.iter().filter(|(_, registration)| registration.takes_notice);
-    let lasts_until = cx.now + shortest;
-    forwarders.notice = Some(Notice {
-        awaited: awaited.map(|(id, _)| id.clone()).collect(),
-        lasts_until,
-        waits_until: (cx.now + LONGEST_NOTICE).min(forwarders.attempts_until).max(lasts_until),
-        candidate,
-    });
+    let awaited: BTreeSet<String> = awaited.map(|(id, _)| id.clone()).collect();
+    let lasts_until = if is_first {
+        cx.now
+    } else if awaited.len() == forwarders.registered.len() {
+        cx.now + SHORTEST_RELEASE
+    } else {
+        cx.now + CHECKED_RELEASE
+    };
+    let waits_until = (cx.now + LONGEST_NOTICE).min(attempts_until).max(lasts_until);
+    forwarders.notice = Some(Notice { awaited, lasts_until, waits_until });
     cx.event(Level::Notice, "+hold-notice", group, &InstanceRef::Primary, "");
     cx.shared.marked.insert(group.id);
 }
@@ -130,6 +134,9 @@ fn pass_gate(group: &mut Group, coordination: &mut dyn Coordination, cx: &mut Co
         let text = format!("The switchover of '{}' can't move these clients of the {clients}", group.name);
         cx.log(Level::Warning, Some(group), text);
     }
+    if let Some(hold) = &mut group.forwarders.hold {
+        hold.waits_until = hold.waits_until.max(cx.now + CATCH_UP_TIME);
+    }
     let hold = group.forwarders.hold.as_ref();
     let has_subscribers = hold.is_some_and(|hold| !hold.subscribing.is_empty());
     for id in hold.map(|hold| hold.awaited.clone()).unwrap_or_default() {
@@ -141,6 +148,20 @@ fn pass_gate(group: &mut Group, coordination: &mut dyn Coordination, cx: &mut Co
     }
     coordination.continue_hand_over(group, cx);
     cx.shared.marked.insert(group.id);
+}
+
+/// The clients are held, but writes aren't blocked yet, because the candidate has fallen behind during the attempts. If that
+/// lasts, the clients are released, and they are held again when both servers are ready.
+fn release_unless_ready(group: &mut Group, coordination: &mut dyn Coordination, cx: &mut Context<'_>) {
+    if let Some(hold) = &group.forwarders.hold {
+        if !cx.due(hold.waits_until, "the candidate") {
+            return;
+        }
+        end_hold(group, cx);
+    }
+    if let Some(planned) = coordination.hand_over(group) {
+        planned.gate = Gate::Closed;
+    }
 }
 
 fn candidate(group: &Group, coordination: &dyn Coordination, cx: &Context<'_>) -> Option<Address> {
@@ -189,7 +210,7 @@ fn begin_hold(group: &mut Group, cx: &mut Context<'_>) {
         epoch: group.config_epoch,
         awaited: group.forwarders.registered.keys().cloned().collect(),
         waits_until,
-        is_repeatable: cx.now < group.forwarders.attempts_until && !group.primary.is_down(),
+        is_repeatable: Some(cx.now) < group.forwarders.attempts_until && !group.primary.is_down(),
         is_declined: false,
         subscribing: BTreeSet::new(),
         candidate: None,

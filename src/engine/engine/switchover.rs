@@ -121,6 +121,8 @@ pub(crate) struct HandOver {
     ready_until: Time,
     /// The end of the stream when the primary was first asked.
     seen: Option<u64>,
+    /// The proxies have postponed the switchover since both servers were asked.
+    are_reports_outdated: bool,
     /// Before [`Next::BlockWrites`]: the forwarders hold their clients.
     pub(crate) gate: Gate,
     /// Before [`Next::Demote`]: both nodes have the same data, and the forwarders subscribe at the candidate.
@@ -134,12 +136,27 @@ pub(crate) struct HandOver {
 impl HandOver {
     pub(crate) const fn new(pause: Duration, ready_until: Time) -> Self {
         let (gate, second_gate) = (Gate::Open, Gate::Open);
-        Self { pause, ready_until, seen: None, gate, second_gate, blocked_at: None, demoted_at: None }
+        Self {
+            pause,
+            ready_until,
+            seen: None,
+            are_reports_outdated: false,
+            gate,
+            second_gate,
+            blocked_at: None,
+            demoted_at: None,
+        }
     }
 
     /// The wait for the forwarders doesn't count as time that the nodes need to be ready.
     pub(crate) fn wait_at_gate(&mut self, now: Time, limit: Duration) {
         (self.gate, self.ready_until) = (Gate::Waiting, self.ready_until.max(now) + limit);
+    }
+
+    /// The proxies need another attempt.
+    pub(crate) const fn wait_at_gate_again(&mut self) {
+        self.gate = Gate::Waiting;
+        self.are_reports_outdated = true;
     }
 
     /// Until when to wait for the next step.
@@ -161,7 +178,11 @@ impl HandOver {
         }
         if next == Next::BlockWrites {
             if self.gate.stops() {
-                return Next::Wait;
+                return if std::mem::take(&mut self.are_reports_outdated) {
+                    Next::AskBoth
+                } else {
+                    Next::Wait
+                };
             }
             self.blocked_at = Some(now);
         } else if next == Next::Demote {

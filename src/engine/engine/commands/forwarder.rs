@@ -147,12 +147,14 @@ fn fields(group: &Group, is_query: bool, shared: &Shared, now: Time) -> Vec<(&'s
         ("strict-wanted", Reply::number(group.options.strict)),
         ("gives-notice", Reply::number(1)),
     ];
-    if let Some(notice) = &forwarders.notice {
+    if forwarders.notice.is_some() {
         fields.push(("notice", Reply::number(forwarders.attempt)));
-        if let Some(candidate) = &notice.candidate {
-            fields.push(("next-ip", Reply::bulk(candidate.shown(shared.announce_hostnames))));
-            fields.push(("next-port", Reply::number(candidate.port)));
-        }
+    }
+    if let Some(next) = &forwarders.next_primary
+        && (forwarders.notice.is_some() || forwarders.hold.is_some())
+    {
+        fields.push(("next-ip", Reply::bulk(next.shown(shared.announce_hostnames))));
+        fields.push(("next-port", Reply::number(next.port)));
     }
     if let Some(hold) = forwarders.hold.as_ref().filter(|hold| hold.epoch == group.config_epoch) {
         fields.extend([

@@ -16,7 +16,9 @@ pub(crate) struct Forwarders {
     pub(crate) attempt: u64,
     pub(crate) attempt_at: Time,
     /// A hold that begins after this time is the last one of its switchover.
-    pub(crate) attempts_until: Time,
+    pub(crate) attempts_until: Option<Time>,
+    /// The server at which the proxies load their clients' scripts.
+    pub(crate) next_primary: Option<Address>,
     pub(crate) notice: Option<Notice>,
     pub(crate) hold: Option<Hold>,
     /// The clients that the last hold couldn't move, with one line for each proxy.
@@ -42,8 +44,6 @@ pub(crate) struct Notice {
     /// The earliest and the latest start of the hold.
     pub(crate) lasts_until: Time,
     pub(crate) waits_until: Time,
-    /// The server at which they load their clients' scripts.
-    pub(crate) candidate: Option<Address>,
 }
 
 #[derive(Debug)]

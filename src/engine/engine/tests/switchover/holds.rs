@@ -245,3 +245,22 @@ fn the_attempts_end_when_the_primary_is_down() {
     let reply = ask(&mut world, "*", "0");
     assert_eq!((reply.field("notice"), reply.field("hold")), (None, None));
 }
+
+#[test]
+fn clients_are_released_if_the_candidate_falls_behind_and_held_again_when_it_has_caught_up() {
+    let mut world = announced(&[]);
+    both(&mut world, "1", "READY");
+    world.fake(PRIMARY).offset += 5 << 20;
+    both(&mut world, "1", "BUSY");
+    both(&mut world, "2", "READY");
+    world.run(50);
+    both(&mut world, "2", "HELD");
+    world.run(250);
+    assert_eq!(ask(&mut world, "*", "0").field("hold"), None);
+    world.fake(PRIMARY).offset -= 5 << 20;
+    world.run(100);
+    assert!(!has_paused(&world));
+    both(&mut world, "3", "READY");
+    both(&mut world, "3", "HELD");
+    assert!(has_paused(&world));
+}
