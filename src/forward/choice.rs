@@ -49,6 +49,8 @@ pub(crate) struct Notice {
 #[derive(Clone, Debug)]
 pub(crate) struct Hold {
     pub(crate) number: u64,
+    /// The next primary.
+    pub(crate) next: Option<Address>,
     /// How long the daemon waits for the confirmation.
     pub(crate) wait: Duration,
     pub(crate) ends_at: Instant,
@@ -179,6 +181,7 @@ mod tests {
         let leader = View {
             hold: Some(Hold {
                 number: 1,
+                next: None,
                 wait: Duration::ZERO,
                 ends_at,
                 is_repeatable: false,

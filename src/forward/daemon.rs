@@ -88,19 +88,36 @@ impl Daemon {
         let [first] = ask(&mut wire, [&[&["SUBSCRIBE"][..], &EVENTS].concat()]).await?;
         if accepted(first).is_err() {
             drop(wire);
-            loop {
-                sleep(SHORT_PERIOD).await;
-                event.notify_one();
-            }
+            return tick(event).await;
         }
         wire.queue(&[b"SUBSCRIBE", NOTICE_EVENT.as_bytes()]);
         wire.flush().await?;
+        let refusal = Notify::new();
+        let without_notices = async {
+            refusal.notified().await;
+            tick(event).await
+        };
+        tokio::select! {
+            result = self.read_events(&mut wire, event, &refusal) => result,
+            result = without_notices => result,
+        }
+    }
+
+    async fn read_events(
+        &self,
+        wire: &mut Wire,
+        event: &Notify,
+        refusal: &Notify,
+    ) -> Result<Infallible, Error> {
         event.notify_one();
         loop {
             let message = match wire.reply().await {
                 Err(error) if error.kind() == ErrorKind::TimedOut => wire.ask(&[b"PING"]).await?,
                 message => message?,
             };
+            if matches!(message, Reply::Error(_)) {
+                refusal.notify_one();
+            }
             let text = message.elements().and_then(|parts| parts.get(2)?.text());
             if text.is_some_and(|text| text.contains(&self.shared.settings.group)) {
                 event.notify_one();
@@ -206,16 +223,15 @@ impl Daemon {
             Reply::Nil
         });
         let time = |name: &str| Duration::from_millis(number(&state, name).unwrap_or(0)).min(LONGEST_HOLD);
+        let next = parse_address(state.field("next-ip"), state.field("next-port"));
         View {
             is_registered: state != Reply::Nil,
             strict: parse_strict(&state),
             gives_notice: state.field(GIVES_NOTICE).is_some(),
-            notice: number(&state, "notice").map(|own| Notice {
-                number: own,
-                next: parse_address(state.field("next-ip"), state.field("next-port")),
-            }),
+            notice: number(&state, "notice").map(|own| Notice { number: own, next: next.clone() }),
             hold: number(&state, "hold").map(|own| Hold {
                 number: own,
+                next,
                 wait: time("hold-wait"),
                 ends_at: Instant::now() + time("hold-left"),
                 is_repeatable: state.field("hold-repeatable") == Some("1"),
@@ -238,6 +254,14 @@ impl Daemon {
             count => format!(". It has {} and {} more", names[..LISTED].join(", "), count - LISTED),
         };
         Ok(Error::other(format!("it has no group '{}'{known}", self.shared.settings.group)))
+    }
+}
+
+/// Takes the place of events that the proxy may not subscribe to.
+async fn tick(event: &Notify) -> Result<Infallible, Error> {
+    loop {
+        sleep(SHORT_PERIOD).await;
+        event.notify_one();
     }
 }
 

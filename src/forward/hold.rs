@@ -6,7 +6,6 @@
 
 use std::cell::{Cell, RefCell};
 use std::rc::{Rc, Weak};
-use std::time::Duration;
 
 use tokio::sync::watch;
 use tokio::task::spawn_local;
@@ -118,7 +117,8 @@ impl Holds {
         hold: &Hold,
         reported: &Progress,
     ) -> Rc<Attempt> {
-        let attempt = self.join_notice(shared, daemon, &Notice { number: hold.number, next: None });
+        let attempt =
+            self.join_notice(shared, daemon, &Notice { number: hold.number, next: hold.next.clone() });
         if attempt.number != hold.number {
             return attempt;
         }
@@ -151,7 +151,7 @@ struct Steps {
 
 impl Steps {
     async fn run(self, next: Option<Address>) {
-        let mut prepared = None;
+        let mut prepared = next.clone().map(NextPrimary::new);
         tokio::select! {
             biased;
             _ = self.wait_for_hold(|_| true) => {}
@@ -188,7 +188,7 @@ impl Steps {
         hold.clone()
     }
 
-    /// The notice. The hold can interrupt it, so `prepared` is set as soon as the next primary has the scripts.
+    /// The notice. The hold can interrupt it, so `prepared` is updated as soon as the next primary has the scripts.
     async fn prepare(&self, next: Option<Address>, prepared: &mut Option<NextPrimary>) {
         if let Some(next) = next {
             *prepared = NextPrimary::new(next.clone()).load_scripts(&self.shared).await;
@@ -203,10 +203,12 @@ impl Steps {
     /// Returns whether all clients have finished in time.
     async fn hold_clients(&self, hold: &Hold, next: Option<NextPrimary>) -> bool {
         let shared = &self.shared;
-        let limits = Limits::of(hold);
+        // The daemon waits 250 ms by default. That is also the default timeout of Valkey GLIDE, so a repeatable hold leaves
+        // half of it to the switchover itself. The last hold waits longer for replies, but it ends before the daemon's wait
+        // does: otherwise one slow command would cost all subscribers their second step.
         let start = Instant::now();
-        let patience = start + limits.transactions;
-        let end = start + limits.replies;
+        let patience = start + hold.wait * 2 / 5;
+        let end = start + if hold.is_repeatable { hold.wait / 2 } else { hold.wait * 4 / 5 };
         shared.named_clients.set(0);
         shared.change_route(|route| {
             route.patience = Some(patience);
@@ -214,8 +216,10 @@ impl Steps {
         });
         let is_answered = timeout_at(end, drain(shared, patience)).await.is_ok();
         shared.change_route(|route| route.patience = None);
-        if let Some(next) = next {
-            let _ = timeout_at(end, next.load_scripts(shared)).await;
+        if let Some(next) = next
+            && timeout_at(end, next.load_scripts(shared)).await.is_err()
+        {
+            return false;
         }
         is_answered && !shared.clients.any(Awaited::Client)
     }
@@ -229,24 +233,5 @@ impl Steps {
         self.shared.change_route(|route| route.candidate = Some(candidate));
         self.shared.clients.wake(Client::needs_standby);
         self.shared.clients.until(|clients| !clients.any_needs_standby()).await;
-    }
-}
-
-/// How long a hold waits for open transactions, and for the server's replies. All other clients are stalled meanwhile.
-struct Limits {
-    transactions: Duration,
-    replies: Duration,
-}
-
-impl Limits {
-    /// The daemon waits 250 ms by default. That is also the default timeout of Valkey GLIDE, so a repeatable hold leaves half
-    /// of it to the switchover itself. The last hold waits longer for replies, but it ends before the daemon's wait does:
-    /// otherwise one slow command would cost all subscribers their second step.
-    fn of(hold: &Hold) -> Self {
-        if hold.is_repeatable {
-            Self { transactions: hold.wait * 2 / 5, replies: hold.wait / 2 }
-        } else {
-            Self { transactions: hold.wait / 5, replies: hold.wait * 4 / 5 }
-        }
     }
 }

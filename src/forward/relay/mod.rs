@@ -76,6 +76,10 @@ pub(crate) struct Relay {
     deadline: Option<(End, Pin<Box<Sleep>>)>,
     /// Ends the session's rest after a slow transaction.
     rest: Option<Pin<Box<Sleep>>>,
+    /// Since when a switchover has waited for it without any progress.
+    unchanged_since: Option<Instant>,
+    /// The size of the backlog of replies that were read ahead, and the limit for reading more of it.
+    reading: Option<(usize, Pin<Box<Sleep>>)>,
     /// What the other tasks see of it.
     seen: Rc<Client>,
     /// During the second step of a hold.
@@ -103,6 +107,8 @@ impl Relay {
             confirmation: None,
             deadline: None,
             rest: None,
+            unchanged_since: None,
+            reading: None,
             seen: Rc::new(Client::new(peer)),
             standby: None,
         }
@@ -164,6 +170,7 @@ impl Relay {
             if !is_busy {
                 break;
             }
+            self.unchanged_since = None;
         }
         is_busy |= self.is_rest_over(cx);
         let awaited = self.publish(&route, now);
@@ -175,6 +182,7 @@ impl Relay {
             return Poll::Ready(Err(None));
         }
         self.limit_wait(&route, cx)?;
+        self.limit_backlog(cx)?;
         if is_busy { Poll::Ready(Ok(())) } else { Poll::Pending }
     }
 

@@ -19,6 +19,8 @@ const CLOSE_AFTER: Duration = Duration::from_millis(200);
 const WORKERS_AFTER: Duration = Duration::from_millis(15);
 /// About the time that connecting one worker takes here and at the server.
 const WORKER_STEP: Duration = Duration::from_micros(250);
+/// How long a client may leave the replies that were read ahead untouched.
+const BACKLOG_LIMIT: Duration = Duration::from_secs(60);
 
 impl Relay {
     /// Counts and logs why the connection ends.
@@ -28,6 +30,17 @@ impl Relay {
             format!("Closed a client's connection in a switchover: {}", OBSTACLES[obstacle as usize].1);
         self.shared.warn_about(&self.name(), &what);
         Some(Closed::CannotMove)
+    }
+
+    /// Ends the connection of a client that has stopped reading, because the next switchover needs the memory.
+    pub(super) fn limit_backlog(&mut self, cx: &mut Context<'_>) -> Result<(), End> {
+        let backlog = self.client.backlog();
+        self.reading.take_if(|(before, _)| *before != backlog);
+        if backlog == 0 {
+            return Ok(());
+        }
+        let (_, timer) = self.reading.get_or_insert_with(|| (backlog, Box::pin(sleep(BACKLOG_LIMIT))));
+        if timer.as_mut().poll(cx).is_ready() { Err(self.unmoved(Obstacle::Pipeline)) } else { Ok(()) }
     }
 
     /// The second step of a hold: subscribes at the candidate, and finds the last message of the primary.

@@ -1,5 +1,7 @@
 //! What a relay reports to a switchover: whether it must be waited for, and what its client would lose otherwise.
 
+use std::time::Duration;
+
 use tokio::time::Instant;
 
 use super::{Relay, Upstream};
@@ -7,10 +9,15 @@ use crate::clients::Load;
 use crate::session::{Awaited, Obstacle};
 use crate::shared::Route;
 
+/// A switchover stops waiting for a connection on which nothing has passed for this time. That leaves the remaining
+/// attempts to the clients that can still finish.
+const STUCK_AFTER: Duration = Duration::from_secs(2);
+
 impl Relay {
     /// Updates what the other tasks see of this client.
     pub(super) fn publish(&mut self, route: &Route, now: Instant) -> Awaited {
-        let awaited = self.awaited(route, now);
+        let due = self.awaited(route, now);
+        let awaited = if self.is_stuck(route, due, now) { Awaited::Nothing } else { due };
         let needs_standby = matches!(self.upstream, Upstream::Open(..))
             && self.session.needs_standby()
             && !self.is_client_slow
@@ -22,7 +29,7 @@ impl Relay {
         if route.is_switching() {
             let mut outlook = self.seen.outlook.borrow_mut();
             outlook.load = self.load(awaited, now);
-            outlook.obstacle = self.expected_obstacle(awaited);
+            outlook.obstacle = self.expected_obstacle(due);
             if outlook.obstacle.is_some() {
                 outlook.name.get_or_insert_with(|| self.name());
             }
@@ -49,10 +56,21 @@ impl Relay {
         }
     }
 
+    fn is_stuck(&mut self, route: &Route, due: Awaited, now: Instant) -> bool {
+        if !route.is_switching() || !matches!(due, Awaited::Client | Awaited::Server) {
+            self.unchanged_since = None;
+            return false;
+        }
+        now >= *self.unchanged_since.get_or_insert(now) + STUCK_AFTER
+    }
+
     /// Replies that are in the proxy's memory don't delay a switchover. But the server may have more than fit there. And a
     /// connection that will be closed may be in the middle of a pipeline, which its library would repeat.
     fn must_read_before_move(&self) -> bool {
-        self.is_client_slow && !self.session.can_move() || self.session.lasting_obstacle().is_some()
+        if self.session.is_bound() && !self.session.awaits_reply() {
+            return true;
+        }
+        self.is_client_slow && !self.session.can_move()
     }
 
     fn load(&self, awaited: Awaited, now: Instant) -> Load {
@@ -73,7 +91,9 @@ impl Relay {
             // Without another obstacle it has sent WATCH, and will get a conflict.
             Awaited::Client => self.session.obstacle().or(Some(Obstacle::Transaction)),
             Awaited::Server => self.session.obstacle(),
-            Awaited::Nothing | Awaited::Unblock | Awaited::Element => self.session.lasting_obstacle(),
+            Awaited::Nothing | Awaited::Unblock | Awaited::Element => {
+                self.session.certain_obstacle(&self.shared.common.borrow())
+            }
         }
     }
 }

@@ -12,6 +12,8 @@ pub(super) struct Entry {
     pub(super) is_stateless: bool,
     pub(super) is_read_only: bool,
     pub(super) may_block: bool,
+    /// It takes constant or logarithmic time.
+    pub(super) is_fast: bool,
 }
 
 /// The commands by their names in lower case.
@@ -37,9 +39,12 @@ impl Commands {
             let name = name.to_ascii_lowercase().into_bytes();
             // Their flags say nothing about what they run.
             let runs_others = name == b"exec" || is_script(&name);
+            // These lack the flag only because they may replace a large value of another type.
+            let is_plain_write = matches!(name.as_slice(), b"set" | b"setex" | b"psetex");
             let entry = commands.entries.entry(name).or_default();
             entry.is_read_only = !runs_others && !may_write(command);
             entry.may_block = has_flag(command, "blocking");
+            entry.is_fast = is_plain_write || has_flag(command, "fast");
             commands.is_read = true;
         }
         commands

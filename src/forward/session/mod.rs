@@ -167,6 +167,10 @@ pub(crate) struct Session {
     last_write: u64,
     /// The same for scripts, which may write and then reply with an error.
     last_script: u64,
+    /// The same for commands that may be slow.
+    last_slow: u64,
+    /// Some commands have passed, and others that arrived with them have not.
+    is_mid_pipeline: bool,
     /// The unanswered commands that have an effect, with their numbers.
     pending: VecDeque<(u64, Effect)>,
     pending_size: usize,
@@ -252,7 +256,7 @@ impl Session {
 
     /// Whether more commands are in flight than a hold could wait for.
     pub(crate) fn has_backlog(&self) -> bool {
-        self.mode == Mode::Counted && self.sent - self.answered > self.window.size()
+        self.mode == Mode::Counted && self.in_window() > self.window.size()
     }
 
     /// The client's name and library, as far as it has sent them.

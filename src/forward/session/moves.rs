@@ -20,19 +20,41 @@ pub(crate) enum Obstacle {
 }
 
 impl Session {
-    /// What waiting for replies doesn't remove.
-    pub(crate) fn lasting_obstacle(&self) -> Option<Obstacle> {
+    /// What ties it to its server, however long a switchover waits.
+    fn binding(&self) -> Option<Obstacle> {
         if self.mode != Mode::Counted || self.is_stuck {
             Some(Obstacle::Protocol)
         } else if self.state.is_pinned {
             Some(Obstacle::State)
-        } else if !self.state.setup.can_repeat_tracking()
-            || self.state.subscriptions.receives_invalidations()
-            || self.is_caching_next
+        } else if !self.state.setup.can_repeat_tracking() || self.state.subscriptions.receives_invalidations()
         {
             Some(Obstacle::Tracking)
         } else {
-            self.state.transaction.queues.then_some(Obstacle::Transaction)
+            None
+        }
+    }
+
+    /// Whether any switchover will close it.
+    pub(crate) fn is_bound(&self) -> bool {
+        self.binding().is_some() || self.reliance.is_beyond()
+    }
+
+    /// What waiting for replies doesn't remove.
+    pub(super) fn lasting_obstacle(&self) -> Option<Obstacle> {
+        let is_open = self.state.transaction.queues || self.is_caching_next;
+        self.binding().or(is_open.then_some(Obstacle::Transaction))
+    }
+
+    /// Why it will be closed even if it gets all its replies, as far as that is known before the switchover.
+    pub(crate) fn certain_obstacle(&self, common: &Common) -> Option<Obstacle> {
+        if self.is_redirect_target(common) {
+            Some(Obstacle::Tracking)
+        } else if self.reliance.is_beyond() {
+            Some(Obstacle::Scripts)
+        } else if !self.state.subscriptions.are_known() {
+            Some(Obstacle::Subscriptions)
+        } else {
+            self.lasting_obstacle()
         }
     }
 

@@ -176,7 +176,7 @@ impl Session {
             self.expected = self.state.transaction;
             self.pending.shrink_to(8);
         }
-        if self.answered == self.sent && self.script_check == ScriptCheck::Used {
+        if self.answered == self.sent && self.script_check == ScriptCheck::Used && !self.is_mid_pipeline {
             self.script_check = ScriptCheck::None;
         }
     }

@@ -173,6 +173,10 @@ impl Reliance {
         });
     }
 
+    pub(super) const fn is_beyond(&self) -> bool {
+        self.is_beyond
+    }
+
     pub(super) fn list_unknown(&self, all: &mut Scripts) {
         for hash in self.unknown.iter().chain(&self.checked) {
             if all.number(hash).is_none() && all.wanted.len() < MAX_SCRIPTS {

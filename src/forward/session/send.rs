@@ -104,18 +104,27 @@ impl Session {
         if self.mode == Mode::Opaque && !self.is_unconfirmable() {
             at = input.len();
         }
+        if at > 0 {
+            self.is_mid_pipeline = at < input.len();
+        }
         if turn.admit != Admit::Paced || at == input.len() {
             self.window.cancel_measurement();
         } else if self.is_window_full() {
-            self.window.begin_measurement(self.sent, self.answered, turn.now);
+            self.window.begin_measurement(self.last_slow, self.answered, turn.now);
         }
         out.extend_from_slice(&input[copied..at]);
         at
     }
 
-    /// The server only queues the commands after MULTI, so they aren't limited.
-    const fn is_window_full(&self) -> bool {
-        self.sent - self.answered >= self.window.size() && !self.expected.queues
+    /// The server only queues the commands after MULTI, so they aren't limited. Neither is a connection that can't move,
+    /// because its pipeline must end before the switchover.
+    fn is_window_full(&self) -> bool {
+        self.in_window() >= self.window.size() && !self.expected.queues && !self.is_bound()
+    }
+
+    /// The commands in flight, up to the last one that may be slow.
+    pub(super) const fn in_window(&self) -> u64 {
+        self.last_slow.saturating_sub(self.answered)
     }
 
     fn admits(&self, turn: Turn) -> bool {
@@ -170,6 +179,9 @@ impl Session {
 
     fn count(&mut self, request: &Request<'_>) {
         (self.sent, self.rest, self.blocked) = (self.sent + 1, request.rest, None);
+        if !self.last_name.1.is_fast {
+            self.last_slow = self.sent;
+        }
         if !self.last_name.1.is_read_only {
             self.last_write = self.sent;
         }

@@ -24,9 +24,11 @@ impl Session {
         self.expected.is_open() || self.script_check == ScriptCheck::Asked || self.is_caching_next
     }
 
-    /// Whether a switchover waits for the client to end its transaction.
+    /// Whether a switchover waits for the client to end its transaction. That includes the pipeline of a connection that will
+    /// be closed, because its library would repeat the first part.
     pub(crate) fn is_transaction_awaited(&self, now: Instant) -> bool {
         self.expected.queues
+            || self.is_mid_pipeline && self.is_bound()
             || self.is_in_transaction() && self.transaction_at.is_some_and(|at| now < at + ABANDONED_AFTER)
     }
 

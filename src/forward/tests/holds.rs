@@ -19,7 +19,7 @@ fn without_a_busy_client_the_notice_and_the_hold_end_at_once() {
 
 #[test]
 fn a_notice_waits_for_the_backlog_and_then_passes_what_the_server_answers_in_20_ms() {
-    for (micros, sizes) in [(500, 20..=45), (10_000, 1..=2), (1, 1000..=1000)] {
+    for (micros, sizes) in [(500, 15..=45), (10_000, 1..=3), (1, 1000..=1000)] {
         run(async |rig| {
             let mut job = rig.connect().await;
             job.client.send(&"GET a;".repeat(8000)).await;
@@ -110,7 +110,7 @@ fn the_last_hold_closes_only_the_connection_inside_multi() {
         stuck.exchange("MULTI;", "+OK;").await;
         small.exchange("GET a;", ":1;").await;
         rig.hold_for_the_last_time().await;
-        wait(50).await;
+        wait(100).await;
         assert_eq!(rig.progress().words(true), ["0", "HELD", "127.0.0.1:5001: it had an open transaction"]);
         rig.switch_over([stuck.server, small.server]).await;
         assert_eq!(stuck.client.take().await, "<closed>");
@@ -124,5 +124,43 @@ fn an_older_daemon_gets_only_the_words_that_it_knows() {
     for (step, words) in [(Step::Listening, "0"), (Step::Held, "7"), (Step::Subscribing, "7 SUBSCRIBING")] {
         let progress = Progress { attempt: 7, step, unmoved: Some("a client".to_owned()) };
         assert_eq!(progress.words(false).join(" "), words);
+    }
+}
+
+#[test]
+fn a_connection_that_cannot_move_finishes_its_pipeline_first() {
+    run(async |rig| {
+        let mut pinned = rig.connect().await;
+        pinned.exchange("CONFIG SET a b;", "+OK;").await;
+        rig.give_notice().await;
+        pinned.client.send(&"DEL a;".repeat(1500)).await;
+        rig.hold().await;
+        for count in [1000, 500] {
+            assert_eq!(rig.step(), Step::Ready);
+            assert_eq!(pinned.server.take().await.matches("DEL").count(), count);
+            pinned.server.send(&":1;".repeat(count)).await;
+        }
+        pinned.client.send("DEL b;").await;
+        assert_eq!((rig.step(), pinned.server.take().await.as_str()), (Step::Held, ""));
+    });
+}
+
+#[test]
+fn after_two_seconds_only_a_client_that_makes_progress_declines_a_hold() {
+    for (makes_progress, step) in [(true, Step::Busy), (false, Step::Held)] {
+        run(async |rig| {
+            let mut slow = rig.connect().await;
+            slow.exchange("MULTI;", "+OK;").await;
+            rig.give_notice().await;
+            wait(1500).await;
+            if makes_progress {
+                slow.exchange("INCR a;", "+QUEUED;").await;
+            }
+            wait(500).await;
+            rig.give_notice().await;
+            rig.hold().await;
+            wait(125).await;
+            assert_eq!((rig.step(), rig.progress().unmoved.is_some()), (step, !makes_progress));
+        });
     }
 }

@@ -35,7 +35,7 @@ fn a_slow_client_gets_its_whole_reply_after_the_old_primary_has_closed_the_conne
             let mut server = rig.accept().await;
             assert_eq!(server.take().await, "INCR b;");
             server.send(":1;").await;
-            wait(60_000).await;
+            wait(59_000).await;
             assert!(slow.client.take().await == reply + ":1;");
             assert_eq!(rig.shared.read_ahead.available_permits(), BUDGET / CHUNK);
         });
@@ -138,5 +138,19 @@ fn a_client_that_writes_a_whole_pipeline_first_continues_it_at_the_new_primary()
         assert!(server.take().await == "LPOP b;".repeat(3000));
         server.send(&":1;".repeat(3000)).await;
         assert!(job.client.take().await == reply.repeat(1000) + &":1;".repeat(3000));
+    });
+}
+
+#[test]
+fn a_client_that_stops_reading_gives_the_memory_back() {
+    run(async |rig| {
+        let mut frozen = rig.connect().await;
+        frozen.pass("GET a;").await;
+        rig.hold().await;
+        frozen.server.send(&large(BUDGET / 2)).await;
+        rig.switch_over([frozen.server]).await;
+        wait(71_000).await;
+        assert_eq!(rig.shared.read_ahead.available_permits(), BUDGET / CHUNK);
+        assert!(frozen.client.take().await.ends_with("<closed>"));
     });
 }

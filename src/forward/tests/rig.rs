@@ -188,6 +188,7 @@ impl Rig {
     async fn join(&mut self, is_repeatable: bool, is_still: bool) {
         let hold = Hold {
             number: self.attempts,
+            next: None,
             wait: Duration::from_millis(250),
             ends_at: Instant::now() + Duration::from_secs(2),
             is_repeatable,

@@ -253,3 +253,13 @@ fn after_a_move_a_nested_multi_aborts_the_transaction_only_on_valkey() {
         assert!(receive(&mut rig, "+OK;").unwrap().starts_with(result), "{error}");
     }
 }
+
+#[test]
+fn a_notice_paces_only_commands_that_may_be_slow() {
+    let entry = [Reply::bulk("get"), Reply::Int(2), Reply::Array(vec![Reply::bulk("fast")])];
+    for (command, passed) in [("GET a;", 500), ("LPOS a b;", 32)] {
+        let mut rig = Rig::default();
+        rig.common.commands = Commands::parse(&Reply::Array(vec![Reply::Array(entry.to_vec())]));
+        assert_eq!(send(&mut rig, &command.repeat(500), Admit::Paced), command.repeat(passed));
+    }
+}
