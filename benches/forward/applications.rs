@@ -43,8 +43,12 @@ fn switch_over(name: &str, group: &Group, route: Route, count: usize) -> Vec<Fig
         // Not a wait for work: an application that has stopped working must still get its figures.
         sleep(REST);
     }
-    let outcomes = applications.finish();
-    for Outcome { name: application, report, log } in &outcomes {
+    figures(name, count, &applications.finish())
+}
+
+/// Also prints the first faults of each application.
+pub(crate) fn figures(name: &str, count: usize, outcomes: &[Outcome]) -> Vec<Figure> {
+    for Outcome { name: application, report, log } in outcomes {
         eprintln!("{name}, {application}: {report:?}");
         log.lines().take(20).for_each(|line| eprintln!("    {line}"));
     }

@@ -7,6 +7,7 @@
 #![allow(clippy::disallowed_methods, clippy::wildcard_enum_match_arm)]
 
 mod applications;
+mod busy;
 mod clients;
 #[path = "../common/mod.rs"]
 mod common;
@@ -30,7 +31,7 @@ struct Options {
     /// Only these rows, separated by commas
     #[arg(long, value_delimiter = ',')]
     rows: Vec<Row>,
-    /// The number of switchovers through the forwarder [default: 100; 20 in the rows applications and stall]
+    /// The number of switchovers through the forwarder [default: 100; 20 in the rows applications, busy, duration and stall]
     #[arg(long)]
     switchovers: Option<NonZeroUsize>,
     /// The number of switchovers through HAProxy
@@ -68,6 +69,10 @@ enum Row {
     Switchovers,
     /// Errors, and lost and repeated work, of Celery, BullMQ, Socket.IO, a consumer group and two caches
     Applications,
+    /// Lost and repeated requests with large replies, long pipelines and slow transactions, and a small client's stall
+    Busy,
+    /// The duration of a switchover when no client is busy
+    Duration,
     /// The longest reply beside 200 blocked workers and 200 subscribers
     Stall,
     /// The time from the daemon's switch to the first write
@@ -118,6 +123,8 @@ fn main() -> ExitCode {
             Row::Applications => {
                 applications::measure(&program, options.switchovers_or(20), options.sentinel_switchovers)
             }
+            Row::Busy => busy::measure(&program, options.switchovers_or(20)),
+            Row::Duration => vec![busy::quiet_duration(&program, options.switchovers_or(20))],
             Row::Stall => stall::measure(&program, options.switchovers_or(20)),
             Row::Failover => vec![switches::failovers(&program, options.failovers.get())],
             Row::Cpu => [1, 16].map(|pipeline| cost::cpu(&program, pipeline, &options)).into(),

@@ -166,7 +166,8 @@ pub(crate) fn measure(program: &Path, count: usize) -> Vec<Figure> {
 
     let name = format!("beside {WORKERS} workers and {SUBSCRIBERS} subscribers");
     let clients = Clients::start(forwarder.port(), BUSY_CLIENTS, BUSY_PERIOD);
-    let mut figures = switches::switch_over(&name, &mut group, clients, count, REST);
+    let mut figures =
+        switches::switch_over(&name, &mut group, clients, count, REST, switches::STALL_LIMIT_MS);
 
     load.is_stopped.store(true, Ordering::Relaxed);
     let (jobs, messages) = (jobs.join().unwrap(), messages.join().unwrap());

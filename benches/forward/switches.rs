@@ -19,6 +19,8 @@ const CLIENTS: u32 = 50;
 const PERIOD: Duration = Duration::from_millis(20);
 /// HAProxy uses the old primary until three checks have failed.
 const HAPROXY_REST: Duration = Duration::from_secs(4);
+/// The limit of the longest reply when no client is in a long request.
+pub(crate) const STALL_LIMIT_MS: f64 = 100.0;
 
 /// A primary, two replicas and three daemons.
 pub(crate) fn spec() -> Spec {
@@ -55,7 +57,8 @@ pub(crate) fn switchovers(program: &Path, options: &Options) -> Vec<Figure> {
         if options.confirm { ("forwarder with --confirm", &["--confirm"]) } else { ("forwarder", &[]) };
     let forwarder = forwarder::start(program, &group, None, arguments);
     let clients = Clients::start(forwarder.port(), CLIENTS, PERIOD);
-    let mut figures = switch_over(name, &mut group, clients, options.switchovers_or(100), Duration::ZERO);
+    let mut figures =
+        switch_over(name, &mut group, clients, options.switchovers_or(100), Duration::ZERO, STALL_LIMIT_MS);
     if figures.iter().any(Figure::is_missed) {
         eprintln!("--- the forwarder's log ---\n{}", forwarder.log());
     }
@@ -64,7 +67,14 @@ pub(crate) fn switchovers(program: &Path, options: &Options) -> Vec<Figure> {
         let mut group = start_group(program, options.confirm);
         let haproxy = Haproxy::start(&group);
         let clients = Clients::start(haproxy.port.number(), CLIENTS, PERIOD);
-        let peer = switch_over("HAProxy", &mut group, clients, options.peer_switchovers, HAPROXY_REST);
+        let peer = switch_over(
+            "HAProxy",
+            &mut group,
+            clients,
+            options.peer_switchovers,
+            HAPROXY_REST,
+            STALL_LIMIT_MS,
+        );
         figures.extend(peer.into_iter().map(|figure| Figure { limit: None, ..figure }));
     }
     figures
@@ -73,10 +83,23 @@ pub(crate) fn switchovers(program: &Path, options: &Options) -> Vec<Figure> {
 /// Returns the new primary's port, when all other nodes are its replicas.
 pub(crate) fn switch_once(group: &Group, daemon: &Sentinel) -> u16 {
     let old = group.primary_port();
-    poll("SENTINEL FAILOVER is accepted", || match daemon.call(&["SENTINEL", "FAILOVER", NAME]) {
-        Value::Error(text) => Err(text),
-        _ => Ok(()),
-    });
+    request(daemon);
+    wait_for_end(group, old)
+}
+
+/// Repeats SENTINEL FAILOVER until the daemon accepts it. Returns the time at which the accepted one was sent.
+pub(crate) fn request(daemon: &Sentinel) -> Instant {
+    poll("SENTINEL FAILOVER is accepted", || {
+        let sent = Instant::now();
+        match daemon.call(&["SENTINEL", "FAILOVER", NAME]) {
+            Value::Error(text) => Err(text),
+            _ => Ok(sent),
+        }
+    })
+}
+
+/// Waits until the switchover from the port `old` is complete. Returns the new primary's port.
+pub(crate) fn wait_for_end(group: &Group, old: u16) -> u16 {
     let new = group.wait_for_switch_from(old);
     group.wait_for_replicas(new);
     group.wait_until_settled();
@@ -89,6 +112,7 @@ pub(crate) fn switch_over(
     clients: Clients,
     count: usize,
     rest: Duration,
+    stall_limit_ms: f64,
 ) -> Vec<Figure> {
     let (mut primary, mut starts) = (group.primary_port(), Vec::new());
     for daemon in group.sentinels.iter().cycle().take(count) {
@@ -126,7 +150,7 @@ pub(crate) fn switch_over(
         counted("errors", errors.values().sum()),
         counted("executed twice", repeated),
         counted("lost", lost),
-        figure("longest reply, ms", typical, longest.into_iter().fold(0.0, f64::max), 100.0),
+        figure("longest reply, ms", typical, longest.into_iter().fold(0.0, f64::max), stall_limit_ms),
     ]
 }
 

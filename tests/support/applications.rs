@@ -1,8 +1,8 @@
-//! Real applications under a light load. Their programs are in `tests/external/applications`.
+//! Real applications under load. Their programs are in `tests/external/applications` and `tests/external/client-go/busy`.
 //!
 //! Each program sends numbered items until SIGTERM or SIGINT. It then waits for the missing ones, and prints a [`Report`]
 //! as one line of JSON. It counts in its own memory, never in Redis. Its standard error has a line for each fault, and
-//! `done N` after each tenth item. To start one by hand:
+//! `done N` after the first item and at least each tenth. To start one by hand:
 //!
 //! ```sh
 //! cd "$(tests/external/get applications)"
@@ -33,6 +33,9 @@ const PROGRAMS: [(&str, &str); 6] = [
     ("cache of redis-py", "cache.py"),
     ("cache of node-redis", "cache.js"),
 ];
+
+/// The workloads of [`Applications::start_busy`].
+pub const BUSY_WORKLOADS: [&str; 3] = ["large-reply", "long-pipeline", "slow-transaction"];
 
 /// How the applications find the primary.
 #[derive(Clone, Copy, Debug)]
@@ -77,6 +80,20 @@ struct Application {
 }
 
 impl Application {
+    fn spawn(name: &'static str, mut command: Command, group: &Group) -> Self {
+        command.env("PASSWORD", group.spec.node_login.password.as_deref().unwrap_or_default());
+        let dir = TempDir::with_prefix("vedette-application").unwrap();
+        Self { name, process: Process::spawn(name, command, dir.path()), dir }
+    }
+
+    fn wait_for(&mut self, goal: u64) {
+        poll(&format!("{} has finished {goal} items", self.name), || {
+            assert_eq!(self.process.ended(), None, "{} has ended", self.name);
+            let done = self.done();
+            if done >= goal { Ok(()) } else { Err(done) }
+        });
+    }
+
     fn read(&self, file: &str) -> String {
         fs::read_to_string(self.dir.path().join(file)).unwrap()
     }
@@ -111,19 +128,37 @@ impl Applications {
             let program = if file.ends_with(".py") { place.join("venv/bin/python") } else { "node".into() };
             let mut command = Command::new(program);
             command.arg(file).current_dir(&place).env("PATIENCE", patience.as_secs().to_string());
-            command.env("PASSWORD", group.spec.node_login.password.as_deref().unwrap_or_default());
             match route {
                 Route::Port(port) => {
                     command.env("HOST", "127.0.0.1").env("PORT", port.to_string()).env_remove("SENTINELS")
                 }
                 Route::Sentinels => command.env("SENTINELS", sentinels.join(",")).env("GROUP", NAME),
             };
-            let dir = TempDir::with_prefix("vedette-application").unwrap();
-            Application { name, process: Process::spawn(name, command, dir.path()), dir }
+            Application::spawn(name, command, group)
         };
         let mut applications = Self(PROGRAMS.map(start).into());
         applications.wait_for_work();
         applications
+    }
+
+    /// Runs one of [`BUSY_WORKLOADS`] with redis-py and with go-redis. Returns when both have finished a request.
+    pub fn start_busy(group: &Group, port: u16, workload: &str) -> Self {
+        let place = external("applications");
+        let mut python = Command::new(place.join("venv/bin/python"));
+        python.arg(place.join("busy.py"));
+        let go = Command::new(external("client-go").join("busy/client"));
+        let mut applications = [("redis-py", python), ("go-redis", go)].map(|(name, mut command)| {
+            command
+                .arg(workload)
+                .env("HOST", "127.0.0.1")
+                .env("PORT", port.to_string())
+                .env_remove("SENTINELS");
+            Application::spawn(name, command, group)
+        });
+        for one in &mut applications {
+            one.wait_for(1);
+        }
+        Self(applications.into())
     }
 
     /// Waits until each application has finished at least ten more items.
@@ -131,11 +166,7 @@ impl Applications {
         // The last line of a log can be up to nine items behind.
         let goals: Vec<u64> = self.0.iter().map(|one| one.done() + 20).collect();
         for (one, goal) in self.0.iter_mut().zip(goals) {
-            poll(&format!("{} has finished {goal} items", one.name), || {
-                assert_eq!(one.process.ended(), None, "{} has ended", one.name);
-                let done = one.done();
-                if done >= goal { Ok(()) } else { Err(done) }
-            });
+            one.wait_for(goal);
         }
     }
 

@@ -67,7 +67,7 @@ def arrived(number: int, part: str) -> None:
             log(f"twice: '{part}' of {number}")
         if item.is_done() and not was_done:
             counts["done"] += 1
-            if counts["done"] % 10 == 0:
+            if counts["done"] == 1 or counts["done"] % 10 == 0:
                 os.write(2, f"done {counts['done']}\n".encode())
 
 

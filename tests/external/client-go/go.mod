@@ -1,5 +1,8 @@
 module vedette.test/client
 
-go 1.24
+go 1.26.0
 
-require github.com/redis/go-redis/v9 v9.23.0
+require (
+	github.com/redis/go-redis/v9 v9.23.0
+	github.com/valkey-io/valkey-go v1.0.80
+)

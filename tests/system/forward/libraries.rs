@@ -10,7 +10,7 @@ use std::time::Duration;
 use redis::{Commands as _, RedisResult};
 use tempfile::TempDir;
 
-use super::{holding, patient, switch_over};
+use super::{closed, holding, patient, switch_over};
 use crate::support::group::NAME;
 use crate::support::node::{newest_redis, newest_valkey};
 use crate::support::{Login, Node, Process, Spec, eventually, external};
@@ -94,4 +94,30 @@ fn no_library_notices_a_switchover_with_resp2() {
 #[test]
 fn no_library_notices_a_switchover_with_resp3() {
     check_switchover(newest_redis(), 3);
+}
+
+/// valkey-go enables tracking by default, and doesn't retry a write after a closed connection.
+#[test]
+fn valkey_go_gets_no_error_and_its_cache_stays_fresh() {
+    let group = Spec { server: newest_valkey(), ..patient() }.start();
+    let forwarder = holding(&group, &[]);
+    let mut client = forwarder.connect();
+    client.call(&["SET", "source", "initial"]);
+    let mut command = Command::new(external("client-go").join("valkey/client"));
+    command.env("PORT", forwarder.port().to_string());
+    let dir = TempDir::with_prefix("vedette-client").unwrap();
+    let mut process = Process::spawn("valkey-go", command, dir.path());
+    let mut check_cache = |value: &str| {
+        client.call(&["SET", "source", value]);
+        eventually(&format!("the cache of valkey-go has '{value}'"), || {
+            assert_eq!(process.ended(), None, "valkey-go has exited");
+            client.call(&["GET", "cached"]).text() == value
+        });
+    };
+    check_cache("before the switchover");
+    switch_over(&group);
+    // The first change shows that the cache was flushed, and the second that the new primary tracks the key.
+    check_cache("first change");
+    check_cache("second change");
+    assert_eq!(forwarder.metric(&closed("cannot_move")), Some(0), "{}", forwarder.log());
 }
