@@ -25,6 +25,7 @@ mod transactions;
 mod window;
 
 use std::collections::VecDeque;
+use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use tokio::time::Instant;
@@ -187,6 +188,8 @@ pub(crate) struct Session {
     /// When the last of its [`transactions`] began.
     transaction_at: Option<Instant>,
     rests_until: Option<Instant>,
+    /// The length of its last rest in this switchover.
+    last_rest: Duration,
     window: Window,
     /// An EXEC was answered as a conflict because of a move, and that is not logged yet.
     has_new_conflict: bool,

@@ -1,5 +1,7 @@
 //! Which of the client's bytes the server gets.
 
+use std::time::Duration;
+
 use bytes::{Bytes, BytesMut};
 use tokio::time::Instant;
 
@@ -66,7 +68,11 @@ impl Session {
             self.continue_blocked(turn, out);
         }
         match turn.admit {
-            Admit::All => self.window = Window::default(),
+            Admit::All => {
+                self.window = Window::default();
+                self.last_rest = Duration::ZERO;
+                self.rests_until = None;
+            }
             Admit::Paced => self.window.adapt(self.answered, turn.now),
             Admit::Transaction | Admit::None => {}
         }
@@ -129,8 +135,7 @@ impl Session {
 
     fn admits(&self, turn: Turn) -> bool {
         let is_admitted = match turn.admit {
-            Admit::All => true,
-            Admit::Paced => self.rests_until.is_none(),
+            Admit::All | Admit::Paced => true,
             Admit::Transaction => {
                 self.is_transaction_awaited(turn.now) || self.script_check == ScriptCheck::Used
             }
@@ -205,6 +210,11 @@ impl Session {
         let (mut blocked, mut instead) = (None, None);
         match &mut effect {
             Some(Effect::Opaque) => return Err(Stop::Unreadable),
+            Some(Effect::Multi | Effect::Watch)
+                if self.rests_until.is_some() && !self.is_in_transaction() =>
+            {
+                return Err(Stop::Later);
+            }
             Some(Effect::Wait) if self.link.needs_mark && !is_queued => self.mark(out)?,
             Some(Effect::Block { is_known: true }) if is_queued => effect = None,
             Some(Effect::Block { .. }) if self.mode == Mode::Counted => {

@@ -25,9 +25,13 @@ const EMPTY_THEIR_CACHE: [&[u8]; 4] = [b"redis-py", b"node-redis", b"valkey", b"
 /// Longer names are cut in the log.
 const LONGEST_SHOWN: usize = 48;
 
-/// The last accepted command for each [`Setting`]. It is empty if there was none.
 #[derive(Clone, Default)]
-pub(super) struct Setup([Vec<Bytes>; 9]);
+pub(super) struct Setup {
+    /// The last accepted command for each [`Setting`]. It is empty if there was none.
+    accepted: [Vec<Bytes>; 9],
+    /// The library's name from a refused CLIENT SETINFO. Servers before Redis 7.2 don't know that command.
+    pub(super) refused_library: Option<Bytes>,
+}
 
 impl Setup {
     /// Returns false if repeating the commands would not give the same state.
@@ -42,71 +46,76 @@ impl Setup {
         }
         // The prefixes of two CLIENT TRACKING ON add up.
         let adds_up = setting == Setting::Tracking && self.is_tracking() && !words.is_empty();
-        let before = std::mem::replace(&mut self.0[setting as usize], words);
-        !adds_up || before == self.0[setting as usize]
+        let before = std::mem::replace(&mut self.accepted[setting as usize], words);
+        !adds_up || before == self.accepted[setting as usize]
     }
 
     fn accept_hello(&mut self, words: &[Bytes]) {
         let Some((start, mut options)) = words.split_at_checked(2) else { return };
         // The name stays in HELLO, because the user may lack the right for CLIENT SETNAME.
-        let mut name = self.0[Setting::Hello as usize].get(2..).unwrap_or_default().to_vec();
+        let mut name = self.accepted[Setting::Hello as usize].get(2..).unwrap_or_default().to_vec();
         loop {
             options = match options {
                 [option, _, _, rest @ ..] if option.eq_ignore_ascii_case(b"auth") => {
-                    self.0[Setting::Auth as usize] = options[..3].to_vec();
+                    self.accepted[Setting::Auth as usize] = options[..3].to_vec();
                     rest
                 }
                 [_, _, rest @ ..] => {
                     name = options[..2].to_vec();
-                    self.0[Setting::Name as usize].clear();
+                    self.accepted[Setting::Name as usize].clear();
                     rest
                 }
                 _ => break,
             };
         }
-        self.0[Setting::Hello as usize] = [start, &name].concat();
+        self.accepted[Setting::Hello as usize] = [start, &name].concat();
     }
 
     /// After RESET, which keeps the library's name and version.
     pub(super) fn reset(&mut self) {
-        self.0[..Setting::Library as usize].fill(Vec::new());
+        self.accepted[..Setting::Library as usize].fill(Vec::new());
     }
 
     pub(super) fn is_resp3(&self) -> bool {
-        self.0[Setting::Hello as usize].get(1).is_some_and(|version| version == "3")
+        self.accepted[Setting::Hello as usize].get(1).is_some_and(|version| version == "3")
     }
 
     pub(super) const fn is_tracking(&self) -> bool {
-        !self.0[Setting::Tracking as usize].is_empty()
+        !self.accepted[Setting::Tracking as usize].is_empty()
     }
 
     /// The id after REDIRECT would be that of another client at the next server.
     pub(super) fn can_repeat_tracking(&self) -> bool {
         !self.is_tracking()
             || self.is_resp3()
-                && redirect_target(&self.0[Setting::Tracking as usize]).is_none()
+                && redirect_target(&self.accepted[Setting::Tracking as usize]).is_none()
                 && EMPTY_THEIR_CACHE.contains(&self.library())
     }
 
     /// The connection's name and its library in printable ASCII, as in `name=shop lib-name=redis-py`.
     pub(super) fn description(&self) -> String {
-        let name = self.0[Setting::Name as usize].get(2).or(self.0[Setting::Hello as usize].get(3));
-        let fields = [("name", name), ("lib-name", self.0[Setting::Library as usize].get(3))];
+        let name =
+            self.accepted[Setting::Name as usize].get(2).or(self.accepted[Setting::Hello as usize].get(3));
+        let fields = [("name", name), ("lib-name", self.full_library())];
         let known = fields.into_iter().filter_map(|(field, value)| {
             Some(format!("{field}={}", cut(&value?.escape_ascii().to_string(), LONGEST_SHOWN)))
         });
         known.collect::<Vec<_>>().join(" ")
     }
 
+    fn full_library(&self) -> Option<&Bytes> {
+        self.accepted[Setting::Library as usize].get(3).or(self.refused_library.as_ref())
+    }
+
     /// Its name, without those of the programs that use it.
     pub(super) fn library(&self) -> &[u8] {
-        let name = self.0[Setting::Library as usize].last();
+        let name = self.full_library();
         name.and_then(|name| name.split(|byte| *byte == b'(').next()).unwrap_or_default()
     }
 
     /// Each with whether it turns tracking on.
     pub(super) fn commands(&self) -> impl Iterator<Item = (&[Bytes], bool)> {
-        let all = self.0.iter().enumerate().filter(|(_, words)| !words.is_empty());
+        let all = self.accepted.iter().enumerate().filter(|(_, words)| !words.is_empty());
         all.map(|(index, words)| (words.as_slice(), index == Setting::Tracking as usize))
     }
 }

@@ -93,6 +93,9 @@ impl State {
             (Some(Effect::Set(Setting::Hello, words)), code) if code != "NOPROTO" && words.len() > 5 => {
                 self.is_pinned = true;
             }
+            (Some(Effect::Set(Setting::Library, words)), _) if !self.transaction.queues => {
+                self.setup.refused_library = words.get(3).cloned();
+            }
             // These errors of Redis leave the transaction intact. Valkey 9 refuses both commands with another, and aborts it.
             (Some(Effect::Multi), _) if reply.starts_with(b"-ERR MULTI calls") => {}
             (Some(Effect::Watch), _) if reply.starts_with(b"-ERR WATCH inside") => {}

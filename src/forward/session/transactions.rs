@@ -14,10 +14,12 @@ use super::send::{Admit, Turn};
 /// Libraries leave WATCH active on pooled connections, and SCRIPT EXISTS may be all that a client wanted to know. Neither
 /// is waited for after this time.
 const ABANDONED_AFTER: Duration = Duration::from_secs(1);
-/// A client that runs slow transactions back to back is never between two of them when a hold begins. So during a notice,
-/// it rests after a slow one. The rest is longer than the daemon's pause between two holds.
+/// A client that runs slow transactions back to back is never between two of them when a hold begins. So during the attempts,
+/// it rests after a slow one: its next MULTI or WATCH is delayed. The first rest outlasts the daemon's pause between two
+/// holds. The later ones are longer, so that the overlapping transactions of a whole pool come to an end together.
 const SLOW: Duration = Duration::from_millis(40);
-const REST: Duration = Duration::from_millis(70);
+const FIRST_REST: Duration = Duration::from_millis(70);
+const LONGEST_REST: Duration = Duration::from_millis(630);
 
 impl Session {
     pub(super) fn is_in_transaction(&self) -> bool {
@@ -40,10 +42,11 @@ impl Session {
                 self.transaction_at = Some(turn.now);
             }
         } else if was_open
-            && turn.admit == Admit::Paced
+            && turn.admit != Admit::All
             && self.transaction_at.is_some_and(|at| turn.now >= at + SLOW)
         {
-            self.rests_until = Some(turn.now + REST);
+            self.last_rest = (self.last_rest * 3).clamp(FIRST_REST, LONGEST_REST);
+            self.rests_until = Some(turn.now + self.last_rest);
         }
     }
 
@@ -52,7 +55,7 @@ impl Session {
         std::mem::take(&mut self.has_new_conflict)
     }
 
-    /// Set while a notice delays the client's next command.
+    /// Set while a notice delays the client's next transaction.
     pub(crate) const fn rests_until(&self) -> Option<Instant> {
         self.rests_until
     }

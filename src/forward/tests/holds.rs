@@ -164,3 +164,38 @@ fn after_two_seconds_only_a_client_that_makes_progress_declines_a_hold() {
         });
     }
 }
+
+#[test]
+fn the_overlapping_transactions_of_a_pool_come_to_an_end_together() {
+    run(async |rig| {
+        for number in 0..8 {
+            let mut one = rig.connect().await;
+            tokio::task::spawn_local(async move {
+                loop {
+                    one.client.send("MULTI;").await;
+                    while one.server.take().await.is_empty() {}
+                    one.server.send("+OK;").await;
+                    wait(150 + 20 * number).await;
+                    one.client.send("EXEC;").await;
+                    while one.server.take().await.is_empty() {}
+                    one.server.send("*0;").await;
+                }
+            });
+        }
+        wait(2000).await;
+        let end = tokio::time::Instant::now() + std::time::Duration::from_secs(2);
+        while rig.step() != Step::Held {
+            assert!(tokio::time::Instant::now() < end, "no attempt has succeeded");
+            rig.give_notice().await;
+            wait(50).await;
+            while rig.step() == Step::Listening {
+                wait(1).await;
+            }
+            rig.hold().await;
+            while rig.step() == Step::Ready {
+                wait(1).await;
+            }
+        }
+        assert_eq!(rig.progress().unmoved, None);
+    });
+}

@@ -83,17 +83,17 @@ fn a_connection_that_receives_redirected_invalidations_is_closed_too() {
 }
 
 #[test]
-fn valkey_go_moves_with_an_emptied_cache() {
+fn valkey_go_moves_with_an_emptied_cache_even_if_the_server_lacks_setinfo() {
     run(async |rig| {
         let mut one = rig.connect().await;
         let setup = "HELLO 3;CLIENT TRACKING ON OPTIN;CLIENT SETINFO LIB-NAME valkey;";
-        one.exchange(setup, "%0;+OK;+OK;").await;
+        one.exchange(setup, "%0;+OK;-ERR unknown subcommand;").await;
         one.exchange("CLIENT CACHING YES;MULTI;GET a;EXEC;", "+OK;+OK;+QUEUED;*1;_;").await;
         rig.hold().await;
         rig.switch_over([one.server]).await;
         let mut server = rig.accept().await;
         assert!(server.take().await.contains("OPTIN"));
-        server.send("%0;+OK;+OK;").await;
+        server.send("%0;+OK;").await;
         assert_eq!(one.client.take().await, ">2;$10;invalidate;_;");
     });
 }
