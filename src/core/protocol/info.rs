@@ -137,6 +137,13 @@ impl Memory<'_> {
         self.limit > 0 && self.counted() > self.limit / 10 * 9
     }
 
+    /// Whether the writes of the next moment may exhaust it: less than 2 % of the limit is free, and at most 16 MiB.
+    #[doc(hidden)]
+    pub fn is_about_to_refuse(&self, keys: u64) -> bool {
+        let margin = (self.limit / 50).min(16 << 20);
+        Self { used: self.used.saturating_add(margin), ..*self }.is_exhausted(keys)
+    }
+
     /// Whether the limit is exceeded, and none of the `keys` can be evicted.
     pub(crate) fn is_exhausted(&self, keys: u64) -> bool {
         let can_evict = self.policy.starts_with("allkeys") && keys > 0

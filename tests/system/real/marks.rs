@@ -255,3 +255,35 @@ fn without_the_wait_a_frozen_primary_is_replaced_and_confirms_nothing_more() {
     let is_accepted = !client.call(&["SET", "key", "late"]).is_error();
     assert!(!is_accepted || client.call(&["WAIT", "1", "200"]).text() == "0");
 }
+
+#[test]
+fn a_write_by_a_module_of_redis_8_8_causes_a_mark_and_a_read_does_not() {
+    let group = with_files(
+        Spec { server: crate::support::node::redis_8_8(), ..Spec::default() },
+        "vedette marks NAME yes",
+    )
+    .start();
+    let primary = &group.nodes[0];
+    eventually("the first mark counts no write", || mark(primary).is_some_and(|name| name.ends_with("_0_2")));
+    primary.call(&["GET", "key"]);
+    assert!(!primary.call(&["VADD", "vectors", "VALUES", "1", "1", "a"]).is_error());
+    eventually("a mark counts one write", || mark(primary).is_some_and(|name| name.ends_with("_1_2")));
+}
+
+#[test]
+fn a_full_primary_keeps_a_mark_that_would_be_replaced_without_a_transaction() {
+    let mut spec = with_files(Spec::default(), "vedette marks NAME yes");
+    spec.node_lines.push("user daemon on >secret ~* &* +@all".to_owned());
+    spec.group_lines.extend([format!("auth-user {NAME} daemon"), format!("auth-pass {NAME} secret")]);
+    let group = spec.start();
+    let primary = &group.nodes[0];
+    eventually("the marks have settled", || mark(primary).is_some_and(|name| name.ends_with("_0_2")));
+    // No daemon can see the write before the primary is full.
+    let mut client = primary.connect().unwrap();
+    for words in [&["MULTI"][..], &["DEL", "key"], &["CONFIG", "SET", "maxmemory", "1"], &["EXEC"]] {
+        assert!(!client.call(words).is_error());
+    }
+    holds_for(Duration::from_secs(3), "the primary has a mark", || mark(primary).is_some());
+    primary.call(&["CONFIG", "SET", "maxmemory", "0"]);
+    write_marked(&group, &[1, 2], &["SET", "key", "2"]);
+}

@@ -27,7 +27,7 @@ const PERIOD: Duration = Duration::from_secs(1);
 const REFUSED_PERIOD: Duration = Duration::from_secs(10);
 /// The connection is closed if a reply takes longer.
 const REPLY_LIMIT: Duration = Duration::from_secs(10);
-/// Longest list of write commands that is kept, in bytes. Redis with its modules has 4 kB.
+/// Longest list of commands that is kept, in bytes. Redis with its modules has 4 kB.
 const LONGEST_LIST: usize = 1 << 16;
 /// These errors end by themselves, or repeat an earlier one.
 const PASSING: [&str; 8] =
@@ -72,16 +72,38 @@ pub(crate) fn poll(group: &mut Group, cx: &mut Context<'_>) {
             group.marker.is_removed &= !writes;
             cx.wake_at(cx.now + PERIOD, "mark");
             if writes && (open.is_none() || group.marker.writes.is_empty()) {
-                let list = words([group.renamed("COMMAND"), "LIST", "FILTERBY", "ACLCAT", "write"]);
-                send_for_marks(group, list, Tag::Marker(MarkStep::Commands), cx);
+                ask_for_commands(group, cx);
             }
             // In this order the offset of a mark is above that of its predecessor.
             send_for_marks(group, requests::mark_request(group), Tag::Marker(MarkStep::Read), cx);
-            let info = words([group.renamed("INFO"), "server", "replication", "stats", "commandstats"]);
+            let info = words([
+                group.renamed("INFO"),
+                "server",
+                "replication",
+                "memory",
+                "keyspace",
+                "stats",
+                "commandstats",
+            ]);
             send_for_marks(group, info, Tag::Marker(MarkStep::Report), cx);
         }
         Some(_) | None => {}
     }
+}
+
+/// See [`crate::engine::state::marker::Marker::may_write`].
+fn ask_for_commands(group: &mut Group, cx: &mut Context<'_>) {
+    for category in ["write", "read", "fast", "slow"] {
+        let step = if category == "write" { MarkStep::Writes } else { MarkStep::Categorized };
+        let list = words([group.renamed("COMMAND"), "LIST", "FILTERBY", "ACLCAT", category]);
+        send_for_marks(group, list, Tag::Marker(step), cx);
+    }
+}
+
+/// The reply to COMMAND LIST, separated by spaces.
+fn command_names(reply: &Reply) -> String {
+    let names: Vec<&str> = reply.elements().unwrap_or_default().iter().filter_map(Reply::text).collect();
+    cut(&names.join(" "), LONGEST_LIST).to_owned()
 }
 
 /// A node's mark, on its monitoring connection. The reply to INFO follows.
@@ -102,11 +124,8 @@ pub(crate) fn on_reply(group: &mut Group, step: MarkStep, reply: &Reply, cx: &mu
         refused(group, text, cx);
     }
     match step {
-        MarkStep::Commands => {
-            let names: Vec<&str> =
-                reply.elements().unwrap_or_default().iter().filter_map(Reply::text).collect();
-            cut(&names.join(" "), LONGEST_LIST).clone_into(&mut group.marker.writes);
-        }
+        MarkStep::Writes => group.marker.set_writes(command_names(reply)),
+        MarkStep::Categorized => group.marker.add_categorized(&command_names(reply)),
         MarkStep::Read => {
             let without = if is_missing { Reading::Missing } else { Reading::Unknown };
             group.marker.read = Mark::of(reply).map_or(without, Reading::Found);
@@ -145,14 +164,18 @@ fn replace(group: &mut Group, last: Option<Mark>, text: &[u8], cx: &mut Context<
     let Some(info) = Info::parse(text).filter(|info| info.role == Some(Role::Primary)) else { return };
     group.marker.count_replicas(&info);
     let is_foreign = std::mem::replace(&mut group.marker.known, last) != last;
+    // A file whose marks are skipped would seem older than it is. One that lacks a mark is only unknown.
+    let has_own_user = requests::auth(group, Kind::Primary, false, cx).is_some_and(|auth| auth.len() > 2);
+    let is_atomic = !(has_own_user && info.may_skip_transactions());
     let next = if writes_marks(group) {
-        let writes = &group.marker.writes;
         let next = Mark {
             place: Place::new(info.replication_id, info.sent),
-            activity: mark::activity(text, |command| writes.split(' ').any(|write| write == command)),
+            activity: mark::activity(text, |command| group.marker.may_write(command)),
             replicas: info.replicas.iter().filter(|replica| replica.online).count(),
         };
-        if writes.is_empty() || !may_mark(group, &info, last) {
+        // A full server accepts FUNCTION DELETE and refuses FUNCTION LOAD, which would leave it without a mark.
+        let could_lose_mark = !is_atomic && last.is_some() && info.memory.is_about_to_refuse(info.keys);
+        if group.marker.writes.is_empty() || could_lose_mark || !may_mark(group, &info, last) {
             return;
         }
         if !is_due(last, next, is_foreign) {
@@ -170,9 +193,6 @@ fn replace(group: &mut Group, last: Option<Mark>, text: &[u8], cx: &mut Context<
     let function = group.renamed("FUNCTION");
     let delete = last.map(|mark| words([function, "DELETE", &mark.name()]));
     let load = next.map(|mark| words([function, "LOAD", &mark.code()]));
-    // A file whose marks are skipped would seem older than it is. One that lacks a mark is only unknown.
-    let has_own_user = requests::auth(group, Kind::Primary, false, cx).is_some_and(|auth| auth.len() > 2);
-    let is_atomic = !(has_own_user && info.may_skip_transactions());
     let [multi, exec] = ["MULTI", "EXEC"].map(|word| is_atomic.then(|| words([group.renamed(word)])));
     let mut all = [multi, delete, load, exec].into_iter().flatten().peekable();
     while let Some(args) = all.next() {

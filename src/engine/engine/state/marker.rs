@@ -1,5 +1,7 @@
 //! What a daemon remembers while it writes the marks of a group.
 
+use std::collections::BTreeSet;
+
 use crate::protocol::info::Info;
 use crate::protocol::mark::Mark;
 use crate::types::time::Time;
@@ -14,6 +16,8 @@ pub(crate) struct Marker {
     pub(crate) next_at: Time,
     /// The primary's write commands, separated by spaces.
     pub(crate) writes: String,
+    /// Its other commands that have an ACL category, in the same form.
+    harmless: String,
     pub(crate) read: Reading,
     /// The mark that this daemon last read or wrote.
     pub(crate) known: Option<Mark>,
@@ -35,6 +39,25 @@ pub(crate) enum Reading {
 }
 
 impl Marker {
+    pub(crate) fn set_writes(&mut self, names: String) {
+        self.writes = names;
+        self.harmless.clear();
+    }
+
+    /// Takes the commands of another category, after [`Self::set_writes`].
+    pub(crate) fn add_categorized(&mut self, names: &str) {
+        let known: BTreeSet<&str> = self.writes.split(' ').chain(self.harmless.split(' ')).collect();
+        let new: Vec<&str> = names.split(' ').filter(|name| !known.contains(name)).collect();
+        self.harmless = format!("{} {}", self.harmless, new.join(" "));
+    }
+
+    /// A command counts as a write unless its categories say otherwise. Each built-in command is in `@fast` or `@slow`, but
+    /// a module's command has only the categories that the module declares. For example, VADD of Redis 8 has none. This
+    /// also covers a module that is loaded later.
+    pub(crate) fn may_write(&self, command: &str) -> bool {
+        !self.harmless.split(' ').any(|name| name == command)
+    }
+
     pub(crate) fn count_replicas(&mut self, primary: &Info<'_>) {
         self.replicas = primary.replicas.iter().filter(|it| it.online && it.lag <= Some(LONGEST_LAG)).count();
     }
@@ -43,8 +66,10 @@ impl Marker {
 /// Which request a reply on the connection for marks answers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum MarkStep {
-    /// COMMAND LIST.
-    Commands,
+    /// COMMAND LIST of the category `@write`.
+    Writes,
+    /// The same for another category.
+    Categorized,
     /// `FCALL_RO`.
     Read,
     /// INFO.
@@ -53,4 +78,19 @@ pub(crate) enum MarkStep {
     Queued,
     /// The last of them.
     Written,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_command_without_a_category_counts_as_a_write() {
+        let mut marker = Marker::default();
+        marker.set_writes("set incr".to_owned());
+        marker.add_categorized("get incr ping");
+        marker.add_categorized("set info");
+        let commands = ["set", "incr", "VADD", "get", "ping", "info"];
+        assert_eq!(commands.map(|name| marker.may_write(name)), [true, true, true, false, false, false]);
+    }
 }
