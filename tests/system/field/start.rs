@@ -45,3 +45,31 @@ fn a_monitor_line_that_names_a_replica_leads_to_its_primary() {
     assert!(group.nodes[1].follows(port));
     group.fail_over();
 }
+
+#[test]
+fn a_daemon_that_began_with_another_primary_follows_the_majority() {
+    let spec = Spec::default();
+    let [primary, stray] = [(); 2].map(|()| Node::start(&NodeSpec::default()));
+    let port = primary.port();
+    let sentinels =
+        [stray.port(), port, port].map(|at| Sentinel::start(&spec.sentinel(&spec.programs[0], at)));
+    eventually("the first daemon has seen its primary", || {
+        !sentinels[0].master_field(NAME, "runid").is_empty()
+    });
+    stray.call(&["REPLICAOF", "127.0.0.1", &port.to_string()]);
+    eventually("it names the majority's primary", || {
+        sentinels[0].address(NAME).is_some_and(|(_, at)| at == port)
+    });
+    assert!(sentinels.iter().all(|sentinel| sentinel.master(NAME)["config-epoch"] == "0"));
+}
+
+#[test]
+fn daemons_without_a_password_find_each_other_although_myid_is_forbidden() {
+    let head = vec!["user default on nopass allchannels +@all -sentinel|myid".to_owned()];
+    let spec = Spec { head, ..Spec::default() };
+    let primary = Node::start(&NodeSpec::default());
+    let sentinels = [(); 3].map(|()| Sentinel::start(&spec.sentinel(&spec.programs[0], primary.port())));
+    eventually("each daemon knows the two others", || {
+        sentinels.iter().all(|sentinel| sentinel.master_field(NAME, "num-other-sentinels") == "2")
+    });
+}

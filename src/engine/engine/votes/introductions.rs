@@ -73,12 +73,15 @@ pub(crate) fn answered(
         known.skip -= 1;
         return Vec::new();
     }
-    let verdict = match (known.asked_nodes, is_id(reply, known)) {
+    let asked_nodes = known.asked_nodes;
+    let is_confirmed = is_id(reply, known);
+    let verdict = match (asked_nodes, is_confirmed) {
         (Some((id, open)), _) => {
             groups.get(&id).map_or(Some(false), |group| on_nodes(group, (conn, open), reply, &mut cx))
         }
+        (None, _) if log_in(conn, reply, groups, &mut cx) => None,
         (None, true) => ask_for_nodes(conn, groups, &mut cx).is_none().then_some(true),
-        (None, false) => (!log_in(conn, reply, groups, &mut cx)).then_some(false),
+        (None, false) => Some(false),
     };
     let (Some(is_peer), Some(known)) = (verdict, cx.shared.introductions.by_conn(conn)) else {
         return Vec::new();
@@ -163,8 +166,7 @@ fn is_id(reply: &Reply, known: &Introduction) -> bool {
     if !matches!(reply, Reply::Error(_)) {
         return text == known.run_id;
     }
-    let refused = text.starts_with("NOPERM") && known.authenticated;
-    refused || text.to_ascii_lowercase().starts_with("err unknown sentinel subcommand")
+    text.starts_with("NOPERM") || text.to_ascii_lowercase().starts_with("err unknown sentinel subcommand")
 }
 
 /// Sends the password for peers if the daemon asks for one. A hello alone is no reason to send it.

@@ -1,8 +1,12 @@
 //! If `sentinel monitor` names a replica, the primary that this replica reports is monitored instead, unless
 //! another fleet manages it.
+//!
+//! The named server may also become a replica later, as when each machine of a new group starts with its own server as the
+//! primary. Its primary is then monitored if a majority of the daemons already does so.
 
 use std::net::IpAddr;
 
+use super::outvoted;
 use crate::engine::monitor::lineage;
 use crate::engine::state::addresses::{Address, address, literal};
 use crate::engine::state::context::{Context, Deferred, Saved};
@@ -24,7 +28,8 @@ pub(crate) fn follow_reported_primary(group: &mut Group, cx: &mut Context<'_>) {
         );
         return cx.warn_once(Some(group), &format!("the owner of {}", group.name), text);
     }
-    let configured = group.config_epoch == 0 && !group.primary_confirmed;
+    let configured =
+        group.config_epoch == 0 && !group.primary_confirmed || outvoted::follows_unlisted_primary(group, cx);
     let is_busy = group.failover.is_some() || group.adoption.is_some();
     // A node whose link is down may follow a replica: a switchover leaves it like this if its leader dies.
     let follows = |data: &&DataNode| data.role == Role::Replica && data.link_up;

@@ -72,6 +72,14 @@ pub(crate) fn is_primary_of_majority(group: &mut Group, name: &str, cx: &mut Con
     true
 }
 
+/// Whether this daemon's primary follows the majority's, which this daemon has never seen. No INFO lists such a server as
+/// a replica, so [`is_primary_of_majority`] is never asked about it.
+pub(super) fn follows_unlisted_primary(group: &Group, cx: &Context<'_>) -> bool {
+    let Some(outvoted) = group.outvoted.as_ref().filter(|known| is_valid(known, cx)) else { return false };
+    group.primary.data().is_some_and(|data| data.follows(&outvoted.to, &cx.shared.names))
+        && group.replicas.values().all(|replica| !replica.address.same(&outvoted.to))
+}
+
 fn is_valid(outvoted: &Outvoted, cx: &Context<'_>) -> bool {
     cx.now.since(outvoted.seen_at) <= VALID
 }
