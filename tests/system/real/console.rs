@@ -53,8 +53,10 @@ fn a_failover_is_seen_and_a_switchover_loses_nothing() {
     assert!(status == 0 && text.contains("primary down") && text.contains(&new.to_string()), "{text}");
 
     // Switch over to the replica that the daemon ranks second.
-    let (_, text) = ask(first, &["explain", NAME]);
-    let second = text.lines().find(|line| line.contains("promoted second")).unwrap();
+    let second = poll("the daemon has seen the old primary's new data", || {
+        let (_, text) = ask(first, &["explain", NAME]);
+        text.lines().find(|line| line.contains("promoted second")).map(str::to_owned).ok_or(text)
+    });
     let to = second.split_whitespace().next().unwrap();
     let words = ["switchover", NAME, "--yes", "--to", to, "--reason", "kernel update"];
     eventually("the switchover succeeds", || {
