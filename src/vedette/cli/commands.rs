@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 
 use crate::agent::{BootArgs, LeaveArgs, ReadyArgs};
+use crate::console::acl::AclArgs;
 use crate::console::args::{
     DoctorArgs, ExplainArgs, GetArgs, HistoryArgs, ListArgs, ResetArgs, StatusArgs, SwitchoverArgs, WatchArgs,
 };
@@ -107,6 +108,11 @@ pub(super) enum Command {
         #[command(flatten)]
         mode: Mode,
     },
+    /// Print the ACL line with the permissions that a daemon, a proxy, a backup or a restore needs
+    ///
+    /// Replace PASSWORD, and add the line to the configuration file or the ACL file of every server. The command connects
+    /// to nothing.
+    Acl(AclArgs),
     /// Show a failover on real processes.
     Demo(DemoArgs),
     /// Prepare a data node's Pod: Redis then starts without a role, and the vedettes assign one

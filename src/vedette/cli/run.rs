@@ -76,6 +76,7 @@ fn run(command: Command, commit: Option<&str>) -> ExitCode {
             let result = convert::run(&args).map(|report| (report.to_string(), json!(report)));
             changed("convert", args.mode, result.map_err(|error| anyhow::anyhow!("{error}")))
         }
+        Command::Acl(args) => print(args.line().as_bytes()),
         Command::Demo(args) => demo::run(&args),
         Command::Boot(args) => finished("boot", agent::boot(&args)),
         Command::Ready { args, cluster: false } => match agent::ready(&args) {

@@ -1,6 +1,7 @@
 //! The commands that reach a fleet or a store: those for incidents, those for maintenance, `backup` and `restore`. They
 //! speak Sentinel's protocol, also to a redis-sentinel or valkey-sentinel. `start.rs` has the entry of each command.
 
+pub(crate) mod acl;
 mod addresses;
 pub(crate) mod args;
 pub(crate) mod backup;

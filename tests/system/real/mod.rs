@@ -30,6 +30,7 @@ mod monitoring;
 mod newer;
 mod notifications;
 mod parity;
+mod printed_acl;
 mod reload;
 mod roles;
 mod scripts;

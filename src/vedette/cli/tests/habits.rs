@@ -13,10 +13,10 @@ use crate::cli::{Invocation, completions, manual, parse, usage_status};
 const READING: &str =
     "status,list,watch,explain,doctor,history,get,version,backup find,backup list,backup verify";
 /// Commands that run until they are stopped, run in Pods, or print a fixed text.
-const OTHERS: &str = "forward,backup follow,demo,operator,ui,manager,record,boot exec,boot cluster,ready,leave,man,completions";
+const OTHERS: &str = "forward,backup follow,demo,operator,ui,manager,record,boot exec,boot cluster,ready,leave,acl,man,completions";
 /// Commands that reach no fleet, or whose options are the settings of a Pod or of a new daemon.
 const UNCONNECTED: &str = "init,repair,convert,version,backup find,demo,operator,ui,manager,record,boot exec,boot cluster,\
-                           ready,leave,man,completions";
+                           ready,leave,acl,man,completions";
 
 fn words(line: &str) -> Vec<OsString> {
     ["vedette"].into_iter().chain(line.split(' ')).map(OsString::from).collect()
