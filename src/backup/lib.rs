@@ -27,6 +27,7 @@ pub mod format;
 pub mod import;
 pub mod keys;
 mod layout;
+mod marks;
 mod node;
 pub mod origin;
 mod peer;

@@ -3,6 +3,8 @@
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _};
 
+use crate::marks::is_mark_command;
+
 /// A type, 20 digits and the line end. A time stamp is shorter, too.
 const LONGEST_LINE: u64 = 32;
 /// A server reads no longer annotation.
@@ -25,7 +27,7 @@ pub(super) struct Commands<'a> {
     input: BufReader<&'a File>,
     pub(super) offset: u64,
     end: u64,
-    /// The name and the first argument of the last command, as far as they were read.
+    /// The [first words](Self::keeps_next_word) of the last command, as far as they were read.
     pub(super) words: Vec<Vec<u8>>,
     /// The number of all its words.
     pub(super) count: u64,
@@ -83,7 +85,7 @@ impl<'a> Commands<'a> {
                 return Ok(Step::Cut);
             }
             let after = self.offset + length;
-            if self.words.len() < 2 || (self.is_about_slots() && self.words.len() < MOST_WORDS) {
+            if self.keeps_next_word() {
                 let mut word = Vec::new();
                 self.offset += (&mut self.input).take(length.min(WORD_START)).read_to_end(&mut word)? as u64;
                 self.words.push(word);
@@ -100,6 +102,15 @@ impl<'a> Commands<'a> {
             }
         }
         Ok(Step::Command)
+    }
+
+    /// The name and the first argument describe most commands. A mark is recognized by its second argument.
+    fn keeps_next_word(&self) -> bool {
+        match self.words.len() {
+            0 | 1 => true,
+            2 if self.has(1, "LOAD") || self.has(1, "DELETE") => true,
+            count => self.is_about_slots() && count < MOST_WORDS,
+        }
     }
 
     fn line(&mut self, longest: u64, line: &mut Vec<u8>) -> io::Result<Result<(), Step>> {
@@ -143,9 +154,11 @@ impl<'a> Commands<'a> {
         if self.has(0, "SELECT") { str::from_utf8(self.words.get(1)?).ok()?.parse().ok() } else { None }
     }
 
-    /// Whether the command changes data.
+    /// Whether the command changes the user's data.
     pub(super) fn is_write(&self) -> bool {
-        !["SELECT", "MULTI", "EXEC"].iter().any(|name| self.has(0, name))
+        let is_mark =
+            matches!(&self.words[..], [_, subcommand, library] if is_mark_command(subcommand, library));
+        !is_mark && !["SELECT", "MULTI", "EXEC"].iter().any(|name| self.has(0, name))
     }
 
     /// The start of the command's first key.

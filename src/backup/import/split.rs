@@ -247,4 +247,12 @@ pub(super) mod tests {
         assert_eq!(dropped.first_keys, ["b", "c", "c"]);
         assert!(!of(&[&dump(b"one")[..], b"other bytes"].concat()).1.unwrap().is_cut);
     }
+
+    #[test]
+    fn the_marks_of_the_daemons_are_not_counted_as_dropped_writes() {
+        let write = encoded(&["SET a 1"]);
+        let mark = crate::marks::tests::replacement("FUNCTION");
+        let (_, damage) = of(&[&write[..], b"garbage\r\n", &mark, &write].concat());
+        assert_eq!(damage.unwrap().dropped.writes, 1);
+    }
 }

@@ -4,6 +4,7 @@ use std::io::{self, BufRead, Read as _};
 use std::ops::Range;
 
 use crate::Error;
+use crate::marks::is_mark_command;
 
 /// Limit for one command, in bytes. A server takes 1 GiB from a client by default.
 const LARGEST_COMMAND: u64 = 4 << 30;
@@ -106,6 +107,12 @@ impl<R: BufRead> Commands<R> {
     pub(super) fn changes_no_data(&self) -> bool {
         ["PING", "REPLCONF", "PUBLISH", "SPUBLISH"].iter().any(|name| self.is(name))
             || (self.is("CLUSTER") && self.word(1).eq_ignore_ascii_case(b"SETSLOT"))
+    }
+
+    /// Whether it changes the user's data. A replay needs more: the bounds of transactions, and the daemons' marks.
+    pub(super) fn is_user_write(&self) -> bool {
+        let is_framing = ["SELECT", "MULTI", "EXEC"].iter().any(|name| self.is(name));
+        !is_framing && !self.changes_no_data() && !is_mark_command(self.word(1), self.word(2))
     }
 
     pub(super) fn changes_all_keys(&self) -> bool {

@@ -254,7 +254,7 @@ pub(super) fn scan(input: impl BufRead, start: &Position, query: &Query) -> io::
             continue;
         }
         let is_other = query.command.as_ref().is_some_and(|name| !commands.is(name));
-        if is_other || commands.changes_no_data() || commands.is("MULTI") || commands.is("EXEC") {
+        if is_other || !commands.is_user_write() {
             continue;
         }
         let key = commands

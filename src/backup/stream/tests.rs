@@ -238,6 +238,19 @@ fn a_search_finds_the_last_writes_with_the_place_before_their_transaction() {
 }
 
 #[test]
+fn a_search_skips_the_marks_of_the_daemons() {
+    for function in ["FUNCTION", "RENAMED"] {
+        let mark = crate::marks::tests::replacement(function);
+        let bytes = [&mark[..], &stream(&format!("{function} DELETE shop")), &mark].concat();
+        for command in [None, Some(function.to_owned())] {
+            let query = Query { command, key: None, since_ms: 0, until_ms: u64::MAX, limit: 9 };
+            let found = scan(&bytes[..], &Position { id: String::new(), offset: 0 }, &query).unwrap();
+            assert_eq!(Vec::from_iter(found.iter().map(|one| one.position.offset)), [mark.len() as u64]);
+        }
+    }
+}
+
+#[test]
 fn timelines_share_the_bytes_up_to_the_lowest_fork_between_them() {
     let mut lineage = Lineage::default();
     let forks = [("b", "a", 8), ("b", "a", 10), ("b", "a", 9), ("c", "b", 20), ("d", "a", 15), ("y", "x", 5)];
