@@ -11,15 +11,28 @@ use url::Url;
 
 use super::Error;
 use super::fleet::{Address, Login};
+use crate::link::client::Refusal;
 use crate::link::tls::provider;
 
 const DEFAULT_PORT: u16 = 6379;
 const ESCAPES: &str = "write / ? # and % in a password as %2F %3F %23 and %25";
 
+/// What shows that a server has no TLS.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Plaintext {
+    /// Nothing does, as for `HOST:PORT`.
+    Unstated,
+    /// Its URL begins with `redis://`.
+    Stated,
+    /// It has also answered without TLS.
+    Confirmed,
+}
+
 #[derive(Clone)]
 pub struct Endpoint {
     pub address: Address,
     pub needs_tls: bool,
+    plaintext: Plaintext,
     user: Option<String>,
     password: Option<Bytes>,
 }
@@ -32,7 +45,7 @@ impl fmt::Debug for Endpoint {
 
 impl From<Address> for Endpoint {
     fn from(address: Address) -> Self {
-        Self { address, needs_tls: false, user: None, password: None }
+        Self { address, needs_tls: false, plaintext: Plaintext::Unstated, user: None, password: None }
     }
 }
 
@@ -62,6 +75,7 @@ impl Endpoint {
         Ok(Self {
             address: (host.replace(['[', ']'], ""), url.port().unwrap_or(DEFAULT_PORT)),
             needs_tls,
+            plaintext: if needs_tls { Plaintext::Unstated } else { Plaintext::Stated },
             user: (!user.is_empty()).then(|| String::from_utf8_lossy(&decoded(user)).into_owned()),
             password: (!password.is_empty()).then(|| decoded(password)),
         })
@@ -72,11 +86,41 @@ impl Endpoint {
         !self.needs_tls && self.user.is_none() && self.password.is_none()
     }
 
+    /// Lets a `redis://` URL override options that turn TLS on, such as a `--cacert` for the other server of a copy.
+    ///
+    /// `redis://` with `--cacert` is also a released way to name a TLS server, whose password must not be sent in
+    /// plaintext. So TLS is turned off only if the server answers a PING without TLS and without credentials.
+    pub async fn confirm_plaintext(&mut self) {
+        if self.plaintext != Plaintext::Stated {
+            return;
+        }
+        let answers = match Login::default().client(&self.address).ask(&["PING"]).await {
+            Ok(_) => true,
+            // Any other error may come from a proxy that demands TLS.
+            Err(error) => matches!(
+                error.refusal(),
+                Some(
+                    Refusal::NoLogin
+                        | Refusal::MissingRight
+                        | Refusal::Loading
+                        | Refusal::ProtectedMode
+                        | Refusal::UnknownCommand
+                )
+            ),
+        };
+        if answers {
+            self.plaintext = Plaintext::Confirmed;
+        }
+    }
+
     /// Adds what the URL says to the login of the options. The URL takes precedence.
     pub fn complete(&self, login: &mut Login) -> Result<(), Error> {
         login.user = self.user.clone().or(login.user.take());
         if let Some(password) = &self.password {
             login.passwords = vec![password.clone()];
+        }
+        if self.plaintext == Plaintext::Confirmed {
+            login.tls = None;
         }
         if self.needs_tls && login.tls.is_none() {
             let mut roots = RootCertStore::empty();
@@ -118,7 +162,7 @@ mod tests {
             ("redis://ada:@db", r#"("db", 6379) false Some("ada") None"#),
             ("redis://word@db", r#"("db", 6379) false None Some(b"word")"#),
         ] {
-            let Endpoint { address, needs_tls, user, password } = Endpoint::from_url(url).unwrap();
+            let Endpoint { address, needs_tls, user, password, .. } = Endpoint::from_url(url).unwrap();
             assert_eq!(format!("{address:?} {needs_tls} {user:?} {password:?}"), expected);
         }
     }

@@ -57,6 +57,34 @@ fn a_url_has_the_login_and_trusts_the_authorities_of_the_machine() {
 }
 
 #[test]
+fn each_url_of_a_copy_says_whether_its_server_has_tls() {
+    let site = Site::new();
+    let certs = Rc::new(Certs::new());
+    certs.issue_for(&["localhost"]);
+    let secure = Node::start(&NodeSpec { certs: Some(Rc::clone(&certs)), ..NodeSpec::default() });
+    let plain = protected();
+    let dir = certs.dir().display();
+    let tls = format!("--cacert {dir}/ca.crt --cert {dir}/node.crt --key {dir}/node.key");
+    let secure_url = format!("rediss://localhost:{}", secure.port());
+    let plain_url = format!("redis://:{PASSWORD}@{}", address(&plain));
+    let copy = format!("restore {NAME} --live --yes {tls} --server {}", server_of_this_test());
+
+    secure.call(&["SET", "first", "1"]);
+    site.run(&format!("{copy} --node {secure_url} --into-node {plain_url}")).ok();
+    assert_eq!(plain.call(&["GET", "first"]).text(), "1");
+    plain.call(&["SET", "second", "2"]);
+    site.run(&format!("{copy} --scan --node {plain_url} --into-node {secure_url}")).ok();
+    assert_eq!(secure.call(&["GET", "second"]).text(), "2");
+
+    let take = format!("backup take {NAME} {tls} --node");
+    site.run(&format!("{take} {plain_url}")).ok();
+    site.run(&format!("{take} redis://localhost:{}", secure.port())).ok();
+    // Only a URL can turn TLS off.
+    site.write("password", PASSWORD);
+    site.run(&format!("{take} {} --node-pass-file password", address(&plain))).exits(3);
+}
+
+#[test]
 fn the_documented_rights_suffice_with_tls() {
     let certs = Rc::new(Certs::new());
     let spec = Spec {

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use super::args::{BackupArgs, BackupCommand, Common, RestoreArgs, SourceArgs, StoreArgs};
+use crate::backup::endpoint::Endpoint;
 use crate::backup::store::{Store, check_name};
 use crate::console::Failure;
 use crate::console::connection::{BackupSettings, ConnectArgs};
@@ -16,12 +17,14 @@ pub(in crate::console) async fn prepare(args: &mut BackupArgs) -> Result<Connect
             add_recipients(&mut args.encrypt_to, file);
             let has_file = args.import.file.is_some();
             running_group(&mut args.group, &args.source, has_file, &mut args.common.logins).await?;
+            settle_tls(args.source.node.as_mut(), &args.common.logins).await;
             Ok(args.common.logins.clone())
         }
         BackupCommand::Follow(args) => {
             let file = settle(&mut args.logins, &mut args.store)?;
             add_recipients(&mut args.encrypt_to, file);
             running_group(&mut args.group, &args.source, false, &mut args.logins).await?;
+            settle_tls(args.source.node.as_mut(), &args.logins).await;
             Ok(args.logins.clone())
         }
         BackupCommand::Find(args) => {
@@ -69,7 +72,18 @@ pub(in crate::console) async fn prepare_restore(args: &mut RestoreArgs) -> Resul
         args.common.logins.select_group(target);
         choose(&mut args.common.logins).await;
     }
+    settle_tls(args.source.node.as_mut(), &args.common.logins).await;
+    settle_tls(args.into_node.as_mut(), &args.common.logins).await;
     Ok(args.common.logins.clone())
+}
+
+/// Decides between a server's URL and options that turn TLS on. The command itself reports credentials that can't be read.
+async fn settle_tls(node: Option<&mut Endpoint>, connect: &ConnectArgs) {
+    if let Some(node) = node
+        && connect.node_login(Some(node)).is_ok_and(|login| login.tls.is_some())
+    {
+        node.confirm_plaintext().await;
+    }
 }
 
 fn settle(connect: &mut ConnectArgs, store: &mut StoreArgs) -> Result<BackupSettings, Failure> {
