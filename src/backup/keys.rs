@@ -9,27 +9,35 @@ use crate::files::{self, LARGEST_SECRET, text};
 
 /// Most public keys of one snapshot.
 const MOST_RECIPIENTS: usize = 64;
+const KEY_ADVICE: &str = "give the line 'age1...' that 'age-keygen -y FILE' prints";
 
 /// The public keys that a snapshot is encrypted to. Empty: it isn't encrypted.
 #[derive(Clone, Debug, Default)]
 pub struct Recipients(Vec<String>);
 
 impl Recipients {
-    /// One value may have a key on each line, as `age-keygen -y` prints them.
+    /// A value may be the text of a recipients file, as `age -R` reads it: a key on each line, with empty lines and
+    /// comment lines. Outside comments, commas separate keys, too.
     pub fn parse(values: &[String]) -> Result<Self, Error> {
         let mut keys = Vec::new();
         for value in values {
-            let before = keys.len();
-            keys.extend(value.lines().map(text::trim).filter(|line| !line.is_empty()));
-            // An empty value comes from a command that has failed. It must be refused, and not turn encryption off.
-            if keys.len() == before {
-                keys.push("");
+            for part in without_comments(value).split(',') {
+                let before = keys.len();
+                let lines = part.lines().map(text::trim).filter(|line| !line.is_empty());
+                keys.extend(lines.map(str::to_ascii_lowercase));
+                // An empty value comes from a command that has failed. It must not turn encryption off, or drop a key.
+                if keys.len() == before {
+                    return Err(Error::Usage(format!(
+                        "key {} of --encrypt-to is empty or only a comment; {KEY_ADVICE}",
+                        before + 1
+                    )));
+                }
             }
         }
         if keys.len() > MOST_RECIPIENTS {
             return Err(Error::Usage(format!("--encrypt-to takes at most {MOST_RECIPIENTS} keys")));
         }
-        let recipients = Self(keys.iter().map(|key| key.to_ascii_lowercase()).collect());
+        let recipients = Self(keys);
         recipients.encryptor()?;
         Ok(recipients)
     }
@@ -51,6 +59,11 @@ impl Recipients {
     }
 }
 
+fn without_comments(value: &str) -> String {
+    let lines = value.split(['\n', '\r']).filter(|line| !text::trim(line).starts_with('#'));
+    Vec::from_iter(lines).join("\n")
+}
+
 fn recipient((key, number): (&String, usize)) -> Result<Box<dyn age::Recipient>, Error> {
     #[expect(deprecated, reason = "age-keygen makes such keys by default")]
     if let Ok(key) = key.parse::<x25519::Recipient>() {
@@ -62,9 +75,7 @@ fn recipient((key, number): (&String, usize)) -> Result<Box<dyn age::Recipient>,
     let is_plain = key.starts_with("age1") && key.bytes().all(|byte| byte.is_ascii_alphanumeric());
     let shown = if is_plain { format!(", '{key}',") } else { String::new() };
     let what = if key.contains("secret-key") { "a private key" } else { "no public key of age" };
-    Err(Error::Usage(format!(
-        "key {number} of --encrypt-to{shown} is {what}; give the line 'age1...' that 'age-keygen -y FILE' prints"
-    )))
+    Err(Error::Usage(format!("key {number} of --encrypt-to{shown} is {what}; {KEY_ADVICE}")))
 }
 
 /// The private keys of one file, by their public keys.
@@ -193,5 +204,21 @@ pub(super) mod tests {
             identities.check("it", Recipients::parse(&[public]).unwrap().names()).unwrap();
         }
         assert!(identities.check("it", pair().0.names()).is_err());
+    }
+
+    #[test]
+    fn comments_are_skipped_but_never_turn_encryption_off() {
+        let [ada, bob, eve] = [pair(), pair(), pair()].map(|(public, _)| public.names()[0].clone());
+        for value in [
+            format!("# Ada, on call\n{ada}\n\n  # Bob\n{bob}\n# revoked,{eve}"),
+            format!("\u{feff}# team\r{ada}\r\n{bob}"),
+            format!("{ada}, {bob}"),
+            format!("{ada},\n{bob}"),
+        ] {
+            assert_eq!(Recipients::parse(&[value]).unwrap().names(), [&*ada, &*bob]);
+        }
+        for value in [format!("# {ada}"), format!("{ada},"), format!("{ada},# Bob,{bob}")] {
+            assert!(Recipients::parse(&[eve.clone(), value.clone()]).is_err(), "{value}");
+        }
     }
 }

@@ -27,7 +27,7 @@ pub(super) struct FollowArgs {
     #[arg(long = "as", value_name = "NAME")]
     pub(super) name: Option<String>,
     /// Encrypt snapshots and segments to this public key of age. May be given several times.
-    #[arg(long, value_name = "KEY", value_delimiter = ',')]
+    #[arg(long, value_name = "KEY")]
     pub(super) encrypt_to: Vec<String>,
     /// Mark snapshots and segments with this text. Only those of the same owner are pruned.
     #[arg(long, value_name = "ID", value_parser = owner)]
