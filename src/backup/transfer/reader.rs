@@ -153,7 +153,7 @@ impl Reader {
         })
     }
 
-    /// Reads the INFO of a live server. Fails if it evicts keys, or has no room for a request.
+    /// Reads the INFO of a live server. Fails if it evicts keys, begins to refuse writes, or has no room for a request.
     pub(crate) async fn look(&mut self) -> Result<Node, Error> {
         let reply = self.peer.ask(&[b"INFO"]).await?;
         let node = Node::new(&self.peer.name, &reply);
@@ -172,7 +172,7 @@ impl Reader {
 
     fn stopped(&self, why: &str) -> Error {
         Error::Failed(format!(
-            "the scan has stopped, because {} {why}. Name a replica in --node, raise maxmemory, or add --allow-evictions",
+            "the scan has stopped, because {} {why}. Name a replica in --node, raise maxmemory, or accept that with --allow-evictions",
             self.peer.name
         ))
     }
@@ -185,8 +185,12 @@ impl Reader {
             Obstacle::Memory => "has too little memory below maxmemory to send it at once. Raise maxmemory,",
             Obstacle::Time => "would keep its clients waiting while it sends it at once. Pause its writers,",
         };
+        let harm = match obstacle {
+            Obstacle::Memory => "evicted keys or refused writes",
+            Obstacle::Time => "the delay",
+        };
         Some(Error::Failed(format!(
-            "the key {} keeps changing, and {} {why} name a replica in --node, or add --allow-evictions",
+            "the key {} keeps changing, and {} {why} name a replica in --node, or accept {harm} with --allow-evictions",
             quoted(&key),
             self.peer.name
         )))

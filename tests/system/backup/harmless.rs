@@ -92,7 +92,28 @@ fn a_queue_in_use_is_scanned_without_a_hole_or_not_at_all() {
     assert_eq!(cache.info("evicted_keys"), "0");
 
     cache.set("maxmemory-policy", "noeviction");
-    scan_during(&site, &cache, turn, "").ok();
+    let ended = scan_during(&site, &cache, turn, "");
+    assert!(ended.status == Some(0) || ended.err.contains("keeps changing"), "{ended:?}");
+    assert!(!cache.call(&["INFO", "errorstats"]).text().contains("OOM"));
+    scan_during(&site, &cache, turn, "--allow-evictions").ok();
+}
+
+#[test]
+fn a_scan_does_not_fill_a_server_without_eviction_but_reads_a_full_one() {
+    let site = Site::new();
+    let node = server(REDIS, &[]);
+    let scan = format!("{} --scan --server {REDIS}", take(&node));
+    repeat(&node, 8000, "'RPUSH', 'list', string.rep('l', 1000)");
+    limit(&node, 1_000_000);
+    scan_during(&site, &node, "redis.call('INCR', 'n')", "").ok();
+    assert!(!node.call(&["INFO", "errorstats"]).text().contains("OOM"));
+
+    repeat(&node, 1, "'RPUSH', 'one', string.rep('o', 4000000)");
+    limit(&node, 2_000_000);
+    site.run(&scan).exits(1).says("would refuse writes").says("the key 'one'");
+
+    node.set("maxmemory", "5mb");
+    scan_during(&site, &node, "redis.call('INCR', 'n')", "").ok();
 }
 
 #[test]
@@ -199,7 +220,10 @@ fn the_snapshots_and_segments_of_an_earlier_release_stay_until_they_are_claimed(
 #[test]
 fn each_key_of_a_file_with_two_keys_restores() {
     let (site, node) = (Site::new(), server(REDIS, &[]));
-    let line = format!("$VEDETTE {} --store store --encrypt-to \"$(age-keygen -y both)\"", take(&node));
+    let line = format!(
+        "$VEDETTE {} --store store --encrypt-to \"$(echo '# Ada, Bob'; age-keygen -y both)\"",
+        take(&node)
+    );
     site.shell(&format!("age-keygen -o one; age-keygen -o two; cat one two >both; {line}")).ok();
     for key in ["one", "two"] {
         site.run(&format!("restore {NAME} --identity {key} --into from-{key}")).ok();

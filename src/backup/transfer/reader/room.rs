@@ -1,6 +1,7 @@
 //! How much a request may ask of a server that has clients. It does no IO.
 //!
-//! A reply counts for `maxmemory` until it is sent, so one large reply makes a cache evict keys.
+//! A reply counts for `maxmemory` until it is sent, so one large reply makes a cache evict keys, and makes a server
+//! without eviction refuse its clients' writes. The same limits protect both.
 
 use crate::node::Node;
 use crate::types::explanation::{grouped, size};
@@ -9,7 +10,7 @@ use crate::types::explanation::{grouped, size};
 const REQUEST_BYTES: [u64; 2] = [8 << 10, 1 << 20];
 /// A request gets this part of the free memory. A reply can be several times as large as a compact value.
 const SHARE: u64 = 16;
-/// The free memory that is assumed if the server evicts nothing, or the user allows it.
+/// The free memory that is assumed if exceeding `maxmemory` does no harm, or the user allows it.
 const ASSUMED_FREE: u64 = 4 << 20;
 /// The most elements of one page.
 const MOST_ELEMENTS: u64 = 2000;
@@ -26,7 +27,7 @@ const ELEMENT_COST: u64 = 48;
 /// Why one request must not read a whole value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Obstacle {
-    /// The reply would make the server evict keys.
+    /// The reply would make the server exceed `maxmemory`.
     Memory,
     /// The server's clients would wait too long.
     Time,
@@ -37,16 +38,45 @@ pub(crate) const fn is_slow(bytes: u64, elements: u64) -> bool {
     bytes.saturating_add(elements.saturating_mul(ELEMENT_COST)) > MOST_AT_ONCE
 }
 
+/// What a server does while a reply keeps it above `maxmemory`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Harm {
+    EvictsKeys,
+    RefusesWrites,
+    /// Its data alone exceed the limit, so it refuses writes with or without a scan. A scan may be the only way to
+    /// move those data to a larger server.
+    KeepsRefusingWrites,
+}
+
+impl Harm {
+    /// `None` for a replica without eviction, which applies its primary's writes in any case.
+    fn of(node: &Node) -> Option<Self> {
+        let details = node.details();
+        if details.evictable_bytes().is_some_and(|bytes| bytes > 0) {
+            Some(Self::EvictsKeys)
+        } else if !node.is_primary() {
+            None
+        } else if node.memory_limit().is_some_and(|limit| details.steady_bytes() >= Some(limit)) {
+            Some(Self::KeepsRefusingWrites)
+        } else {
+            Some(Self::RefusesWrites)
+        }
+    }
+}
+
 /// The memory of a source. The default has no limit.
 #[derive(Debug, Default)]
 pub(crate) struct Room {
+    /// The user accepts each [`Harm`], and slow requests.
     pub(crate) allows_evictions: bool,
     /// It is a replica with `replica-ignore-maxmemory yes`, or would be one.
     pub(super) ignores_limit_as_replica: bool,
     /// Bytes below `maxmemory`.
     free: Option<u64>,
-    /// It would evict keys, and the user hasn't allowed that.
-    is_at_risk: bool,
+    /// `None` if the user accepts it.
+    harm: Option<Harm>,
+    /// Its count of OOM errors at the last INFO, if it accepted writes then.
+    refusals: Option<u64>,
     is_primary: bool,
     counter: Option<u64>,
     /// The keys that it has evicted since the first INFO.
@@ -67,22 +97,39 @@ impl Room {
         let limit =
             if self.is_primary || !self.ignores_limit_as_replica { node.memory_limit() } else { None };
         let free = limit.zip(details.counted_bytes()).map(|(limit, used)| limit.saturating_sub(used));
-        self.is_at_risk = !self.allows_evictions && details.evictable_bytes().is_some_and(|bytes| bytes > 0);
-        self.free = free.map(|free| if self.is_at_risk { free } else { free.max(ASSUMED_FREE) });
+        self.harm = if self.allows_evictions { None } else { Harm::of(node) };
+        let is_at_risk = matches!(self.harm, Some(Harm::EvictsKeys | Harm::RefusesWrites));
+        self.free = free.map(|free| if is_at_risk { free } else { free.max(ASSUMED_FREE) });
         if self.evicted > 0 && !self.allows_evictions {
             self.has_stopped = true;
             return Err(format!("has evicted keys since the scan began: {}", grouped(self.evicted)));
         }
+        let before = self.refusals;
+        self.refusals = is_at_risk.then(|| node.parsed().refused_for_memory);
+        if let Some((before, now)) = before.zip(self.refusals)
+            && now > before
+        {
+            self.has_stopped = true;
+            return Err(format!(
+                "has refused writes with OOM since the scan began: {}",
+                grouped(now - before)
+            ));
+        }
         self.check(REQUEST_BYTES[0] * SHARE, "any scan")
     }
 
-    /// Fails if a reply of this size would make the server evict keys.
+    /// Fails if a reply of this size would make the server evict keys or refuse writes.
     pub(crate) fn check(&mut self, bytes: u64, what: &str) -> Result<(), String> {
+        let harm = match self.harm {
+            Some(Harm::EvictsKeys) => "evict keys",
+            Some(Harm::RefusesWrites) => "refuse writes",
+            Some(Harm::KeepsRefusingWrites) | None => return Ok(()),
+        };
         let needed = bytes.saturating_add(bytes / 4);
-        let Some(free) = self.free.filter(|free| self.is_at_risk && *free < needed) else { return Ok(()) };
+        let Some(free) = self.free.filter(|free| *free < needed) else { return Ok(()) };
         self.has_stopped = true;
         Err(format!(
-            "would evict keys: it has {} free below maxmemory, and {what} needs {}",
+            "would {harm}: it has {} free below maxmemory, and {what} needs {}",
             size(free),
             size(needed)
         ))
@@ -99,7 +146,8 @@ impl Room {
 
     /// Why a reply of this size must not be requested, even if no smaller one gives the value.
     pub(crate) fn obstacle(&self, bytes: u64, elements: u64) -> Option<Obstacle> {
-        if self.is_at_risk && !self.fits(bytes) {
+        // This also holds for a full server: the consumers of a queue can make room at any moment.
+        if self.harm.is_some() && !self.fits(bytes) {
             return Some(Obstacle::Memory);
         }
         (self.is_primary && !self.allows_evictions && is_slow(bytes, elements)).then_some(Obstacle::Time)
@@ -164,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_server_that_would_evict_keys_stops_the_scan() {
+    fn only_a_server_that_would_evict_keys_or_refuse_writes_stops_the_scan() {
         for (more, stops) in [
             ("", false),
             ("evicted_keys:8", true),
@@ -172,8 +220,13 @@ mod tests {
             ("used_memory:79990000", true),
             ("used_memory:79990000 maxmemory:0", false),
             ("used_memory:79990000 role:slave", false),
-            ("used_memory:79990000 maxmemory_policy:noeviction", false),
-            ("used_memory:79990000 maxmemory_policy:volatile-lru", false),
+            ("used_memory:79990000 maxmemory_policy:noeviction", true),
+            ("used_memory:79990000 maxmemory_policy:volatile-lru", true),
+            ("used_memory:79990000 maxmemory_policy:noeviction role:slave", false),
+            ("maxmemory_policy:noeviction", false),
+            ("maxmemory_policy:noeviction errorstat_OOM:count=1", true),
+            ("used_memory:81000000 maxmemory_policy:noeviction errorstat_OOM:count=1", false),
+            ("used_memory:81000000 maxmemory_policy:noeviction mem_clients_normal:2000000", true),
         ] {
             for allows_evictions in [false, true] {
                 let mut room = Room { allows_evictions, ignores_limit_as_replica: true, ..Room::default() };
@@ -184,10 +237,14 @@ mod tests {
     }
 
     #[test]
-    fn a_large_reply_is_refused_only_if_it_could_cause_unwanted_evictions() {
-        for (more, allows_evictions, expected) in
-            [("", false, false), ("", true, true), ("maxmemory_policy:noeviction", false, true)]
-        {
+    fn a_large_reply_is_refused_only_if_it_could_do_harm_that_the_user_has_not_accepted() {
+        for (more, allows_evictions, expected) in [
+            ("", false, false),
+            ("", true, true),
+            ("maxmemory_policy:noeviction", false, false),
+            ("maxmemory_policy:noeviction", true, true),
+            ("maxmemory_policy:noeviction role:slave", false, true),
+        ] {
             let mut room = Room { allows_evictions, ..Room::default() };
             room.note(&info(more)).unwrap();
             let allowed = [FREE / 4, FREE].map(|bytes| room.obstacle(bytes, 1).is_none());

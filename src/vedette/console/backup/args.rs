@@ -97,7 +97,7 @@ pub(super) struct TakeArgs {
     #[arg(long = "as", value_name = "NAME")]
     pub(super) name: Option<String>,
     /// Encrypt the snapshot to this public key of age. May be given several times.
-    #[arg(long, value_name = "KEY", value_delimiter = ',')]
+    #[arg(long, value_name = "KEY")]
     pub(super) encrypt_to: Vec<String>,
     /// How the new snapshot is verified.
     #[arg(long, value_enum, default_value_t)]
@@ -262,8 +262,9 @@ pub(super) struct ImportArgs {
     /// Read key by key into a scratch server, if the server refuses PSYNC. The result shows no single moment.
     #[arg(long, conflicts_with = "only_replicas")]
     pub(super) scan: bool,
-    /// Go on with the scan if the server evicts keys, as a full cache does. Evicted keys may be missing. It also
-    /// allows one request for a very large list or string that keeps changing, which delays other clients.
+    /// Go on with the scan if the server evicts keys, as a full cache does, or refuses writes for lack of memory.
+    /// Evicted keys may be missing. It also allows one request for a very large list or string that keeps changing,
+    /// which delays other clients.
     #[arg(long, requires = "scan")]
     allow_evictions: bool,
 }
