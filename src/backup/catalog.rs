@@ -216,20 +216,27 @@ impl Catalog {
 
     /// Whether a snapshot that is newer than this time is damaged or can't be read.
     pub(super) fn has_damage_after(&self, time_ms: u64) -> bool {
-        let damaged = self
-            .snapshots
-            .iter()
-            .filter(|one| one.damage().is_some() && !one.is_of_target())
-            .map(|one| &one.manifest.name);
+        let damaged =
+            backups(&self.snapshots).filter(|one| one.damage().is_some()).map(|one| &one.manifest.name);
         damaged
             .chain(self.unreadable.keys().chain(self.unread().map(|(name, _)| name)))
             .any(|name| format::time_of(name).is_some_and(|time| millis(time) > time_ms))
     }
 
-    /// The index of the named snapshot, or of the newest. An older one never stands in for one that can't be read.
+    /// The index of the newest backup among the snapshots whose manifests were read.
+    ///
+    /// An undo snapshot is not a backup, because it has the data that a restore replaced. After a backup at 03:00 and
+    /// a `restore --exact` at 09:00, the newest backup is still the one of 03:00.
+    pub fn newest(&self) -> Option<usize> {
+        self.snapshots.iter().rposition(|one| !one.is_of_target())
+    }
+
+    /// The index of the named snapshot, or of the [newest](Self::newest). An older one never stands in for one that
+    /// can't be read.
     pub fn choose(&self, name: Option<&str>) -> Result<usize, Error> {
-        let newest = self.snapshots.last().map(|snapshot| snapshot.manifest.name.as_str());
-        if let Some(last) = self.snapshots.last().filter(|last| name.is_none() && last.is_from_future()) {
+        let last = self.newest().map(|index| &self.snapshots[index]);
+        let newest = last.map(|snapshot| snapshot.manifest.name.as_str());
+        if let Some(last) = last.filter(|last| name.is_none() && last.is_from_future()) {
             return Err(Error::Failed(format!(
                 "snapshot {} is dated in the future, so a clock is wrong, and the newest snapshot is unknown: name one in --snapshot",
                 last.manifest.name
@@ -241,7 +248,16 @@ impl Catalog {
         let unreadable = unreadable.max().map(String::as_str).filter(|name| *name >= second);
         let name = name.or(unreadable).or(newest);
         let place = self.store.place();
-        let name = name.ok_or_else(|| Error::Failed(format!("there is no snapshot in {place}")))?;
+        let Some(name) = name else {
+            return Err(Error::Failed(match self.snapshots.last() {
+                Some(undo) => format!(
+                    "there is no backup in {place}: snapshot {} has the data from before a rollback, so only \
+                     --snapshot selects it",
+                    undo.manifest.name
+                ),
+                None => format!("there is no snapshot in {place}"),
+            }));
+        };
         if let Some((_, why)) = self.unread().find(|(unread, _)| *unread == name) {
             return Err(Error::Failed(format!("{why}; try again, or name another snapshot in --snapshot")));
         }
@@ -254,10 +270,10 @@ impl Catalog {
         })
     }
 
-    /// Adds to an error about a damaged snapshot which other one may work.
+    /// Adds to an error about a damaged snapshot which other backup may work.
     pub fn with_alternative(&self, name: &str, error: Error) -> Error {
         let mut others =
-            self.snapshots.iter().filter(|one| one.manifest.name != name && one.damage().is_none());
+            backups(&self.snapshots).filter(|one| one.manifest.name != name && one.damage().is_none());
         match others.next_back() {
             Some(other) if matches!(error, Error::Damaged(_)) => {
                 error.map(|text| format!("{text}; --snapshot {} selects another one", other.manifest.name))
@@ -265,6 +281,11 @@ impl Catalog {
             Some(_) | None => error,
         }
     }
+}
+
+/// The snapshots that count as backups, which excludes undo snapshots. See [`Catalog::newest`].
+pub fn backups(snapshots: &[Snapshot]) -> impl DoubleEndedIterator<Item = &Snapshot> {
+    snapshots.iter().filter(|one| !one.is_of_target())
 }
 
 /// The snapshot with the most keys, if it has more than twice `keys`. Then the group may have lost its data since.
@@ -341,5 +362,41 @@ pub(super) async fn document<T: DeserializeOwned>(
     match name(&read) {
         written if written == listed.name => Ok(Some(read)),
         written => Err(Error::Damaged(format!("{place} was renamed: it was written as {written}"))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::store::faulty::Bucket;
+
+    /// `b` is a backup and `u` an undo snapshot. The name of each is its index.
+    async fn catalog(kinds: &str) -> Catalog {
+        let mut catalog = Catalog::read(&Bucket::default().store(0)).await.unwrap();
+        for (index, kind) in kinds.char_indices() {
+            let taken_by = if kind == 'u' { "vedette restore --exact" } else { format::TAKE }.to_owned();
+            catalog
+                .snapshots
+                .push(Manifest { name: index.to_string(), taken_by, ..Manifest::default() }.into());
+        }
+        catalog
+    }
+
+    #[tokio::test]
+    async fn an_undo_snapshot_is_chosen_only_by_its_name() {
+        for (kinds, newest) in [("bu", Some(0)), ("ub", Some(1)), ("bubuu", Some(2)), ("uu", None)] {
+            let catalog = catalog(kinds).await;
+            assert_eq!(catalog.choose(None).ok(), newest, "{kinds}");
+            assert_eq!(catalog.choose(Some("1")), Ok(1), "{kinds}");
+        }
+    }
+
+    #[tokio::test]
+    async fn an_undo_snapshot_does_not_hide_an_unreadable_backup_and_is_no_alternative() {
+        let mut catalog = catalog("bbu").await;
+        catalog.snapshots.remove(1);
+        catalog.unreadable.insert("1".to_owned(), "it is cut".to_owned());
+        let expected = "it is cut; --snapshot 0 selects another one";
+        assert_eq!(catalog.choose(None), Err(Error::Damaged(expected.to_owned())));
     }
 }

@@ -11,7 +11,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Error;
-use super::catalog::{Catalog, Snapshot};
+use super::catalog::{Catalog, Snapshot, backups};
 use super::format::{Manifest, Provenance};
 use super::traces::{Traces, is_loopback};
 
@@ -299,11 +299,6 @@ impl Catalog {
         closest(backed_up, traces).or_else(|| self.snapshots.iter().rfind(is_old))
     }
 
-    /// Sets aside the snapshots that restores have taken of their targets.
-    pub fn narrow_to_backups(&mut self) {
-        self.foreign.extend(self.snapshots.extract_if(.., |one| one.is_of_target()));
-    }
-
     /// Sets aside what restores have taken of other targets, and returns the store's one origin.
     pub fn narrow_to_only_origin(&mut self) -> Result<Option<String>, Error> {
         self.need_one_origin()?;
@@ -313,11 +308,7 @@ impl Catalog {
 
     /// The origins that aren't set aside.
     pub fn origins(&self) -> BTreeSet<&str> {
-        self.snapshots
-            .iter()
-            .filter(|one| !one.is_of_target())
-            .filter_map(|one| one.origin.as_deref())
-            .collect()
+        backups(&self.snapshots).filter_map(|one| one.origin.as_deref()).collect()
     }
 
     pub fn need_one_origin(&self) -> Result<(), Error> {
@@ -362,10 +353,13 @@ impl Catalog {
     }
 }
 
-/// Each origin with its newest snapshot.
+/// Each origin with its newest backup, or with an undo snapshot if it has no backup.
 fn listed(snapshots: &[Snapshot]) -> String {
-    let newest: BTreeMap<_, _> =
-        snapshots.iter().filter_map(|one| Some((one.origin.as_ref()?, &one.manifest.name))).collect();
+    let newest: BTreeMap<_, _> = snapshots
+        .iter()
+        .chain(backups(snapshots))
+        .filter_map(|one| Some((one.origin.as_ref()?, &one.manifest.name)))
+        .collect();
     let texts = newest.iter().take(MOST_LISTED).map(|(origin, name)| format!("'{origin}' (up to {name})"));
     let more = (newest.len() > MOST_LISTED).then(|| "and more".to_owned());
     Vec::from_iter(texts.chain(more)).join(", ")

@@ -145,7 +145,7 @@ async fn receive(
     screen: &Screen,
 ) -> Result<Manifest, Error> {
     let store = &catalog.store;
-    let estimate = catalog.snapshots.last().map(|last| &last.manifest);
+    let estimate = catalog.newest().map(|index| &catalog.snapshots[index].manifest);
     let estimate = estimate.map(|last| last.rdb_bytes / last.shards.len().max(1) as u64);
     let consume = async |Origin { server, time, replication_id, offset }, reader| {
         screen.begin(&format!("Receiving from {}", server.address), Work::Bytes(estimate));

@@ -153,6 +153,17 @@ impl<'a> Plan<'a> {
         those(false).chain(those(true))
     }
 
+    /// The indexes of the snapshots from which a restore replays up to the newest time. It takes the last one that
+    /// its private keys open, so there is one for each set of recipients. An undo snapshot can be among them.
+    pub fn newest_bases(&self) -> Vec<usize> {
+        let Some(end) = self.times().end() else { return Vec::new() };
+        let mut by_recipients = BTreeMap::new();
+        for base in self.bases.iter().filter(|base| base.times.around(end).is_some()) {
+            by_recipients.insert(&base.manifest.recipients, base.number);
+        }
+        by_recipients.into_values().collect()
+    }
+
     /// The best snapshot that leads to this time.
     pub(super) fn base_at(&self, time: u64) -> Result<&Base<'a>, Error> {
         let mut fitting = self.preferred().filter(|base| base.times.around(time).is_some());

@@ -82,14 +82,28 @@ pub fn labelled(catalog: &Catalog, label: &str, owner: &str) -> Result<Option<us
         .filter(|index| catalog.snapshots[*index].manifest.owner.as_deref() != Some(owner)))
 }
 
+/// If the newest backup is of an owner that has started empty, the index of the last backup before that owner.
+pub fn predecessor(catalog: &Catalog) -> Result<Option<usize>, Error> {
+    let Some(newest) = catalog.newest() else { return Ok(None) };
+    let manifest = &catalog.snapshots[newest].manifest;
+    match &manifest.owner {
+        Some(owner) if manifest.tags.started_empty => certain(before(&catalog.snapshots, owner), catalog),
+        Some(_) | None => Ok(None),
+    }
+}
+
 /// Removes from the catalog the newest owners that have started and ended empty. Fails if such an owner may have
-/// keys: only the user knows which data count then.
-pub async fn skip_empty(catalog: &mut Catalog, loader: &Loader, screen: &Screen) -> Result<(), Error> {
-    while let Some(newest) = catalog.snapshots.iter().rposition(|one| !one.is_of_target())
-        && catalog.snapshots[newest].manifest.tags.started_empty
+/// keys: only the user knows which data count then. Without a loader, any stored write may have left a key.
+pub async fn skip_empty(
+    catalog: &mut Catalog,
+    loader: Option<&Loader>,
+    screen: &Screen,
+) -> Result<(), Error> {
+    let identities = loader.map(|loader| loader.identities.clone()).unwrap_or_default();
+    while let Some(earlier) = predecessor(catalog)?
+        && let Some(newest) = catalog.newest()
         && let Some(owner) = catalog.snapshots[newest].manifest.owner.clone()
     {
-        let Some(earlier) = certain(before(&catalog.snapshots, &owner), catalog)? else { break };
         let (history, snapshots) = (History::read(catalog).await?, &catalog.snapshots);
         let plan = history.plan(snapshots);
         let is_own = |one: &Snapshot| one.manifest.owner.as_ref() == Some(&owner);
@@ -102,10 +116,7 @@ pub async fn skip_empty(catalog: &mut Catalog, loader: &Loader, screen: &Screen)
             [earlier, newest].map(|index| Last::new(index, snapshots, &plan).option(snapshots));
         let has_keys = snapshots.iter().any(|one| is_own(one) && one.manifest.server.keys() > 0);
         let has_writes = !has_keys
-            && !Search::new(&history, &plan, &loader.identities, screen)
-                .find(&any_write, owns)
-                .await?
-                .is_empty();
+            && !Search::new(&history, &plan, &identities, screen).find(&any_write, owns).await?.is_empty();
         if !has_predecessor && (has_keys || has_writes) {
             break;
         }
@@ -123,11 +134,15 @@ pub async fn skip_empty(catalog: &mut Catalog, loader: &Loader, screen: &Screen)
 }
 
 /// Whether the newest state has no key. A health check writes one, and deletes it again.
-async fn ends_empty(catalog: &mut Catalog, loader: &Loader, screen: &Screen) -> Result<bool, Error> {
+async fn ends_empty(catalog: &mut Catalog, loader: Option<&Loader>, screen: &Screen) -> Result<bool, Error> {
+    let Some(loader) = loader else { return Ok(false) };
     let Some(newest) = choose(catalog, &Point::Newest, None, &loader.identities, screen).await? else {
         return Ok(false);
     };
-    for part in catalog.snapshots[newest.index].parts() {
+    let parts = catalog.snapshots[newest.index].parts();
+    // The caller may go on to verify this snapshot alone.
+    catalog.snapshots[newest.index].replays.clear();
+    for part in parts {
         if loader.load(&catalog.store, &part, None, screen).await?.node.server().keys() > 0 {
             return Ok(false);
         }

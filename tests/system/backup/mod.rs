@@ -19,6 +19,7 @@ mod imports;
 mod kills;
 mod live;
 mod logins;
+mod newest;
 mod rebuilt;
 mod retention;
 mod round_trip;

@@ -7,7 +7,7 @@ use std::process::{Command, Output};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::support::node::NodeSpec;
+use crate::support::node::{NodeSpec, server_of_this_test};
 use crate::support::stores::{BUCKET, S3, Variables, isolated, s3_variables};
 use crate::support::{Node, Process};
 
@@ -115,6 +115,23 @@ impl Site {
     #[track_caller]
     pub(super) fn take(&self, node: &Node, options: &str) -> String {
         self.run(&format!("{} --output json {options}", take(node))).ok().snapshot()
+    }
+
+    /// Restores the newest state with `--exact`. Returns the name of the undo snapshot.
+    #[track_caller]
+    pub(super) fn roll_back(&self, target: &Node) -> String {
+        let into = format!("--into-node {} --server {}", address(target), server_of_this_test());
+        let report = self.run(&format!("restore {NAME} {into} --exact --yes --output json")).ok().json();
+        report["undo"].as_str().unwrap().to_owned()
+    }
+
+    /// Damages the data of a snapshot without changing their size. A second call repairs them.
+    pub(super) fn flip_bit(&self, snapshot: &str) {
+        let file = self.part(snapshot, ".rdb.zst");
+        let mut bytes = fs::read(&file).unwrap();
+        let middle = bytes.len() / 2;
+        bytes[middle] ^= 1;
+        fs::write(file, bytes).unwrap();
     }
 
     /// The snapshots that `list` shows, oldest first. It must find no problem.

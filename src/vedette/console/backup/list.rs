@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::args::{ListArgs, PruneArgs};
-use crate::backup::catalog::{Catalog, Snapshot};
+use crate::backup::catalog::{Catalog, Snapshot, backups};
 use crate::backup::prune::Retention;
 use crate::backup::store::check_name;
 use crate::backup::stream::history::History;
@@ -127,9 +127,7 @@ async fn stream_of(catalog: &Catalog) -> Result<(Option<Restorable>, Vec<String>
 
 /// The new snapshots of one origin must not hide that another has none.
 fn old_origins(name: &str, snapshots: &[Snapshot], limit: Duration, now: u64) -> Vec<String> {
-    let origins = BTreeSet::from_iter(
-        snapshots.iter().filter(|one| !one.is_of_target()).filter_map(|one| one.origin.as_ref()),
-    );
+    let origins = BTreeSet::from_iter(backups(snapshots).filter_map(|one| one.origin.as_ref()));
     if origins.is_empty() {
         return Vec::from_iter(too_old(name, snapshots, limit, now));
     }
@@ -142,8 +140,7 @@ fn old_origins(name: &str, snapshots: &[Snapshot], limit: Duration, now: u64) ->
 
 fn too_old(name: &str, snapshots: &[Snapshot], limit: Duration, now: u64) -> Option<String> {
     let limit = u64::try_from(limit.as_millis()).unwrap_or(u64::MAX);
-    let newest =
-        snapshots.iter().rfind(|one| one.is_verified() && !one.is_from_future() && !one.is_of_target());
+    let newest = backups(snapshots).rfind(|one| one.is_verified() && !one.is_from_future());
     match newest.map(|newest| now.saturating_sub(backup::millis(newest.manifest.time))) {
         Some(age) if age <= limit => None,
         Some(age) => Some(format!("The newest verified snapshot of '{name}' is {} old.", span(age))),

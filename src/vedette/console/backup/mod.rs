@@ -20,6 +20,7 @@ mod stream_args;
 mod take;
 mod times;
 mod undo;
+mod verify;
 
 use self::args::BackupCommand;
 pub(crate) use self::args::{BackupArgs, RestoreArgs};
@@ -46,7 +47,7 @@ pub(super) async fn run(args: &BackupArgs, terminal: &mut Terminal) -> Result<Ex
         BackupCommand::Take(args) => take::take(args, terminal).await,
         BackupCommand::Follow(args) => follow::follow(args).await,
         BackupCommand::Find(args) => find::find(args, terminal).await,
-        BackupCommand::Verify(args) => take::verify(args, terminal).await,
+        BackupCommand::Verify(args) => verify::verify(args, terminal).await,
         BackupCommand::List(args) => list::list(args, terminal).await,
         BackupCommand::Prune(args) => list::prune(args, terminal).await,
         BackupCommand::Earlier { name, owner, common } => {

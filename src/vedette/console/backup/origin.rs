@@ -1,8 +1,8 @@
-//! Whose data `vedette restore` takes.
+//! Whose data `vedette restore` takes, and `vedette backup verify` checks.
 
 use super::args::RestoreArgs;
 use crate::backup::Screen;
-use crate::backup::catalog::Catalog;
+use crate::backup::catalog::{Catalog, backups};
 use crate::backup::fleet::Nodes;
 use crate::backup::traces::Traces;
 use crate::console::Failure;
@@ -35,19 +35,25 @@ pub(super) async fn select(
         }
         remark = " The target isn't known as that group.";
     }
-    prefer(catalog)?;
-    if let Some(origin) = catalog.narrow_to_only_origin()? {
+    if let Some(origin) = select_default(catalog)? {
         screen.note(&format!("The origin of the data is '{origin}'.{remark}"));
     }
     Ok(())
+}
+
+/// Leaves the preferred or the only origin in the catalog, and returns its name.
+pub(super) fn select_default(catalog: &mut Catalog) -> Result<Option<String>, Failure> {
+    prefer(catalog)?;
+    Ok(catalog.narrow_to_only_origin()?)
 }
 
 /// A RedisGroup has no field for `--origin`, so the operator names the group whose folder this is. One that has never
 /// stored a key must not hide the others.
 fn prefer(catalog: &mut Catalog) -> Result<(), Failure> {
     let Ok(name) = std::env::var("VEDETTE_PREFERRED_ORIGIN") else { return Ok(()) };
-    let mut with_keys = catalog.snapshots.iter().filter(|one| one.manifest.server.keys() > 0);
-    if catalog.origins().len() > 1 && with_keys.any(|one| one.origin.as_ref() == Some(&name)) {
+    let has_keys = backups(&catalog.snapshots)
+        .any(|one| one.manifest.server.keys() > 0 && one.origin.as_ref() == Some(&name));
+    if catalog.origins().len() > 1 && has_keys {
         catalog.narrow(Some(&name))?;
     }
     Ok(())

@@ -11,7 +11,7 @@ use super::session::{Reached, Session};
 use super::times::is_latest;
 use super::{UNCHANGED, direct, undo};
 use crate::backup;
-use crate::backup::catalog::{Catalog, Snapshot, much_larger};
+use crate::backup::catalog::{Catalog, Snapshot, backups, much_larger};
 use crate::backup::copy::{Breaks, Copied, Copier, Request, Summary};
 use crate::backup::fleet::Nodes;
 use crate::backup::foresee::foresee;
@@ -99,7 +99,7 @@ async fn select(args: &RestoreArgs, loader: &Loader, session: &mut Session<'_>) 
         (session.catalog().await?, args.snapshot.as_deref().filter(|name| !is_latest(name)));
     super::origin::select(args, base, &mut catalog, &session.screen).await?;
     if base.is_none() && args.point.point().is_none() {
-        backup::stream::rebuilt::skip_empty(&mut catalog, loader, &session.screen).await?;
+        backup::stream::rebuilt::skip_empty(&mut catalog, Some(loader), &session.screen).await?;
     }
     let point = match args.point.point().or_else(|| args.snapshot.is_none().then_some(Point::Newest)) {
         Some(point) if !catalog.is_unused() => {
@@ -107,10 +107,10 @@ async fn select(args: &RestoreArgs, loader: &Loader, session: &mut Session<'_>) 
         }
         Some(_) | None => None,
     };
-    if base.is_none() && point.is_none() {
-        undo::leave_out(&mut catalog, &session.screen)?;
-    }
     let index = point.as_ref().map_or_else(|| catalog.choose(base), |point| Ok(point.index))?;
+    if base.is_none() && point.is_none() {
+        undo::note_if_skipped(&catalog, &session.screen);
+    }
     session.describe(&catalog, index);
     session.point = point.as_ref().map(|Chosen { time_ms, position, .. }| Reached {
         time_ms: *time_ms,
@@ -119,7 +119,7 @@ async fn select(args: &RestoreArgs, loader: &Loader, session: &mut Session<'_>) 
     });
     let (keys, is_newest) =
         (catalog.snapshots[index].manifest.server.keys(), base.is_none() && args.point.point().is_none());
-    if let Some(larger) = much_larger(catalog.snapshots[..index].iter(), keys).filter(|_| is_newest) {
+    if let Some(larger) = much_larger(backups(&catalog.snapshots[..index]), keys).filter(|_| is_newest) {
         let (name, more) = (&larger.manifest.name, grouped(larger.manifest.server.keys()));
         let times = if point.is_some() { ". 'vedette backup list' shows the times after it." } else { "" };
         session.screen.note(&format!(

@@ -1,8 +1,8 @@
-//! `vedette backup take` and `vedette backup verify`.
+//! `vedette backup take`.
 
-use super::args::{Depth, TakeArgs, VerifyArgs};
+use super::args::{Depth, TakeArgs};
 use super::session::Session;
-use super::times::is_latest;
+use super::verify::passed;
 use super::{UNCHANGED, direct};
 use crate::backup::catalog::Catalog;
 use crate::backup::foresee::{assume, foresee};
@@ -12,13 +12,11 @@ use crate::backup::prune::{Retention, prune};
 use crate::backup::restore::Loader;
 use crate::backup::source::Source;
 use crate::backup::store::Location;
-use crate::backup::stream::history::History;
-use crate::backup::stream::point::{Point, choose};
 use crate::backup::take::Labels;
 use crate::backup::{self, verify};
 use crate::console::table::Terminal;
 use crate::console::{Exit, Failure};
-use crate::types::backup::{MOST_DELETED, Operation, Verdict};
+use crate::types::backup::{MOST_DELETED, Operation};
 use crate::types::explanation::{counted, grouped, size};
 
 pub(super) async fn take(args: &TakeArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
@@ -179,95 +177,6 @@ async fn reuse(args: &TakeArgs, catalog: &mut Catalog, session: &mut Session<'_>
     Ok(true)
 }
 
-pub(super) async fn verify(args: &VerifyArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
-    let session = Session::new(Operation::Verify, &args.name, &args.name, &args.common);
-    session.run(terminal, async |session, _| verify_each(args, session).await).await
-}
-
-async fn verify_each(args: &VerifyArgs, session: &mut Session<'_>) -> Result<(), Failure> {
-    session.fleet = args.common.logins.names_daemon().then(|| args.common.logins.fleet()).transpose()?;
-    let loader = args.load.then(|| args.common.loader()).transpose()?;
-    let mut catalog = session.catalog().await?;
-    let named = args.snapshot.as_deref().filter(|name| !is_latest(name));
-    match named {
-        Some(name) => catalog.narrow_to_snapshot(name)?,
-        None => catalog.narrow(args.common.store.origin()?.as_deref())?,
-    }
-    if !args.all {
-        catalog.need_one_origin()?;
-    }
-    let (chosen, mut failures) = if args.all && !catalog.snapshots.is_empty() {
-        (0..catalog.snapshots.len(), catalog.unreadable.values().cloned().map(Failure::Refused).collect())
-    } else {
-        catalog.choose(named).map(|index| (index..index + 1, Vec::new()))?
-    };
-    for index in chosen {
-        let snapshot = &catalog.snapshots[index];
-        let name = snapshot.manifest.name.clone();
-        session.report.group.clone_from(&snapshot.manifest.group);
-        if let Some(why) = &snapshot.bad_record {
-            session.screen.note(&format!("An earlier verification is unknown: {why}"));
-        }
-        let verification = match check(&mut catalog, index, loader.as_ref(), session).await {
-            Ok(verification) => verification,
-            // The next snapshot may have another key or format.
-            Err(failure @ Failure::Refused(_)) => {
-                failures.push(failure);
-                continue;
-            }
-            Err(failure) => return Err(failure),
-        };
-        // Keys that may only read are enough to verify.
-        if let Err(error) = verify::record(&catalog, &verification).await {
-            session.screen.note(&format!("The result isn't recorded: {error}"));
-        }
-        match passed(&verification) {
-            Ok(sentence) => session.sentences.push(format!("Snapshot {name}: {sentence}")),
-            Err(failure) => failures.push(failure),
-        }
-    }
-    if args.snapshot.is_none() {
-        failures.extend(verify_stream(&mut catalog, loader.as_ref(), session).await.err());
-    }
-    let texts: Vec<String> = failures.iter().map(ToString::to_string).collect();
-    if texts.is_empty() { Ok(()) } else { Err(Failure::Refused(texts.join("; "))) }
-}
-
-/// Reads all segments back. With a loader, also replays up to the newest state.
-async fn verify_stream(
-    catalog: &mut Catalog,
-    loader: Option<&Loader>,
-    session: &mut Session<'_>,
-) -> Result<(), Failure> {
-    let history = History::read(catalog).await?;
-    if history.is_empty() {
-        return Ok(());
-    }
-    let (count, mut problems) = history.verify(&session.screen).await?;
-    if problems.is_empty() {
-        // A segment may have been repaired.
-        let history = History::read(catalog).await?;
-        problems = history.problems(&history.plan(&catalog.snapshots));
-        if let Some((_, why)) = catalog.unread().last().filter(|_| !problems.is_empty()) {
-            return Err(Failure::Refused(format!("it is unknown whether the stream is whole: {why}")));
-        }
-    }
-    if !problems.is_empty() {
-        return Err(Failure::Refused(format!("not all segments are whole: {}", problems.join("; "))));
-    }
-    session
-        .sentences
-        .push(format!("The checksums of {} are verified, and none is missing.", counted(count, "segment")));
-    let Some(loader) = loader else { return Ok(()) };
-    if let Some(chosen) = choose(catalog, &Point::Newest, None, &loader.identities, &session.screen).await? {
-        let detail = verify::load(catalog, chosen.index, loader, &session.screen).await?;
-        session
-            .sentences
-            .push(format!("With {} of writes after its snapshot, {detail}.", size(chosen.bytes)));
-    }
-    Ok(())
-}
-
 async fn check(
     catalog: &mut Catalog,
     index: usize,
@@ -277,13 +186,4 @@ async fn check(
     let verification = verify::verify(catalog, index, loader, &session.screen).await;
     session.describe(catalog, index);
     Ok(verification?)
-}
-
-/// A sentence about a verification that has passed.
-fn passed(verification: &Verification) -> Result<String, Failure> {
-    match verification.result {
-        Verdict::Checksum => Ok("The checksum is verified.".to_owned()),
-        Verdict::Loaded => Ok(format!("The checksum is verified, and {}.", verification.detail)),
-        Verdict::Damaged => Err(Failure::Refused(verification.detail.clone())),
-    }
 }

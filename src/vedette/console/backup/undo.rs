@@ -90,16 +90,12 @@ pub(super) fn reads_format(known: &str, other: &str) -> bool {
     other <= known && (other <= "REDIS0011" || other.get(..5) == known.get(..5))
 }
 
-/// Sets aside the snapshots that undo a restore, because they have the data that were rejected.
-pub(super) fn leave_out(catalog: &mut Catalog, screen: &Screen) -> Result<(), Failure> {
-    let Some(newest) = catalog.snapshots.last().filter(|one| one.is_of_target()) else { return Ok(()) };
-    let text = format!("snapshot {} has the data from before a rollback", newest.manifest.name);
-    catalog.narrow_to_backups();
-    if catalog.snapshots.is_empty() {
-        return Err(Failure::Refused(format!(
-            "{text}, and no other can be read: only --snapshot selects it"
-        )));
+/// Explains why the last snapshot that `backup list` shows was not chosen, if that is an undo snapshot.
+pub(super) fn note_if_skipped(catalog: &Catalog, screen: &Screen) {
+    if let Some(undo) = catalog.snapshots.last().filter(|one| one.is_of_target()) {
+        screen.note(&format!(
+            "The newer snapshot {} has the data from before a rollback. Only --snapshot selects it.",
+            undo.manifest.name
+        ));
     }
-    screen.note(&format!("The newer {text}. Only --snapshot selects it."));
-    Ok(())
 }

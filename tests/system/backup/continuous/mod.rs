@@ -1,5 +1,6 @@
 //! `vedette backup follow` and `find`, and restores to a point.
 
+mod bases;
 mod cluster;
 mod failovers;
 mod gaps;
