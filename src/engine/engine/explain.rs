@@ -4,7 +4,7 @@
 mod forecast;
 mod strict;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use self::forecast::{Forecast, Prospect};
@@ -129,7 +129,34 @@ fn access(group: &Group, kubernetes: Option<KubernetesNames>, cx: &Context<'_>) 
         uses_fleet_key: cx.shared.node.has_fleet_key,
         lacks_fleet_key: fleet_key::is_missing(cx.shared),
         other_fleet_keys: fleet_key::others(cx),
+        machines: machines(group, cx),
+        has_marks: group.has_marks(),
     }
+}
+
+/// The IP addresses of the servers and daemons that are shown by a host name.
+fn machines(group: &Group, cx: &Context<'_>) -> BTreeMap<String, String> {
+    let instances =
+        std::iter::once(&group.primary).chain(group.peers.values()).chain(group.replicas.values());
+    let mut machines = BTreeMap::new();
+    let mut local_ip = None;
+    for instance in instances {
+        local_ip = local_ip.or_else(|| cx.local_ip(instance.link));
+        if cx.shared.announce_hostnames
+            && !instance.address.is_literal()
+            && let Some(ip) = instance.address.ip
+        {
+            machines.insert(shown(&instance.address, cx), ip.to_string());
+        }
+    }
+    // A daemon doesn't resolve the name that it announces, unless a server has the same name.
+    if let Some(name) = &cx.shared.announce_ip
+        && name.parse::<std::net::IpAddr>().is_err()
+        && let Some(ip) = cx.shared.names.known(name).or(local_ip)
+    {
+        machines.insert(own_address(group, cx), ip.to_string());
+    }
+    machines
 }
 
 fn node_rules(group: &Group, cx: &Context<'_>) -> Vec<NodeRules> {

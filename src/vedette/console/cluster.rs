@@ -85,9 +85,22 @@ pub(super) fn check(explanations: &mut [Explanation], options: &str) -> Result<(
         let data: Vec<&str> = std::iter::once(facts.primary.address.as_str()).chain(replicas).collect();
         let daemons: Vec<&str> = facts.daemons.iter().map(|daemon| daemon.address.as_str()).collect();
         let results = examine(&facts.group, &data, &daemons, &objects);
+        let machines = kubernetes_nodes(&objects, &[data, daemons].concat());
+        explanation.check_on_machines(machines);
         add(&mut explanation.checkup, results);
     }
     Ok(())
+}
+
+/// The Kubernetes nodes of the Pods at these addresses.
+fn kubernetes_nodes(objects: &Objects, addresses: &[&str]) -> BTreeMap<String, String> {
+    let mut nodes = BTreeMap::new();
+    for address in addresses {
+        if let Some(node) = pod(objects, address).and_then(|pod| pod["spec"]["nodeName"].as_str()) {
+            nodes.insert((*address).to_owned(), node.to_owned());
+        }
+    }
+    nodes
 }
 
 /// The Pod at an address, which is an IP or begins with the Pod's name.

@@ -199,6 +199,7 @@ daemon() {
     local file=/etc/redis/sentinel-$1.conf name=sentinel-$1
     [ "$1" != 26379 ] || file=/etc/redis/sentinel.conf name=redis-sentinel
     sed '/^sentinel monitor/s/127.0.0.1/10.0.0.1/; /^logfile/d' "$servers/etc/redis/sentinel.conf" >"$file"
+    [ "$1" = 26379 ] || echo "sentinel announce-ip 10.0.0.$(($1 - 26378))" >>"$file"
     chown redis:redis "$file"
     start "$name" "$2" "$file" --port "$1" --daemonize no "${@:3}"
 }

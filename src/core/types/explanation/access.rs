@@ -41,6 +41,13 @@ pub struct Access {
     /// The daemons whose recent hellos have another fleet key, as `host:port`. No key also counts as another one.
     #[doc(hidden)]
     pub other_fleet_keys: Vec<String>,
+    /// The machines of the servers and daemons whose `host:port` doesn't show it, such as the IP address for a host name.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub machines: BTreeMap<String, String>,
+    /// Whether marks are turned on for the group.
+    #[doc(hidden)]
+    pub has_marks: bool,
 }
 
 /// The names of a group's objects on Kubernetes.

@@ -1,13 +1,55 @@
 //! Checks of the addresses and ids by which the members know each other.
 
+use super::commands::host;
 use super::facts::{Facts, Node};
-use super::verdict::{Verdict, advice};
+use super::machines::Machine;
+use super::verdict::{Found, Severity, Verdict, advice};
 
 pub(super) fn is_loopback(address: &str) -> bool {
-    address.starts_with("127.") || address.starts_with("[::1]") || address.starts_with("localhost:")
+    !host(address).is_empty() && Machine::parse(host(address)) == Machine::Local
+}
+
+impl Facts {
+    /// The loopback address of a server that is or may become the primary, in a group on several machines.
+    ///
+    /// Each daemon reaches a different server at that address, so a failover can leave two primaries.
+    pub(super) fn ambiguous_server(&self) -> Option<&str> {
+        // A replica that is down for this daemon and linked to the primary may be promoted by another daemon.
+        let replicas = self.replicas.iter().filter(|one| one.priority != 0 && (!one.node.down || one.online));
+        // With Leases the addresses come from the Pods, so the primary's list doesn't matter.
+        let doubled = if self.access.kubernetes.is_none() { self.doubled_address.as_ref() } else { None };
+        let mut all = std::iter::once(&self.primary.address)
+            .chain(replicas.map(|one| &one.node.address))
+            .chain(doubled);
+        let address = all.find(|address| is_loopback(address))?;
+        self.spans_machines().then_some(address.as_str())
+    }
+}
+
+fn ambiguous(facts: &Facts, address: &str) -> Found {
+    let short = if address == facts.primary.address {
+        "Monitor the primary at an address that all machines reach"
+    } else {
+        "Set replica-announce-ip on each server to an address that all machines reach"
+    };
+    Found {
+        title: "A server is known by a loopback address",
+        why: format!(
+            "The group runs on several machines, and {address} means a different server on each of them. A failover \
+             can leave two primaries, or none."
+        ),
+        remedy: format!(
+            "{short}. Then send SENTINEL RESET to one daemon after the other, so that they forget {address}."
+        ),
+        command: if facts.access.kubernetes.is_none() { facts.reset_sentinels() } else { String::new() },
+        short: short.to_owned(),
+    }
 }
 
 pub(super) fn addresses(facts: &Facts) -> Verdict {
+    if let Some(address) = facts.ambiguous_server() {
+        return Verdict::Found(Severity::Fails, ambiguous(facts, address));
+    }
     let nodes = std::iter::once(&facts.primary).chain(facts.replicas.iter().map(|replica| &replica.node));
     // The first daemon is the one that reports. How the others reach it is known only to them.
     let all: Vec<&str> = nodes

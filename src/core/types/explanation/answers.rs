@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::facts::{Activity, Facts, Obstacle, Writes};
 use super::findings::Finding;
+use super::machines::misplacement;
 use super::next_primary::WRITES;
 use super::outage::Outage;
 use super::outlook::Outlook;
@@ -319,11 +320,15 @@ fn watching(facts: &Facts) -> Answer {
     let (fit, replicas) = (facts.fit().count(), facts.replicas.len());
     let (up, known) = (facts.daemons_up(), facts.daemons.len());
     let detail = Text::new(format!("{fit} of {replicas} replicas are fit, {up} of {known} daemons are up."));
-    if let Some((title, why)) = hindered_writes(facts) {
+    let remote = facts.with_remote_replicas();
+    let hindrance = misplacement(facts).or_else(|| hindered_writes(facts));
+    if let Some((title, why)) = hindrance.or_else(|| hindered_writes(remote.as_ref()?)) {
         let line = Text::new(format!("{title}: {why}")).continued();
         return answer(Tone::Plain, Text::new(title), Text::new(format!("{why}.")), line);
     }
-    if let Some(loss) = facts.loss_by_failover().filter(|_| facts.could_promote()) {
+    if facts.could_promote()
+        && let Some(loss) = facts.loss_by_failover().or_else(|| remote.as_ref()?.loss_by_failover())
+    {
         return both(Tone::Warning, Text::new(format!("Watching; a failover would lose {loss}")), detail);
     }
     // A replica that has not synchronized yet is still being checked.

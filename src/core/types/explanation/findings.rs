@@ -12,7 +12,7 @@ use super::outage::Outage;
 use super::remedies::remedies;
 use super::text::span;
 use super::verdict::{Found, Severity, Verdict, advice, advice_with};
-use super::{addresses, fleet_key, next_primary, servers};
+use super::{addresses, fleet_key, machines, next_primary, servers};
 
 /// A member that has not replied for this time is taken to be gone.
 pub const STALE_AFTER: Duration = Duration::from_secs(3600);
@@ -79,6 +79,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("writes", writes),
     (servers::CONNECTIONS, servers::connections),
     ("pause", super::pause::check),
+    ("addresses", addresses::addresses),
     ("replicas", replicas),
     ("quorum", quorum),
     (Finding::AGREEMENT, agreement),
@@ -88,13 +89,12 @@ const CHECKS: &[(&str, Check)] = &[
     ("replication", super::replication::replication),
     ("stale-daemons", stale_daemons),
     ("spare-daemon", spare_daemon),
-    ("hosts", hosts),
+    (machines::CHECK, hosts),
     ("lone-quorum", lone_quorum),
     ("numbers", super::numbers::numbers),
     ("rights", rights),
     (Finding::REFUSALS, refusals),
     ("second-replica", second_replica),
-    ("addresses", addresses::addresses),
     ("unreachable", addresses::unreachable),
     ("same-id", addresses::same_id),
     ("resynchronization", servers::resynchronization),
@@ -318,8 +318,12 @@ fn spare_daemon(facts: &Facts) -> Verdict {
     )
 }
 
-/// After the loss of one host, enough daemons and a replica must be left.
+/// After the loss of one host, enough daemons and a replica must be left. Only the loss of the primary's host
+/// needs a failover, so the others get advice.
 fn hosts(facts: &Facts) -> Verdict {
+    if let Some(shortage) = facts.machine_shortage() {
+        return Verdict::Found(Severity::Fails, shortage.finding(facts));
+    }
     let (up, needed) = (facts.daemons_up(), facts.votes_needed());
     let daemons = || facts.daemons.iter().filter(|daemon| !daemon.down && !is_loopback(&daemon.address));
     for daemon in daemons() {

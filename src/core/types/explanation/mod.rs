@@ -17,6 +17,7 @@ mod fleet_key;
 mod follower;
 mod logins;
 mod loss;
+mod machines;
 mod next_primary;
 mod node_rules;
 mod numbers;
@@ -37,6 +38,8 @@ mod strict_facts;
 mod text;
 mod verdict;
 mod writes;
+
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
@@ -195,6 +198,22 @@ impl Explanation {
         access.nodes.iter_mut().for_each(|known| known.login = None);
         access.nodes.extend(nodes);
         findings::check_again(&mut self.checkup, &before, &self.facts);
+        self.update_answers();
+    }
+
+    /// Checks the group again, with the machines that a command has found for the addresses of its servers and daemons.
+    #[doc(hidden)]
+    pub fn check_on_machines(&mut self, machines: BTreeMap<String, String>) {
+        self.facts.access.machines.extend(machines);
+        let Some(shortage) = self.facts.machine_shortage() else { return };
+        let checkup = &mut self.checkup;
+        match checkup.findings.iter().position(|finding| finding.check == machines::CHECK) {
+            Some(index) => drop(checkup.findings.remove(index)),
+            None => checkup.passed = checkup.passed.saturating_sub(1),
+        }
+        let verdict = verdict::Verdict::Found(Severity::Fails, shortage.finding(&self.facts));
+        checkup.add(&self.facts, machines::CHECK, verdict);
+        checkup.findings.sort_by_key(|finding| finding.severity);
         self.update_answers();
     }
 

@@ -92,7 +92,8 @@ impl Facts {
         Outlook::worst(outlooks.chain(doubt.map(Outlook::Unknown)))
     }
 
-    /// Whether a failover would work now: a replica would be promoted, and is known to accept writes then.
+    /// Whether a failover would work now: a replica would be promoted, and is known to accept writes then. In a
+    /// group on several machines, that must also hold if the primary's whole machine is lost.
     #[must_use]
     pub fn could_fail_over(&self) -> bool {
         self.would_failover_work() == Some(true)
@@ -101,8 +102,17 @@ impl Facts {
     /// The same. `None` if it is unknown whether the new primary would accept writes.
     #[doc(hidden)]
     pub fn would_failover_work(&self) -> Option<bool> {
-        match self.worst_outlook(Promotion::Failover) {
-            _ if !self.could_promote() => Some(false),
+        if !self.could_promote() || self.ambiguous_server().is_some() || self.machine_shortage().is_some() {
+            return Some(false);
+        }
+        let mut outlook = self.worst_outlook(Promotion::Failover);
+        if outlook == Some(Outlook::Accepts)
+            && self.writes.has_primary()
+            && let Some(left) = self.with_remote_replicas()
+        {
+            outlook = left.worst_outlook(Promotion::Failover);
+        }
+        match outlook {
             Some(Outlook::Accepts) => Some(true),
             Some(Outlook::Unknown(_)) => None,
             Some(Outlook::Refuses(_)) | None => Some(false),
