@@ -103,7 +103,7 @@ async fn serve(config: Config, log: &Telemetry, host: &dyn Host) -> Result<u8, S
     for line in bound.notices() {
         log.line(Level::Notice, None, &line);
     }
-    let admin = open_admin(&config, log)?;
+    let admin = http::Bound::configured(&config, log).map_err(StartError::new)?;
     host.bound();
 
     let level = Rc::new(Cell::new(config.general.loglevel));
@@ -193,32 +193,12 @@ async fn serve(config: Config, log: &Telemetry, host: &dyn Host) -> Result<u8, S
     tokio::task::spawn_local(secrets.clone().watch(Rc::downgrade(&driver)));
     if let Some(admin) = admin {
         admin
-            .with_token_sources(config.own.admin_token_sources.clone())
             .serve(&driver, config.own.admin_hosts.clone(), config.own.admin_tokens.clone())
             .map_err(StartError::new)?;
     }
     host.ready();
     let reload_links = || reload_links(&config.general, &driver);
     Ok(serve_until_shutdown(&driver, &secrets, signals, host, &reload_links).await)
-}
-
-/// Only the last address must work. Earlier versions ignored the other lines, so a file may have one that is out of date.
-fn open_admin(config: &Config, log: &Telemetry) -> Result<Option<http::Bound>, StartError> {
-    let Some(last) = config.own.admin else { return Ok(None) };
-    let mut bound = http::Bound::open(&last.to_string()).map_err(StartError::new)?;
-    for addr in config.own.fleet.admin.all.iter().filter(|addr| **addr != last) {
-        match bound.open_also(*addr) {
-            Ok(()) => {
-                log.line(Level::Notice, None, &format!("The admin port listens on {addr}, besides {last}"));
-            }
-            Err(error) => log.line(
-                Level::Warning,
-                None,
-                &format!("{error}. Correct or remove that 'vedette admin' line"),
-            ),
-        }
-    }
-    Ok(Some(bound))
 }
 
 /// Passes the events of the watches and the answers to calls to the engine.

@@ -5,6 +5,7 @@
 //! hangs, clients get an error response instead of no response.
 
 mod api;
+mod opening;
 mod roles;
 mod routes;
 mod ui;
@@ -34,9 +35,10 @@ const WAITING: usize = 32;
 /// The admin port after it was opened. It isn't served yet.
 #[derive(Debug)]
 pub struct Bound {
-    port: Port,
-    /// The addresses of further `vedette admin` lines.
-    further: Vec<Port>,
+    addr: SocketAddr,
+    ports: Vec<Port>,
+    /// The addresses that couldn't be opened yet.
+    pending: Vec<SocketAddr>,
     /// Addresses from which tokens are accepted, besides loopback.
     token_sources: Vec<IpAddr>,
 }
@@ -82,24 +84,14 @@ impl Bound {
     /// # Errors
     /// The system refuses it.
     pub fn open(addr: &str) -> Result<Self, Error> {
-        Ok(Self { port: Port::open(addr)?, further: Vec::new(), token_sources: Vec::new() })
-    }
-
-    /// Opens a further address.
-    pub(crate) fn open_also(&mut self, addr: SocketAddr) -> Result<(), Error> {
-        self.further.push(Port::open(&addr.to_string())?);
-        Ok(())
-    }
-
-    /// Also accepts tokens from these addresses.
-    pub(crate) fn with_token_sources(self, token_sources: Vec<IpAddr>) -> Self {
-        Self { token_sources, ..self }
+        let port = Port::open(addr)?;
+        Ok(Self { addr: port.addr(), ports: vec![port], pending: Vec::new(), token_sources: Vec::new() })
     }
 
     /// The address of the port.
     #[must_use]
     pub const fn addr(&self) -> SocketAddr {
-        self.port.addr()
+        self.addr
     }
 
     /// Serves the port. Must be called on the event loop's [`tokio::task::LocalSet`]. `hosts` are names that the
@@ -115,16 +107,27 @@ impl Bound {
         tokens: Option<PathBuf>,
     ) -> Result<(), Error> {
         let (ask, mut asked) = mpsc::channel(WAITING);
-        let (hub, mut access) = (Hub::new(driver.events()), Access::new(hosts, tokens));
-        access.token_sources.clone_from(&self.token_sources);
-        let ports: Vec<Port> = std::iter::once(self.port).chain(self.further).collect();
+        let hub = Hub::new(driver.events());
+        let access = Access::new(hosts, tokens);
+        let sources = access.token_sources.clone();
         // A client on this host that connects to one of these addresses also sends from it.
-        access.token_sources.extend(ports.iter().map(|port| port.addr().ip().to_canonical()));
+        let own_addresses = self.ports.iter().map(|port| port.addr().ip().to_canonical());
+        for ip in own_addresses.chain(self.token_sources) {
+            sources.add(ip);
+        }
         let router = routes::router(routes::State::new(ask, driver.metrics().exposition(), hub, access));
-        for port in ports {
+        for port in self.ports {
             port.serve(router.clone())?;
         }
         let driver = Rc::downgrade(driver);
+        for addr in self.pending {
+            tokio::task::spawn_local(opening::serve_later(
+                addr,
+                router.clone(),
+                sources.clone(),
+                driver.clone(),
+            ));
+        }
         tokio::task::spawn_local(async move {
             while let Some(query) = asked.recv().await {
                 let Some(driver) = driver.upgrade() else { return };

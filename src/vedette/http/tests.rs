@@ -23,7 +23,7 @@ fn open() -> Port {
     let hub = Hub::new(tokio::sync::watch::Sender::new(0).subscribe());
     let exposition = Metrics::new(Registry::new()).unwrap().exposition();
     let state = routes::State::new(ask, exposition, hub, Access::default());
-    bound.port.serve(routes::router(state)).unwrap();
+    bound.ports.into_iter().next().unwrap().serve(routes::router(state)).unwrap();
     Port { addr, asked }
 }
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::{Path as FilePath, PathBuf};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use axum::RequestPartsExt as _;
@@ -50,8 +50,22 @@ pub(in crate::http) struct Access {
     /// `vedette admin-token-file`. Without it, all actions are refused.
     pub(in crate::http) tokens: Option<PathBuf>,
     /// `vedette admin-token-from`: addresses from which tokens are accepted, besides loopback.
-    pub(in crate::http) token_sources: Vec<IpAddr>,
+    pub(in crate::http) token_sources: TokenSources,
     failures: Mutex<BTreeMap<IpAddr, Vec<Instant>>>,
+}
+
+/// Clones share the list, because an address of the admin port is added when it opens.
+#[derive(Clone, Debug, Default)]
+pub(in crate::http) struct TokenSources(Arc<Mutex<Vec<IpAddr>>>);
+
+impl TokenSources {
+    pub(in crate::http) fn add(&self, ip: IpAddr) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).push(ip);
+    }
+
+    fn check(&self, peer: IpAddr) -> Result<(), Problem> {
+        super::token::check_source(peer, &self.0.lock().unwrap_or_else(PoisonError::into_inner))
+    }
 }
 
 impl Access {
@@ -64,7 +78,7 @@ impl Access {
         let Some(path) = self.tokens.clone() else {
             return Err(problem::locked("this daemon has no 'vedette admin-token-file'"));
         };
-        super::token::check_source(peer, &self.token_sources)?;
+        self.token_sources.check(peer)?;
         if self.failed(peer, false) >= MOST_FAILURES {
             return Err(problem::too_many("wait a minute before the next attempt"));
         }

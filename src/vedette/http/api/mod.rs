@@ -22,7 +22,7 @@ use utoipa::{OpenApi as _, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-pub(super) use self::actions::Access;
+pub(super) use self::actions::{Access, TokenSources};
 pub(super) use self::stream::Hub;
 use super::Query;
 use super::routes::State;
