@@ -13,6 +13,8 @@ use crate::types::maintenance::is_unknown_subcommand;
 const UNCHANGED: &str = "Nothing was changed";
 const UNFINISHED: &str =
     "While the node follows the primary, the daemons find it again. Then repeat this command";
+const REFUSES_WRITES: &str = "It will then refuse writes (NOREPLICAS), because it has min-replicas-to-write. To fix that, \
+                              give it replicas of its own, or set min-replicas-to-write to 0 afterwards.";
 
 pub(super) async fn run(args: &NodeArgs, report: &mut Report) -> Result<Exit, Failure> {
     let mut first = Source::new(&args.connect)?;
@@ -35,6 +37,11 @@ pub(super) async fn run(args: &NodeArgs, report: &mut Report) -> Result<Exit, Fa
         facts.replicas.len().saturating_sub(1)
     );
     report.terminal.paragraph("", &text)?;
+    // INFO has this number whenever min-replicas-to-write is in effect, also on a replica.
+    let needs_replicas = node.server.good_replicas.is_some() || facts.strict_in_force().is_some();
+    if needs_replicas {
+        report.terminal.paragraph("", REFUSES_WRITES)?;
+    }
     if !report.confirms(args.yes, &format!("Detach {at}?"))? {
         return Ok(Exit::Found);
     }
@@ -55,8 +62,10 @@ pub(super) async fn run(args: &NodeArgs, report: &mut Report) -> Result<Exit, Fa
         )?;
     }
     terminal.line("If its command line has --replicaof, remove that before its next start.")?;
-    if node.server.guards_writes == Some(true) {
-        terminal.line("It accepts writes after CONFIG SET min-replicas-to-write 0.")?;
+    if needs_replicas {
+        let (fix, command) = facts.set_on_nodes(&[node], "min-replicas-to-write", "0");
+        terminal.paragraph("", &format!("It refuses writes until it has replicas, or needs none. {fix}"))?;
+        terminal.commands(2, &command)?;
     }
     Ok(Exit::Done)
 }
