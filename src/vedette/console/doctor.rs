@@ -8,7 +8,7 @@ use super::source::Source;
 use super::table::Terminal;
 use super::votes::Votes;
 use super::{Exit, Failure, cluster, daemons, nodes};
-use crate::types::explanation::{Checkup, Explanation, Finding, Severity, Tone};
+use crate::types::explanation::{Checkup, Explanation, Facts, Finding, Severity, Tone};
 
 /// The kubectl plugin passes its options in this environment variable.
 pub(super) const KUBECTL: &str = "VEDETTE_KUBECTL";
@@ -29,6 +29,9 @@ pub(super) async fn run(args: &DoctorArgs, terminal: &mut Terminal) -> Result<Ex
         cluster::check(&mut explanations, &options)?;
         of_resources = cluster::check_resources(args.group.as_deref(), &options);
     }
+    if args.output == Output::Text {
+        print_note_on_marks(&explanations, terminal)?;
+    }
     let checkups: Vec<Checkup> = explanations.into_iter().map(|explanation| explanation.checkup).collect();
     let mut findings: Vec<&Finding> =
         checkups.iter().flat_map(|checkup| &checkup.findings).chain(&of_resources).chain(&missing).collect();
@@ -39,6 +42,43 @@ pub(super) async fn run(args: &DoctorArgs, terminal: &mut Terminal) -> Result<Ex
         Output::Text => print(&checkups, &findings, &gaps, fails, args.connect.has_node_login(), terminal)?,
     }
     Ok(if fails > 0 { Exit::Found } else { Exit::Done })
+}
+
+/// Whether the group's AOFs contain marks.
+fn has_marked_files(facts: &Facts) -> bool {
+    let mut nodes = std::iter::once(&facts.primary).chain(facts.replicas.iter().map(|replica| &replica.node));
+    facts.access.has_marks && nodes.any(|node| node.server.appends == Some(true))
+}
+
+/// This is a note and not a finding, because it applies to healthy groups, and nothing needs to be fixed.
+fn print_note_on_marks(explanations: &[Explanation], terminal: &mut Terminal) -> Result<(), Failure> {
+    let mut marked = explanations.iter().map(|one| &one.facts).filter(|facts| has_marked_files(facts));
+    let Some(first) = marked.next() else { return Ok(()) };
+    let more = more_groups(marked.count());
+    let turn_off = if first.primary.server.is_of_operator() {
+        "set vedette.dev/marks to \"no\" in spec.service.annotations of the RedisGroup".to_owned()
+    } else if first.access.kubernetes.as_ref().is_some_and(|names| names.service.is_some()) {
+        "annotate the Service with vedette.dev/marks=no".to_owned()
+    } else {
+        format!("restart each daemon with 'vedette marks {} no' in its file", first.group)
+    };
+    let text = format!(
+        "{}{more}: The AOFs contain marks, so a server won't start if rename-command renames or removes FUNCTION. \
+         Restrict it by ACLs instead, or remove the marks first: {turn_off}, wait until FUNCTION LIST shows no \
+         vedette_mark, and let BGREWRITEAOF finish on every server.",
+        first.group
+    );
+    terminal.paragraph("note    ", &text)?;
+    Ok(())
+}
+
+/// The words that follow the name of the first group.
+fn more_groups(count: usize) -> String {
+    match count {
+        0 => String::new(),
+        1 => " and 1 more group".to_owned(),
+        more => format!(" and {more} more groups"),
+    }
 }
 
 /// What wasn't checked in a group. `silent` are the daemons whose views couldn't be compared.
@@ -70,11 +110,7 @@ fn print(
         advice += usize::from(first.severity == Severity::Advice);
         let same = if first.severity == Severity::Advice { same.count() } else { 0 };
         let groups: BTreeSet<&str> = rest.iter().take(same + 1).map(|one| one.group.as_str()).collect();
-        let more = match groups.len() - 1 {
-            0 => String::new(),
-            1 => " and 1 more group".to_owned(),
-            more => format!(" and {more} more groups"),
-        };
+        let more = more_groups(groups.len() - 1);
         print_finding(first, &more, terminal)?;
         rest = others.get(same..).unwrap_or_default();
     }
