@@ -1,10 +1,13 @@
 //! Incidents as a person meets them: the answers must be true, and each remedy must work as it is pasted into a shell.
 
+mod admin_port;
 mod answers;
 mod fleet;
 mod logins;
+mod machines;
 mod outlook;
 mod remedies;
+mod warnings;
 
 use std::path::Path;
 use std::process::{Command, Output, Stdio};

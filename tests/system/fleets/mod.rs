@@ -8,7 +8,7 @@ mod administrators;
 mod elections;
 mod endurance;
 mod faults;
-mod fleet;
+pub(crate) mod fleet;
 mod health;
 mod ledger;
 mod mixed;
