@@ -16,11 +16,10 @@ fn protected() -> Node {
     Node::start(&NodeSpec { lines, login: Login::password(PASSWORD), ..NodeSpec::default() })
 }
 
-/// The line of the guide that defines this user, with the password `secret`.
-fn documented_user(name: &str) -> String {
-    let guide = include_str!("../../../docs/backups.md");
-    let line = guide.lines().find(|line| line.starts_with(&format!("user {name} "))).unwrap();
-    line.replace(">PASSWORD", ">secret")
+/// The line that `vedette acl` prints for this role, with the password `secret`.
+fn documented_user(role: &str) -> String {
+    let printed = Site::new().shell(&format!("$VEDETTE acl {role}")).ok().out;
+    printed.trim().replace(">PASSWORD", ">secret")
 }
 
 #[test]
@@ -92,7 +91,7 @@ fn the_documented_rights_suffice_with_tls() {
         programs: vec![Program::subject()],
         quorum: 1,
         node_lines: vec![documented_user("backup"), documented_user("restore")],
-        head: vec![documented_user("backup-daemon")],
+        head: vec![documented_user("backup --on daemons")],
         certs: Some(Rc::clone(&certs)),
         ..Spec::default()
     };
