@@ -4,6 +4,7 @@ mod profile;
 pub(crate) mod transport;
 
 use std::env;
+use std::path::Path;
 use std::str::FromStr;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -74,10 +75,15 @@ pub struct Allowed {
 }
 
 /// A client of one bucket. It opens no connection yet.
-pub(super) fn connect(scheme: &str, bucket: &str, allowed: Allowed) -> Result<Client, Error> {
+pub(super) fn connect(
+    scheme: &str,
+    bucket: &str,
+    allowed: Allowed,
+    added: &[(String, String)],
+) -> Result<Client, Error> {
     let variables =
         env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
-    build(scheme, bucket, allowed, &variables.collect::<Vec<_>>())
+    build(scheme, bucket, allowed, &variables.chain(added.iter().cloned()).collect::<Vec<_>>())
 }
 
 fn build(
@@ -92,6 +98,8 @@ fn build(
         base: 4.0,
     };
     let retry = RetryConfig { backoff, max_retries: 7, retry_timeout: RETRY_TIMEOUT };
+    let authority = variables.iter().find(|(name, path)| name == "VEDETTE_STORE_CA" && !path.is_empty());
+    let authority = authority.map(|(_, path)| Path::new(path));
     let built: object_store::Result<Client> = match scheme {
         "s3" => {
             let given = Settings::read("AWS_", variables)?;
@@ -117,7 +125,7 @@ fn build(
                 ""
             };
             given.check_words(&[S3::Region, S3::DefaultRegion])?;
-            let options = given.client(&[S3::Endpoint, S3::S3Endpoint], allowed)?;
+            let options = given.client(&[S3::Endpoint, S3::S3Endpoint], allowed, authority)?;
             let start = AmazonS3Builder::new()
                 .with_client_options(options)
                 .with_retry(retry)
@@ -140,7 +148,7 @@ fn build(
             // The library takes the first of these that is given.
             let key = [keys[3], keys[0], keys[1], keys[2]].into_iter().find_map(|key| given.of(key).next());
             key.map_or(Ok(()), check_google_key)?;
-            let options = given.client(&[Google::BaseUrl], allowed)?;
+            let options = given.client(&[Google::BaseUrl], allowed, authority)?;
             let start = GoogleCloudStorageBuilder::new()
                 .with_client_options(options)
                 .with_retry(retry)
@@ -168,7 +176,7 @@ fn build(
                 return Err(Error::Usage(text));
             }
             given.check_words(&[Azure::AccountName])?;
-            let options = given.client(&[Azure::Endpoint], allowed)?;
+            let options = given.client(&[Azure::Endpoint], allowed, authority)?;
             let start = MicrosoftAzureBuilder::new()
                 .with_client_options(options)
                 .with_retry(retry)
@@ -262,7 +270,12 @@ impl<'a, K: FromStr + PartialEq + Copy> Settings<'a, K> {
     }
 
     /// Checks the endpoints, and returns the options of the HTTP client.
-    fn client(&self, endpoints: &[K], allowed: Allowed) -> Result<ClientOptions, Error> {
+    fn client(
+        &self,
+        endpoints: &[K],
+        allowed: Allowed,
+        authority: Option<&Path>,
+    ) -> Result<ClientOptions, Error> {
         for (name, value) in self.of(endpoints) {
             // A login or a signature in the URL must not be repeated.
             if value.contains(['@', '?', '#']) {
@@ -291,7 +304,7 @@ impl<'a, K: FromStr + PartialEq + Copy> Settings<'a, K> {
             .with_timeout_disabled()
             .with_read_timeout(READ_TIMEOUT)
             .with_dns_resolver(Arc::new(Resolver));
-        with_roots(options)
+        with_roots(options, authority)
     }
 
     fn apply<B>(&self, builder: B, set: fn(B, K, &'a str) -> B) -> B {
@@ -300,19 +313,19 @@ impl<'a, K: FromStr + PartialEq + Copy> Settings<'a, K> {
 }
 
 /// Adds the machine's CA certificates, or Mozilla's if it has none. The library would read them once for each client.
-fn with_roots(options: ClientOptions) -> Result<ClientOptions, Error> {
-    let roots = [super::endpoint::public_roots()?, further_roots()?].concat();
+fn with_roots(options: ClientOptions, authority: Option<&Path>) -> Result<ClientOptions, Error> {
+    let roots = [super::endpoint::public_roots()?, further_roots(authority)?].concat();
     let usable = roots.iter().filter(|root| rustls::RootCertStore::empty().add((*root).clone()).is_ok());
     let usable = usable.filter_map(|root| Certificate::from_der(root).ok());
     Ok(usable.fold(options.with_no_system_certificates(true), ClientOptions::with_root_certificate))
 }
 
 /// The CAs in the file that `VEDETTE_STORE_CA` names. A private store may still get its keys from a public service.
-fn further_roots() -> Result<Vec<rustls::pki_types::CertificateDer<'static>>, Error> {
-    let Some(path) = env::var_os("VEDETTE_STORE_CA").filter(|path| !path.is_empty()) else {
+fn further_roots(authority: Option<&Path>) -> Result<Vec<rustls::pki_types::CertificateDer<'static>>, Error> {
+    let Some(path) = authority else {
         return Ok(Vec::new());
     };
-    let found = rustls_native_certs::load_certs_from_paths(Some(path.as_ref()), None).certs;
+    let found = rustls_native_certs::load_certs_from_paths(Some(path), None).certs;
     if found.is_empty() {
         return Err(Error::Usage(format!(
             "VEDETTE_STORE_CA is '{}', where no certificate can be read",

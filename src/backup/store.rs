@@ -86,9 +86,19 @@ pub fn check_name(name: &str) -> Result<PathPart<'_>, Error> {
 impl Store {
     /// Opens no connection yet. `create`: a missing folder is made.
     pub fn open(location: &Location, allowed: Allowed, create: bool) -> Result<Self, Error> {
+        Self::open_with(location, allowed, create, &[])
+    }
+
+    /// As [`Self::open`], with variables in addition to those of the environment.
+    pub fn open_with(
+        location: &Location,
+        allowed: Allowed,
+        create: bool,
+        added: &[(String, String)],
+    ) -> Result<Self, Error> {
         let (client, prefix) = match location {
             Location::Bucket { scheme, bucket, prefix } => {
-                (cloud::connect(scheme, bucket, allowed)?, prefix.clone())
+                (cloud::connect(scheme, bucket, allowed, added)?, prefix.clone())
             }
             Location::Folder(path) => {
                 let unusable =
