@@ -7,7 +7,8 @@ use clap::{Args, Subcommand};
 use crate::agent::{BootArgs, LeaveArgs, ReadyArgs};
 use crate::console::acl::AclArgs;
 use crate::console::args::{
-    DoctorArgs, ExplainArgs, GetArgs, HistoryArgs, ListArgs, ResetArgs, StatusArgs, SwitchoverArgs, WatchArgs,
+    ConfigArgs, DoctorArgs, ExplainArgs, GetArgs, HistoryArgs, ListArgs, ResetArgs, StatusArgs,
+    SwitchoverArgs, WatchArgs,
 };
 use crate::console::backup::{BackupArgs, RestoreArgs};
 use crate::console::change_args::{AddArgs, PauseArgs, RemoveArgs, ResumeArgs, SetArgs};
@@ -26,7 +27,8 @@ use crate::operator::OperatorArgs;
 pub(super) enum Command {
     /// Show whether clients can write, what vedette is doing, and what you should do
     ///
-    /// Exit status: 0 if all groups are healthy, 1 if a group has no primary or a failover would fail.
+    /// Exit status: 0 if all groups are healthy, 1 if a group has no primary or a failover would fail. Without --at, it
+    /// is never 0 while the daemon on this machine is stopped.
     ///
     /// If --at names a node of a Redis Cluster, it shows that cluster's shards and slots. The user and the
     /// password are then those of its nodes.
@@ -113,6 +115,10 @@ pub(super) enum Command {
     /// Replace PASSWORD, and add the line to the configuration file or the ACL file of every server. The command connects
     /// to nothing.
     Acl(AclArgs),
+    /// Show the addresses, credentials and store that commands use, and where each setting comes from
+    ///
+    /// It sends no command to a server, and shows no password. For the settings of a group, use 'vedette get'.
+    Config(ConfigArgs),
     /// Show a failover on real processes.
     Demo(DemoArgs),
     /// Prepare a data node's Pod: Redis then starts without a role, and the vedettes assign one

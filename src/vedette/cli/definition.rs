@@ -15,7 +15,7 @@ pub(super) const GROUPS: [(&str, &[&str]); 7] = [
         &["switchover", "pause", "resume", "get", "set", "add", "remove", "reset", "detach", "promote"],
     ),
     ("Back up and restore", &["backup", "restore"]),
-    ("Set up machines", &["demo", "init", "acl", "forward", "convert", "repair"]),
+    ("Set up machines", &["demo", "init", "config", "acl", "forward", "convert", "repair"]),
     ("Run on Kubernetes", &["operator", "ui", "manager", "record"]),
     ("Inside the Pods of data nodes", &["boot", "ready", "leave"]),
     ("About this program", &["version", "help", "man", "completions"]),

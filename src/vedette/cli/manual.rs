@@ -4,17 +4,20 @@ use clap::CommandFactory as _;
 
 use super::definition::{Cli, EXAMPLES, GROUPS};
 
-const FILES: [(&str, &str); 3] = [
+const FILES: [(&str, &str); 4] = [
     (
         "~/.config/vedette/fleet.conf, /etc/vedette/fleet.conf",
         "Says where the fleet is. Each line is NAME VALUE, named as the options: at, sentinel-user, sentinel-pass-file, \
          node-user, node-pass-file, cacert, cert, key, tls, check-names, store, origin, identity, encrypt-to, allow-http, \
-         instance-credentials. Unless --config names it, it applies only to the daemons in its 'at' line.",
+         instance-credentials. The files in this list add to each other, and the first that has a setting wins.",
     ),
     (
         "/etc/vedette/sentinel.conf, /etc/redis/sentinel.conf, /etc/valkey/sentinel.conf",
-        "The file of the daemon on this machine. Without a fleet.conf, the commands take addresses, passwords and \
-         certificates from it.",
+        "The file of the daemon on this machine. The commands take addresses, passwords and certificates from it.",
+    ),
+    (
+        "/etc/default/vedette-backup-GROUP, /etc/default/vedette-backup",
+        "The environment of the backup units. 'backup' and 'restore' take the store and its keys from it.",
     ),
     ("/var/lib/vedette/backups", "The default store of backups."),
 ];

@@ -67,6 +67,8 @@ impl Request {
                 return refuse(&format!("{first} is an option of redis-server, and this is a Sentinel"));
             }
             _ if !has_tools(&name) => {}
+            // Earlier releases start a daemon with a file of this name.
+            "config" if console::is_daemon_file(Path::new("config")) => {}
             word if Command::has_subcommand(word) => return command(args),
             word if is_meant_as_command(word) => return help(word, args),
             word if word.starts_with('-') => {

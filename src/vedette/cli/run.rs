@@ -57,6 +57,7 @@ fn run(command: Command, commit: Option<&str>) -> ExitCode {
         Command::Explain(args) => ended(start::explain(args)),
         Command::Doctor(args) => ended(start::doctor(args)),
         Command::History(args) => ended(start::history(args)),
+        Command::Config(args) => ended(start::config(args)),
         Command::Get(args) => ended(start::get(args)),
         Command::Set(args) => ended(start::set(args)),
         Command::Switchover(args) => ended(start::switchover(args)),

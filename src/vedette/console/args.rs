@@ -144,6 +144,18 @@ pub(crate) struct ListArgs {
     pub(super) connect: ConnectArgs,
 }
 
+/// Arguments of `vedette config`.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct ConfigArgs {
+    /// Show the credentials and the store of this group. [default: the only one in the daemon's file]
+    pub(super) group: Option<String>,
+    /// Form of the output.
+    #[arg(short, long, value_enum, default_value_t)]
+    pub(super) output: Output,
+    #[command(flatten)]
+    pub(super) connect: ConnectArgs,
+}
+
 /// Arguments of `vedette get`.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct GetArgs {

@@ -84,7 +84,7 @@ impl ForwardArgs {
 }
 
 pub(super) async fn run(mut args: ForwardArgs) -> Result<Exit, Failure> {
-    args.logins.settle()?;
+    args.logins.settle_for_proxy()?;
     // With a name, the forwarder starts also while no daemon answers.
     group::select(&mut args.group, &mut args.logins, group::Search::ForName).await?;
     args.logins.drop_needless_user().await?;

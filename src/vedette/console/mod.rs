@@ -47,6 +47,7 @@ mod watch;
 use std::future::Future;
 
 pub(crate) use self::addresses::{hide_logins, refuse_logins};
+pub(crate) use self::connection::is_daemon_file;
 pub use self::kubectl::run_as_plugin;
 pub use self::released::{
     Command, ConnectArgs, DoctorArgs, ExplainArgs, HistoryArgs, NAMES, ResetArgs, StatusArgs, SwitchoverArgs,

@@ -3,7 +3,8 @@
 use std::future::Future;
 
 use super::args::{
-    DoctorArgs, ExplainArgs, GetArgs, HistoryArgs, ListArgs, ResetArgs, StatusArgs, SwitchoverArgs, WatchArgs,
+    ConfigArgs, DoctorArgs, ExplainArgs, GetArgs, HistoryArgs, ListArgs, ResetArgs, StatusArgs,
+    SwitchoverArgs, WatchArgs,
 };
 use super::backup::{BackupArgs, RestoreArgs};
 use super::change_args::{AddArgs, PauseArgs, RemoveArgs, ResumeArgs, SetArgs};
@@ -32,8 +33,16 @@ pub(crate) fn status(mut args: StatusArgs) -> Ended {
             }
             result => result,
         };
-        result.map_err(|failure| args.connect.explain(failure))
+        let exit = result.map_err(|failure| args.connect.explain(failure))?;
+        if exit == Exit::Done {
+            args.connect.check_local_daemon().await?;
+        }
+        Ok(exit)
     })
+}
+
+pub(crate) fn config(args: ConfigArgs) -> Ended {
+    complete(async { super::connection::show::run(args, &mut Terminal::standard()) })
 }
 
 pub(crate) fn doctor(args: DoctorArgs) -> Ended {

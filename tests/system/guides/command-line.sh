@@ -26,6 +26,22 @@ until vedette status; do sleep 0.1; done
 run 'vedette list'
 grep 'mymaster  10.0.0.1:6379' "${printed:?}"
 
+# Neither the package's sample nor a file with only a store hides the daemon's passwords.
+install -D -m 644 config/sentinel.conf /etc/vedette/sentinel.conf
+echo 'store /var/lib/elsewhere' | install -m 600 /dev/stdin /etc/vedette/fleet.conf
+vedette list
+vedette config | grep 'store .*/etc/vedette/fleet.conf .*/var/lib/elsewhere'
+# A user who may not read that file can ask a daemon, but takes no backup into the default store.
+as_user() { setpriv --reuid redis --regid redis --init-groups "$@"; }
+for mode in 755 750; do
+    chmod $mode /etc/vedette
+    as_user vedette list --at 10.0.0.2
+    not as_user vedette backup take 2>"$printed"
+    grep 'failed to use the configuration' "$printed"
+done
+as_user vedette list
+rm -r /etc/vedette
+
 # The second half runs on a machine without a daemon.
 rm /etc/redis/sentinel.conf
 not vedette list

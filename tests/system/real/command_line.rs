@@ -151,6 +151,24 @@ fn the_file_of_a_daemon_has_the_logins_and_the_certificates() {
 }
 
 #[test]
+fn status_fails_while_the_local_daemon_is_stopped() {
+    let mut desk = Desk::start(None);
+    let status = format!("vedette -c {} status", desk.group.sentinels[0].conf().display());
+    eventually("the file has the other daemons", || {
+        desk.group.sentinels[0].conf_text().matches("known-sentinel").count() == 2
+    });
+    eventually("another daemon reports no problem", || {
+        desk.run(&format!("{status} --at {}", desk.at(1))).0 == 0
+    });
+    desk.group.sentinels[0].kill();
+    for arguments in ["", NAME, "-o json"] {
+        let (code, out, errors) = desk.run(&format!("{status} {arguments}"));
+        let has_report = out.contains(&format!("127.0.0.1:{}", desk.group.primary_port()));
+        assert!(code != 0 && has_report && errors.contains(&desk.at(0)), "{code} {out}{errors}");
+    }
+}
+
+#[test]
 fn get_takes_the_group_from_the_file_when_another_daemon_answers() {
     let mut desk = Desk::start(None);
     eventually("the file has the other daemons", || {

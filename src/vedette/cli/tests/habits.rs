@@ -11,7 +11,7 @@ use crate::cli::{Invocation, completions, manual, parse, usage_status};
 
 /// Commands that report, and change neither a fleet nor its data.
 const READING: &str =
-    "status,list,watch,explain,doctor,history,get,version,backup find,backup list,backup verify";
+    "status,list,watch,explain,doctor,history,get,config,version,backup find,backup list,backup verify";
 /// Commands that run until they are stopped, run in Pods, or print a fixed text.
 const OTHERS: &str = "forward,backup follow,demo,operator,ui,manager,record,boot exec,boot cluster,ready,leave,acl,man,completions";
 /// Commands that reach no fleet, or whose options are the settings of a Pod or of a new daemon.

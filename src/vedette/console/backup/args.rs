@@ -20,11 +20,10 @@ use crate::backup::scratch::Program;
 use crate::backup::source::Source;
 use crate::backup::store::{Allowed, Location, Store};
 use crate::console::addresses::{Secretive, data_node};
-use crate::console::connection::{BackupSettings, ConnectArgs};
+use crate::console::connection::{BackupSettings, ConnectArgs, DEFAULT_STORE, StoreVariables};
 use crate::console::group::ONLY;
 use crate::console::{Failure, Output};
 
-const DEFAULT_STORE: &str = "/var/lib/vedette/backups";
 /// `prune` relies on this limit.
 const LONGEST_TIMEOUT: Duration = Duration::from_hours(24);
 
@@ -350,11 +349,13 @@ impl StoreArgs {
         given.map(owner).transpose().map_err(wrong)
     }
 
+    /// The store in the option or the variable.
+    pub(super) fn given(&self) -> Option<String> {
+        self.store.clone().or_else(|| std::env::var("VEDETTE_STORE").ok().filter(|text| !text.is_empty()))
+    }
+
     pub(super) fn location(&self) -> Result<Location, Failure> {
-        let given = self
-            .store
-            .clone()
-            .or_else(|| std::env::var("VEDETTE_STORE").ok().filter(|text| !text.is_empty()));
+        let given = self.given();
         Ok(Location::parse(given.as_deref().or(self.file.store.as_deref()).unwrap_or(DEFAULT_STORE))?)
     }
 
@@ -363,7 +364,8 @@ impl StoreArgs {
             http: self.allow_http || self.file.allows_http,
             instance_credentials: self.instance_credentials || self.file.uses_instance_credentials,
         };
-        Ok(Store::open(&self.location()?, allowed, create)?)
+        let added = self.file.variables.missing_in(&StoreVariables::of_process());
+        Ok(Store::open_with(&self.location()?, allowed, create, &added)?)
     }
 }
 

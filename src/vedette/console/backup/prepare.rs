@@ -6,53 +6,52 @@ use super::args::{BackupArgs, BackupCommand, Common, RestoreArgs, SourceArgs, St
 use crate::backup::endpoint::Endpoint;
 use crate::backup::store::{Store, check_name};
 use crate::console::Failure;
-use crate::console::connection::{BackupSettings, ConnectArgs};
+use crate::console::connection::{BackupSettings, ConnectArgs, Needs};
 use crate::console::group::{self, Search};
 
 /// Returns the connection options.
 pub(in crate::console) async fn prepare(args: &mut BackupArgs) -> Result<ConnectArgs, Failure> {
     match &mut args.command {
         BackupCommand::Take(args) => {
-            let file = settle_common(&mut args.common)?;
-            add_recipients(&mut args.encrypt_to, file);
+            args.common.logins.settle_for_backups(named(&args.group))?;
             let has_file = args.import.file.is_some();
             running_group(&mut args.group, &args.source, has_file, &mut args.common.logins).await?;
-            settle_tls(args.source.node.as_mut(), &args.common.logins).await;
+            settle_writer(&args.common.logins, &mut args.common.store, &args.group, &mut args.encrypt_to)?;
+            add_identity(&mut args.common.identity, &args.common.store.file);
             Ok(args.common.logins.clone())
         }
         BackupCommand::Follow(args) => {
-            let file = settle(&mut args.logins, &mut args.store)?;
-            add_recipients(&mut args.encrypt_to, file);
+            args.logins.settle_for_backups(named(&args.group))?;
             running_group(&mut args.group, &args.source, false, &mut args.logins).await?;
-            settle_tls(args.source.node.as_mut(), &args.logins).await;
+            settle_writer(&args.logins, &mut args.store, &args.group, &mut args.encrypt_to)?;
             Ok(args.logins.clone())
         }
         BackupCommand::Find(args) => {
             let mut connect = ConnectArgs::of_file(args.config.clone());
-            let file = settle(&mut connect, &mut args.store)?;
-            add_identity(&mut args.identity, &file);
-            stored_group(&mut args.name, &args.store).await?;
+            settle(&mut connect, &mut args.store, named(&args.name), Needs::Store)?;
+            add_identity(&mut args.identity, &args.store.file);
+            stored_group(&mut args.name, &mut args.store, &connect).await?;
             Ok(connect)
         }
         BackupCommand::List(args) => {
-            settle(&mut args.connect, &mut args.store)?;
+            settle(&mut args.connect, &mut args.store, args.name.as_deref(), Needs::Store)?;
             Ok(args.connect.clone())
         }
         BackupCommand::Verify(args) => {
-            settle_common(&mut args.common)?;
-            stored_group(&mut args.name, &args.common.store).await?;
+            settle_common(&mut args.common, &args.name, Needs::Store)?;
+            stored_group(&mut args.name, &mut args.common.store, &args.common.logins).await?;
             if args.common.logins.names_daemon() {
                 choose(&mut args.common.logins).await;
             }
             Ok(args.common.logins.clone())
         }
         BackupCommand::Prune(args) => {
-            settle(&mut args.connect, &mut args.store)?;
-            stored_group(&mut args.name, &args.store).await?;
+            settle(&mut args.connect, &mut args.store, named(&args.name), Needs::Store)?;
+            stored_group(&mut args.name, &mut args.store, &args.connect).await?;
             Ok(args.connect.clone())
         }
-        BackupCommand::Earlier { common, .. } => {
-            settle_common(common)?;
+        BackupCommand::Earlier { name, common, .. } => {
+            settle_common(common, name, Needs::Store)?;
             Ok(common.logins.clone())
         }
         BackupCommand::RunServer { .. } => Ok(ConnectArgs::default()),
@@ -61,19 +60,23 @@ pub(in crate::console) async fn prepare(args: &mut BackupArgs) -> Result<Connect
 
 /// Returns the connection options.
 pub(in crate::console) async fn prepare_restore(args: &mut RestoreArgs) -> Result<ConnectArgs, Failure> {
-    settle_common(&mut args.common)?;
     let has_file = args.import.file.is_some();
+    let needs = if args.live || has_file { Needs::Nothing } else { Needs::Store };
+    settle_common(&mut args.common, &args.name, needs)?;
     if args.live || has_file {
         running_group(&mut args.name, &args.source, has_file, &mut args.common.logins).await?;
     } else {
-        stored_group(&mut args.name, &args.common.store).await?;
+        stored_group(&mut args.name, &mut args.common.store, &args.common.logins).await?;
     }
     if let Some(target) = &args.into_group {
         args.common.logins.select_group(target);
         choose(&mut args.common.logins).await;
     }
-    settle_tls(args.source.node.as_mut(), &args.common.logins).await;
-    settle_tls(args.into_node.as_mut(), &args.common.logins).await;
+    // Only the other server's `rediss://` shows that the TLS options may not be meant for a `redis://` URL.
+    if [&args.source.node, &args.into_node].into_iter().flatten().any(|node| node.needs_tls) {
+        settle_tls(args.source.node.as_mut(), &args.common.logins).await;
+        settle_tls(args.into_node.as_mut(), &args.common.logins).await;
+    }
     Ok(args.common.logins.clone())
 }
 
@@ -86,16 +89,25 @@ async fn settle_tls(node: Option<&mut Endpoint>, connect: &ConnectArgs) {
     }
 }
 
-fn settle(connect: &mut ConnectArgs, store: &mut StoreArgs) -> Result<BackupSettings, Failure> {
-    connect.settle()?;
-    store.file = connect.backups();
-    Ok(store.file.clone())
+fn named(group: &str) -> Option<&str> {
+    (group != group::ONLY).then_some(group)
 }
 
-fn settle_common(common: &mut Common) -> Result<BackupSettings, Failure> {
-    let file = settle(&mut common.logins, &mut common.store)?;
-    add_identity(&mut common.identity, &file);
-    Ok(file)
+fn settle(
+    connect: &mut ConnectArgs,
+    store: &mut StoreArgs,
+    group: Option<&str>,
+    needs: Needs,
+) -> Result<(), Failure> {
+    connect.settle_for_backups(group)?;
+    store.file = connect.backups(group, store.given().as_deref(), needs)?;
+    Ok(())
+}
+
+fn settle_common(common: &mut Common, group: &str, needs: Needs) -> Result<(), Failure> {
+    settle(&mut common.logins, &mut common.store, named(group), needs)?;
+    add_identity(&mut common.identity, &common.store.file);
+    Ok(())
 }
 
 fn add_identity(given: &mut Option<PathBuf>, file: &BackupSettings) {
@@ -104,10 +116,19 @@ fn add_identity(given: &mut Option<PathBuf>, file: &BackupSettings) {
     }
 }
 
-fn add_recipients(given: &mut Vec<String>, file: BackupSettings) {
-    if given.is_empty() {
-        *given = file.encrypt_to;
+/// Completes the store and the recipients of a command that writes backups. Each group may have its own.
+fn settle_writer(
+    connect: &ConnectArgs,
+    store: &mut StoreArgs,
+    group: &str,
+    recipients: &mut Vec<String>,
+) -> Result<(), Failure> {
+    let needs = if recipients.is_empty() { Needs::StoreAndRecipients } else { Needs::Store };
+    store.file = connect.backups(Some(group), store.given().as_deref(), needs)?;
+    if recipients.is_empty() {
+        recipients.clone_from(&store.file.encrypt_to);
     }
+    Ok(())
 }
 
 /// If no daemon answers, the command fails at the first one, and writes its report. A follower waits.
@@ -131,12 +152,18 @@ async fn running_group(
     group::select(name, connect, if needs_daemon { Search::Optional } else { Search::ForName }).await
 }
 
-async fn stored_group(name: &mut String, store: &StoreArgs) -> Result<(), Failure> {
+async fn stored_group(
+    name: &mut String,
+    store: &mut StoreArgs,
+    connect: &ConnectArgs,
+) -> Result<(), Failure> {
     if name == group::ONLY {
         *name = group::only(
             stored_names(&store.open(false)?).await?,
             &format!("the store {}", store.location()?),
         )?;
+        // This group's timer may have moved on to a store of its own. Unreadable files have been reported already.
+        store.file = connect.backups(Some(name.as_str()), store.given().as_deref(), Needs::Nothing)?;
     }
     Ok(())
 }

@@ -24,6 +24,8 @@ pub(super) struct Daemon {
     own: Vec<Address>,
     /// Its port, if it listens on all addresses of this machine.
     open_port: Option<u16>,
+    /// A daemon has saved its state in the file, so it is no untouched sample.
+    pub(super) has_run: bool,
     pub(super) groups: BTreeMap<String, Group>,
 }
 
@@ -67,13 +69,14 @@ pub(super) fn read(path: &Path) -> Result<(Settings, Daemon), String> {
     own.extend(lines.announce_ip.clone().map(|host| (host, announced_port)));
     let is_open = bound.is_empty() || bound.iter().any(|host| reachable(host) != *host);
     let groups = lines.groups.iter().map(|one| (one.name.to_string(), group(&config, one))).collect();
+    let has_run = lines.my_id.is_some() || at.len() > 1;
     let settings = Settings {
         at,
         daemons: daemon_account(&config),
         nodes: Account::default(),
         tls: tls(&config, uses_tls),
     };
-    Ok((settings, Daemon { own, open_port: is_open.then_some(port), groups }))
+    Ok((settings, Daemon { own, open_port: is_open.then_some(port), has_run, groups }))
 }
 
 impl Daemon {

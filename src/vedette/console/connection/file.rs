@@ -1,110 +1,95 @@
-//! Finds and reads the file that says where the fleet is.
-//!
-//! A file that the user names always applies. A default file applies only to its own fleet, so that its passwords reach
-//! no other server:
-//!
-//! - Each daemon in `--at` or VEDETTE_AT must be in the file.
-//! - Without such an address, a daemon's file gives way to another server at 127.0.0.1:26379, the default address.
-//! - A daemon's file is skipped if it or its certificates can't be read. So is a password file that it names.
+//! One configuration file: a `fleet.conf`, a daemon's file, or the environment file of the backup timer.
 
+use std::collections::BTreeMap;
+use std::fmt;
 use std::fs::File;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use super::daemon_file::{self, Daemon};
 use super::fleet_conf;
-use super::settings::{Account, BackupSettings, Password, Settings, Variables};
+use super::settings::{Account, BackupSettings, Password, Settings};
 use crate::console::Failure;
 use crate::console::addresses::{default_daemon, is_same};
 use crate::files::text::decode;
 use crate::files::{self, LARGEST_CONFIG};
-use crate::link::login::{Address, certificates};
+use crate::link::login::Address;
 use crate::types::text::with_port;
-
-const SYSTEM_FILE: &str = "/etc/vedette/fleet.conf";
-const DAEMON_FILES: [&str; 3] =
-    ["/etc/vedette/sentinel.conf", "/etc/redis/sentinel.conf", "/etc/valkey/sentinel.conf"];
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct FleetFile {
     pub(super) path: PathBuf,
     /// The user hasn't named it.
     pub(super) is_default: bool,
+    pub(super) is_of_timer: bool,
+    /// The command asks other daemons than its own, so it only supplies the store.
+    pub(super) is_of_other_fleet: bool,
     pub(super) settings: Settings,
     pub(super) backups: BackupSettings,
-    /// `None` for a `fleet.conf`.
+    /// The names of the settings that it has, and where each is written. The timer has up to two files.
+    pub(super) places: BTreeMap<String, PathBuf>,
+    /// Only for a daemon's file.
     pub(super) daemon: Option<Daemon>,
 }
 
-/// The machine that a command runs on. Tests replace it.
-pub(super) struct Machine<'a> {
-    pub(super) variable: Variables<'a>,
-    /// The places of `fleet.conf`, the first one first.
-    pub(super) fleet_files: Vec<PathBuf>,
-    pub(super) daemon_files: Vec<PathBuf>,
-    /// Whether a server listens at the default address.
-    pub(super) has_default_daemon: &'a dyn Fn() -> bool,
+/// A file that a command doesn't use.
+#[derive(Clone, Debug)]
+pub(super) struct Skipped {
+    pub(super) path: PathBuf,
+    pub(super) reason: Reason,
+    pub(super) why: String,
 }
 
-/// The result of the search for a default file.
-#[derive(Default)]
-pub(super) struct Found {
-    pub(super) file: Option<FleetFile>,
-    /// Why the first file that exists isn't used.
-    pub(super) skipped: Option<String>,
-    /// That file has settings for backups.
-    pub(super) skips_backups: bool,
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Reason {
+    /// It has a mistake, or nobody can read it.
+    Invalid,
+    /// It exists, and this user may not read it.
+    Forbidden,
+    /// This user may not enter its directory, so it may or may not exist.
+    Hidden,
+    /// It has the backup settings of another fleet.
+    OtherStore,
+    /// Only its addresses and credentials are left out.
+    Credentials,
+    /// Only its `--encrypt-to` is left out.
+    Recipients,
+    /// It has nothing for this command.
+    Unrelated,
 }
 
-impl<'a> Machine<'a> {
-    pub(super) fn new(variable: Variables<'a>, has_default_daemon: &'a dyn Fn() -> bool) -> Self {
-        let folder = |name| variable(name).map(PathBuf::from).filter(|folder| folder.is_absolute());
-        let own = folder("XDG_CONFIG_HOME").or_else(|| Some(folder("HOME")?.join(".config")));
-        let own = own.map(|folder| folder.join("vedette/fleet.conf"));
-        let fleet_files = own.into_iter().chain([SYSTEM_FILE.into()]).collect();
-        Self {
-            variable,
-            fleet_files,
-            daemon_files: DAEMON_FILES.map(PathBuf::from).into(),
-            has_default_daemon,
-        }
+impl Skipped {
+    pub(super) fn new(path: &Path, reason: Reason, why: String) -> Self {
+        Self { path: path.to_owned(), reason, why }
     }
 
-    /// The first default file that applies to the daemons in `at`.
-    pub(super) fn find(&self, at: &[Address]) -> Result<Found, Failure> {
-        let mut found = Found::default();
-        for path in self.fleet_files.iter().chain(&self.daemon_files).filter(|path| path.exists()) {
-            let is_for_commands = self.fleet_files.contains(path);
-            let why = match FleetFile::read(path) {
-                Ok(file) => match self.obstacle(&file, at) {
-                    None => return Ok(Found { file: Some(file.into_default()), ..Found::default() }),
-                    Some(why) => {
-                        found.skips_backups |= file.backups != BackupSettings::default();
-                        why
-                    }
-                },
-                Err(Unusable::Forbidden) => "this user may not read it".to_owned(),
-                Err(error) if is_for_commands => return Err(error.about(path)),
-                Err(Unusable::Wrong(why)) => why,
-            };
-            found.skipped.get_or_insert_with(|| format!("'{}' was not used: {why}", path.display()));
-        }
-        Ok(found)
+    pub(super) fn invalid(path: &Path, why: impl fmt::Display) -> Self {
+        Self::new(path, Reason::Invalid, why.to_string())
     }
 
-    /// Why a default file doesn't apply.
-    fn obstacle(&self, file: &FleetFile, at: &[Address]) -> Option<String> {
-        if let Some(other) = at.iter().find(|one| !file.has_daemon(one)) {
-            return Some(unlisted(other));
-        }
-        let daemon = file.daemon.as_ref()?;
-        if at.is_empty() && !daemon.is_at(&default_daemon()) && (self.has_default_daemon)() {
-            return Some("another server has the default address. --config uses the file".to_owned());
-        }
-        let tls = &file.settings.tls;
-        tls.with
-            .and_then(|_| certificates(&tls.cacert, &tls.cert, &tls.key).err())
-            .map(|error| error.to_string())
+    pub(super) fn failure(&self) -> Failure {
+        Failure::Usage(format!("failed to use the configuration '{}': {}", self.path.display(), self.why))
+    }
+
+    /// The error of a command that may need a setting from this file. `options` would replace the file.
+    pub(super) fn needed(&self, options: &str) -> Failure {
+        Failure::Usage(format!(
+            "{}. Make it readable, or give {options}. With --config /dev/null no file is read",
+            self.failure()
+        ))
+    }
+}
+
+impl fmt::Display for Skipped {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let part = match self.reason {
+            Reason::Credentials => "The login in ",
+            Reason::Recipients => "--encrypt-to in ",
+            Reason::Invalid | Reason::Forbidden | Reason::Hidden | Reason::OtherStore | Reason::Unrelated => {
+                ""
+            }
+        };
+        write!(out, "{part}'{}' was not used: {}", self.path.display(), self.why)
     }
 }
 
@@ -113,50 +98,77 @@ pub(super) fn unlisted((host, port): &Address) -> String {
     format!("it doesn't list {}. --config uses it for any address", with_port(host, port))
 }
 
-enum Unusable {
-    Forbidden,
-    Wrong(String),
-}
-
-impl Unusable {
-    fn about(self, path: &Path) -> Failure {
-        let why = match self {
-            Self::Forbidden => "this user may not read it".to_owned(),
-            Self::Wrong(why) => why,
-        };
-        Failure::Usage(format!("failed to use the configuration '{}': {why}", path.display()))
+/// The content of a file, in UTF-8.
+pub(super) fn read_text(path: &Path) -> Result<Vec<u8>, Skipped> {
+    match files::read(path, LARGEST_CONFIG).and_then(|bytes| Ok(decode(&bytes)?.into_owned())) {
+        Ok(text) => Ok(text),
+        Err(error) if error.kind() == ErrorKind::PermissionDenied => {
+            Err(Skipped::new(path, Reason::Forbidden, "this user may not read it".to_owned()))
+        }
+        Err(error) => Err(Skipped::invalid(path, error)),
     }
 }
 
 impl FleetFile {
     /// Reads the file in `--config` or VEDETTE_CONFIG.
     pub(super) fn named(path: &Path) -> Result<Self, Failure> {
-        // The usual way to say "no file".
-        if path == Path::new("/dev/null") {
-            return Ok(Self { path: path.to_owned(), ..Self::default() });
-        }
-        Self::read(path).map_err(|error| error.about(path))
+        Self::read(path).map_err(|error| error.failure())
     }
 
-    fn read(path: &Path) -> Result<Self, Unusable> {
-        let unreadable = |error: std::io::Error| {
-            if error.kind() == ErrorKind::PermissionDenied {
-                Unusable::Forbidden
-            } else {
-                Unusable::Wrong(error.to_string())
-            }
-        };
-        let bytes = files::read(path, LARGEST_CONFIG).map_err(unreadable)?;
-        let text = decode(&bytes).map_err(unreadable)?;
+    /// Reads the file at a default place, if there is one. A broken symbolic link counts as a file.
+    pub(super) fn found(path: &Path) -> Result<Option<Self>, Skipped> {
+        let Err(error) = path.symlink_metadata() else { return Ok(Some(Self::read(path)?.into_default())) };
+        // If even the directory is invisible, it is in the home of another user, as after `su`.
+        if error.kind() == ErrorKind::PermissionDenied && path.parent().is_some_and(Path::exists) {
+            return Err(Skipped::new(
+                path,
+                Reason::Hidden,
+                "this user may not enter its directory".to_owned(),
+            ));
+        }
+        Ok(None)
+    }
+
+    pub(super) fn read(path: &Path) -> Result<Self, Skipped> {
         let file = Self { path: path.to_owned(), ..Self::default() };
+        // The usual way to say "no file".
+        if path == Path::new("/dev/null") {
+            return Ok(file);
+        }
+        let text = read_text(path)?;
         if fleet_conf::is_of_daemon(&text) {
-            let (settings, daemon) = daemon_file::read(path).map_err(Unusable::Wrong)?;
+            let (settings, daemon) = daemon_file::read(path).map_err(|why| Skipped::invalid(path, why))?;
             return Ok(Self { settings, daemon: Some(daemon), ..file });
         }
-        let whole = std::path::absolute(path).map_err(unreadable)?;
-        let (settings, backups) =
-            fleet_conf::parse(&text, whole.parent().unwrap_or(&whole)).map_err(Unusable::Wrong)?;
-        Ok(Self { settings, backups, ..file })
+        let whole = std::path::absolute(path).map_err(|why| Skipped::invalid(path, why))?;
+        let (settings, backups) = fleet_conf::parse(&text, whole.parent().unwrap_or(&whole))
+            .map_err(|why| Skipped::invalid(path, why))?;
+        let places = fleet_conf::names(&text).into_iter().map(|name| (name, path.to_owned())).collect();
+        Ok(Self { settings, backups, places, ..file })
+    }
+
+    pub(super) fn skipped(&self, why: String) -> Skipped {
+        let has_store = self.backups != BackupSettings::default();
+        Skipped::new(&self.path, if has_store { Reason::OtherStore } else { Reason::Unrelated }, why)
+    }
+
+    /// The file that has the setting `name`.
+    pub(super) fn place(&self, name: &str) -> String {
+        self.places.get(name).unwrap_or(&self.path).display().to_string()
+    }
+
+    /// Whether it is written for a daemon or the timer, whose users may have fewer permissions than a command needs.
+    pub(super) const fn is_of_service(&self) -> bool {
+        self.daemon.is_some() || self.is_of_timer
+    }
+
+    pub(super) fn has_run(&self) -> bool {
+        self.daemon.as_ref().is_some_and(|daemon| daemon.has_run)
+    }
+
+    /// The address of the daemon whose file this is.
+    pub(super) fn own_address(&self) -> Option<&Address> {
+        self.daemon.as_ref().and(self.settings.at.first())
     }
 
     fn into_default(mut self) -> Self {
@@ -172,7 +184,7 @@ impl FleetFile {
         self
     }
 
-    fn has_daemon(&self, at: &Address) -> bool {
+    pub(super) fn has_daemon(&self, at: &Address) -> bool {
         let listed = &self.settings.at;
         listed.iter().any(|one| is_same(one, at))
             || (listed.is_empty() && is_same(&default_daemon(), at))

@@ -53,10 +53,21 @@ fn statements(text: &[u8]) -> impl Iterator<Item = (usize, Result<Vec<String>, &
     })
 }
 
+/// The first word of each line.
+pub(super) fn names(text: &[u8]) -> BTreeSet<String> {
+    statements(text).filter_map(|(_, words)| Some(words.ok()?.first()?.to_ascii_lowercase())).collect()
+}
+
+/// Resolves a store that is a relative path.
+pub(super) fn store_in(directory: &Path, store: String) -> String {
+    // The store's own parser refuses a mistyped URL, which must not become a directory here.
+    let is_path = !store.contains(':') && !store.starts_with(['~', '$']);
+    if is_path { directory.join(store).display().to_string() } else { store }
+}
+
 /// Whether the text is the configuration of a daemon, and no `fleet.conf`.
 pub(super) fn is_of_daemon(text: &[u8]) -> bool {
-    let names = statements(text).filter_map(|(_, words)| Some(words.ok()?.first()?.to_ascii_lowercase()));
-    let names: BTreeSet<String> = names.collect();
+    let names = names(text);
     OF_DAEMON.iter().any(|name| names.contains(*name)) && !NAMES.iter().any(|name| names.contains(*name))
 }
 
@@ -117,12 +128,7 @@ impl Reader<'_> {
             "tls" if values.is_empty() => settings.tls.with = Some(tls_with("both")?),
             "tls" => settings.tls.with = Some(tls_with(cut(&one()?, LONGEST_SHOWN))?),
             "check-names" => settings.tls.checks_names = switch()?,
-            "store" => {
-                let store = one()?;
-                // The store's own parser refuses a mistyped URL, which must not become a folder here.
-                let is_path = !store.contains(':') && !store.starts_with(['~', '$']);
-                backups.store = Some(if is_path { folder.join(store).display().to_string() } else { store });
-            }
+            "store" => backups.store = Some(store_in(folder, one()?)),
             "origin" => backups.origin = Some(one()?),
             "identity" => backups.identity = Some(path()?),
             "encrypt-to" if values.is_empty() => {

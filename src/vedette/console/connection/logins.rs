@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use bytes::Bytes;
 
-use super::file::{FleetFile, unlisted};
-use super::settings::{Account, Password, Tls};
+use super::file::{FleetFile, Reason, Skipped, unlisted};
+use super::settings::{Account, Password, Settings, Tls};
 use super::{ConnectArgs, TIMEOUT};
 use crate::agent::options::TlsWith;
 use crate::backup::endpoint::Endpoint;
@@ -22,10 +22,38 @@ pub(super) struct Attempt {
     pub(super) passwords: Vec<Password>,
 }
 
+/// The credentials that the files have for one kind of server.
+#[derive(Default)]
+struct Filed {
+    account: Account,
+    /// They are from the file of a daemon or the timer.
+    is_pair: bool,
+}
+
+impl Filed {
+    /// The first file with credentials decides on the user. A later file can only add the password of that user.
+    fn among<'f>(
+        files: impl IntoIterator<Item = &'f FleetFile>,
+        account_in: impl Fn(&FleetFile) -> Account,
+    ) -> Self {
+        let mut filed = Self::default();
+        for file in files {
+            let account = account_in(file);
+            if filed.account.is_empty() {
+                filed = Self { account, is_pair: file.is_of_service() };
+            } else if filed.account.user == account.user {
+                filed.account = filed.account.or(account);
+            }
+        }
+        filed
+    }
+}
+
 impl Attempt {
     /// `shared` is REDISCLI_AUTH. It may be meant for the other login, so the password of the file is tried after it.
     /// In a daemon's file, user and password are a pair: neither is combined with another one.
-    fn new(given: &Account, shared: Option<&Password>, mut filed: Account, is_pair: bool) -> Self {
+    fn new(given: &Account, shared: Option<&Password>, filed: Filed) -> Self {
+        let Filed { account: mut filed, is_pair } = filed;
         if is_pair && filed.user != given.user && (!given.is_empty() || shared.is_some()) {
             filed = Account::default();
         }
@@ -63,38 +91,43 @@ fn always_as_user(mut login: Login) -> Login {
 }
 
 impl ConnectArgs {
-    fn file(&self) -> Option<&FleetFile> {
-        self.settled.file.as_ref()
-    }
-
     fn has_daemon_file(&self) -> bool {
-        self.file().is_some_and(|file| file.daemon.is_some())
+        self.files().any(|file| file.daemon.is_some())
     }
 
-    pub(super) fn tls_settings(&self, file: Option<&FleetFile>) -> Tls {
-        let given = self.settled.given.tls.clone();
-        match file {
-            // A daemon's certificate suits only the daemon's CA.
-            Some(file) if file.daemon.is_none() || given.cacert.is_none() => {
-                given.or(file.settings.tls.clone())
+    /// The TLS settings for the fleet, or for `node`. A certificate suits only its own CA, so the first file that names a
+    /// CA is the last one that counts.
+    pub(super) fn tls_settings(&self, node: Option<&Endpoint>) -> Tls {
+        let mut tls = self.settled.given.tls.clone();
+        let mut is_check_decided = false;
+        for file in self.files_for(node) {
+            if file.is_of_service() && tls.cacert.is_some() {
+                break;
             }
-            Some(_) | None => given,
+            let mut filed = file.settings.tls.clone();
+            filed.checks_names &= !is_check_decided;
+            is_check_decided |= file.places.contains_key("check-names");
+            tls = tls.or(filed);
+            if file.settings.tls.cacert.is_some() {
+                break;
+            }
         }
+        tls
     }
 
     /// The TLS files, by the names of their options. Empty without TLS.
     pub(in crate::console) fn tls_files(&self) -> Vec<(&'static str, PathBuf)> {
-        self.tls_settings(self.file()).files().map(|(option, path)| (option, path.clone())).collect()
+        self.tls_settings(None).files().map(|(option, path)| (option, path.clone())).collect()
     }
 
     pub(super) fn daemon_attempt(&self) -> Attempt {
-        let filed = self.file().map(|file| file.settings.daemons.clone()).unwrap_or_default();
-        Attempt::new(&self.settled.given.daemons, self.settled.shared.as_ref(), filed, self.has_daemon_file())
+        let filed = Filed::among(self.files(), |file| file.settings.daemons.clone());
+        Attempt::new(&self.settled.given.daemons, self.settled.shared.as_ref(), filed)
     }
 
     /// The login on the daemons.
     pub(in crate::console) fn login(&self) -> Result<Login, Failure> {
-        self.daemon_attempt().login(&self.tls_settings(self.file()), TlsWith::Vedettes, false)
+        self.daemon_attempt().login(&self.tls_settings(None), TlsWith::Vedettes, false)
     }
 
     /// As [`Self::login`]. A user without a password logs in, too.
@@ -109,15 +142,17 @@ impl ConnectArgs {
     /// A daemon's user on the other daemons may have fewer rights than a client without a login. So that user of a
     /// default file logs in only if the daemon demands a login.
     pub(in crate::console) async fn drop_needless_user(&mut self) -> Result<(), Failure> {
-        let has_user = |file: &FleetFile| file.is_default && file.settings.daemons.user.is_some();
-        if !self.has_daemon_file() || !self.file().is_some_and(has_user) {
+        let has_user = |file: &FleetFile| {
+            file.is_default && file.is_of_service() && file.settings.daemons.user.is_some()
+        };
+        if !self.files().find(|file| !file.settings.daemons.is_empty()).is_some_and(has_user) {
             return Ok(());
         }
         let anonymous = Login { tls: self.login()?.tls, ..Login::default() };
-        if anonymous.client_within(&self.address()?, TIMEOUT).ask(&["SENTINEL", "MYID"]).await.is_ok()
-            && let Some(file) = &mut self.settled.file
-        {
-            file.settings.daemons = Account::default();
+        if anonymous.client_within(&self.address()?, TIMEOUT).ask(&["SENTINEL", "MYID"]).await.is_ok() {
+            for file in &mut self.settled.found.files {
+                file.settings.daemons = Account::default();
+            }
         }
         Ok(())
     }
@@ -144,35 +179,34 @@ impl ConnectArgs {
         self.settled.group = Some(group.to_owned());
     }
 
-    /// The file, unless it is a default one that doesn't list this node.
-    fn file_for(&self, node: Option<&Endpoint>) -> Option<&FleetFile> {
-        let file = self.file()?;
-        let Some(other) = node.filter(|node| file.is_default && file.group_of(&node.address).is_none())
-        else {
-            return Some(file);
-        };
-        let why =
-            || format!("The login in '{}' was not used: {}", file.path.display(), unlisted(&other.address));
-        self.settled.skipped.get_or_init(why);
-        None
+    /// The files, without the default ones that don't list this node.
+    fn files_for(&self, node: Option<&Endpoint>) -> Vec<&FleetFile> {
+        let Some(node) = node else { return self.files().collect() };
+        let (listing, others): (Vec<_>, Vec<_>) =
+            self.files().partition(|file| !file.is_default || file.group_of(&node.address).is_some());
+        if let Some(file) = others.iter().find(|file| file.settings != Settings::default()) {
+            let skipped = Skipped::new(&file.path, Reason::Credentials, unlisted(&node.address));
+            self.settled.withheld.get_or_init(|| skipped.to_string());
+        }
+        listing
     }
 
     pub(super) fn node_attempt(&self, node: Option<&Endpoint>) -> Attempt {
-        let mut filed = Account::default();
-        if let Some(file) = self.file_for(node) {
+        let filed = Filed::among(self.files_for(node), |file| {
             let group = node.and_then(|node| file.group_of(&node.address)).or(self.settled.group.as_deref());
-            filed = file.node_account(group);
-            // The daemon's own user has no right to read or write keys, and the default user may need no password.
-            if file.is_default && file.daemon.is_some() && filed.user.is_some() {
-                filed = Account::default();
+            let account = file.node_account(group);
+            // The ACL user of a service has no permission to write keys, and the default user may need no password.
+            if file.is_default && file.is_of_service() && account.user.is_some() {
+                return Account::default();
             }
-        }
-        Attempt::new(&self.settled.given.nodes, self.settled.shared.as_ref(), filed, self.has_daemon_file())
+            account
+        });
+        Attempt::new(&self.settled.given.nodes, self.settled.shared.as_ref(), filed)
     }
 
     /// The login on the data nodes of the selected group, or on `node`.
     pub(in crate::console) fn node_login(&self, node: Option<&Endpoint>) -> Result<Login, Failure> {
-        let (tls, by_url) = (self.tls_settings(self.file_for(node)), node.is_some_and(|node| node.needs_tls));
+        let (tls, by_url) = (self.tls_settings(node), node.is_some_and(|node| node.needs_tls));
         let mut login = self.node_attempt(node).login(&tls, TlsWith::Node, by_url)?;
         if let Some(node) = node {
             node.complete(&mut login)?;
@@ -182,13 +216,13 @@ impl ConnectArgs {
 
     /// Whether the data nodes are shown a client certificate.
     pub(in crate::console) fn has_node_certificate(&self) -> bool {
-        let tls = self.tls_settings(self.file());
+        let tls = self.tls_settings(None);
         tls.cert.is_some() && tls.is_for(TlsWith::Node)
     }
 
     /// Whether an option, a variable or the file gives a login that is meant for the data nodes.
     pub(in crate::console) fn has_node_login(&self) -> bool {
-        let mut filed = self.file().into_iter().flat_map(FleetFile::node_accounts);
+        let mut filed = self.files().flat_map(FleetFile::node_accounts);
         !self.settled.given.nodes.is_empty()
             || self.has_daemon_file()
             || filed.any(|account| !account.is_empty())
@@ -200,13 +234,13 @@ impl ConnectArgs {
             return Ok(None);
         }
         let given = &self.settled.given.nodes;
-        let filed = self.file().map(|file| file.node_account(Some(group))).unwrap_or_default();
+        let filed = Filed::among(self.files(), |file| file.node_account(Some(group)));
         // The daemon's own login is known to work.
-        let is_known = given.is_empty() && self.has_daemon_file();
+        let is_known = given.is_empty() && filed.is_pair;
         let shared = if is_known { None } else { self.settled.shared.as_ref() };
-        let mut attempt = Attempt::new(given, shared, filed, self.has_daemon_file());
+        let mut attempt = Attempt::new(given, shared, filed);
         attempt.user.take_if(|user| user == "default");
-        attempt.login(&self.tls_settings(self.file()), TlsWith::Node, false).map(Some)
+        attempt.login(&self.tls_settings(None), TlsWith::Node, false).map(Some)
     }
 
     /// The login on the nodes of a Redis Cluster, where `--at` names a node. Either kind of option gives it.
@@ -216,6 +250,6 @@ impl ConnectArgs {
 
     /// The TLS settings for the data nodes, without a login.
     pub(in crate::console) fn node_tls(&self) -> Result<Login, Failure> {
-        Attempt::default().login(&self.tls_settings(self.file()), TlsWith::Node, false)
+        Attempt::default().login(&self.tls_settings(None), TlsWith::Node, false)
     }
 }

@@ -1,29 +1,36 @@
-//! The options with which every command reaches a fleet. An option beats a variable, and a variable beats the file.
+//! The options with which every command reaches a fleet. An option beats a variable, and a variable beats the files.
 //!
-//! [`ConnectArgs::settle`] reads the variables and the file, and [`ConnectArgs::choose`] finds a daemon that answers.
+//! [`ConnectArgs::settle`] reads the variables and the files, and [`ConnectArgs::choose`] finds a daemon that answers.
 
+mod backups;
 mod daemon_file;
+mod environment_file;
 mod file;
 mod fleet_conf;
 mod logins;
+mod machine;
 mod paste;
 #[cfg(test)]
 mod released;
 mod settings;
+pub(super) mod show;
+mod timer_file;
 
 use std::io::Write as _;
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use clap::Args;
 
+pub(super) use self::backups::{DEFAULT_STORE, Needs};
 pub(super) use self::daemon_file::used_by;
-use self::file::{FleetFile, Machine};
+use self::file::{FleetFile, Reason};
+use self::machine::{Found, Machine};
 pub(super) use self::paste::Paste;
-pub(super) use self::settings::BackupSettings;
 use self::settings::{Account, Password, Settings, Tls};
+pub(super) use self::settings::{BackupSettings, StoreVariables};
 use super::Failure;
 use super::addresses::{DAEMON_PORT, Secretive, daemons, default_daemon};
 use crate::agent::options::TlsWith;
@@ -45,8 +52,8 @@ const HEADING: &str = "Connection";
 /// Where the fleet is, and how to log in.
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct ConnectArgs {
-    /// File with the defaults of these options: a fleet.conf, or a daemon's own file. [default: VEDETTE_CONFIG,
-    /// ~/.config/vedette/fleet.conf, /etc/vedette/fleet.conf, or the file of the daemon on this machine]
+    /// Read only this file: a fleet.conf, or a daemon's own file. [default: VEDETTE_CONFIG, or the files that 'vedette
+    /// config' shows]
     #[arg(short, long, value_name = "FILE", help_heading = HEADING)]
     config: Option<PathBuf>,
     /// Addresses of vedettes or Sentinels, separated by commas. The first that answers is asked. [default: VEDETTE_AT,
@@ -103,14 +110,26 @@ struct Settled {
     wrong_at: Option<String>,
     /// REDISCLI_AUTH, which serves both logins.
     shared: Option<Password>,
-    file: Option<FleetFile>,
-    /// Why a default file, or its login, isn't used.
-    skipped: Arc<OnceLock<String>>,
-    skips_backups: bool,
+    found: Found,
+    /// The place of the fleet.conf that wins over all other files.
+    first_file: Option<PathBuf>,
+    /// The place of the timer's file, if the command reads it.
+    timer_file: Option<PathBuf>,
+    /// Inside a backup unit, the settings that systemd has read from that file.
+    unit: Option<BackupSettings>,
+    /// Why a server got no credentials from the files.
+    withheld: Arc<OnceLock<String>>,
     /// The daemon that has answered.
     chosen: Arc<Mutex<Option<Address>>>,
     /// The group whose data nodes the command uses.
     group: Option<String>,
+}
+
+/// Whether a command reads the backup timer's file, and for which group.
+#[derive(Clone, Copy)]
+enum Timer<'a> {
+    Ignored,
+    Read { group: Option<&'a str> },
 }
 
 impl ConnectArgs {
@@ -124,16 +143,56 @@ impl ConnectArgs {
         Self { at: at.into_iter().map(|one| Listed(vec![one])).collect(), ..Self::default() }
     }
 
-    /// Reads the variables and the file.
+    /// Reads the variables and the files.
     pub(super) fn settle(&mut self) -> Result<(), Failure> {
-        let variable = |name: &str| std::env::var(name).ok().filter(|text| !text.is_empty());
-        let has_default_daemon = || {
-            TcpStream::connect_timeout(&SocketAddr::from((Ipv4Addr::LOCALHOST, DAEMON_PORT)), TIMEOUT).is_ok()
-        };
-        self.settle_on(&Machine::new(&variable, &has_default_daemon))
+        self.settle_on(&Machine::new(&variable, &has_default_daemon), Timer::Ignored)?;
+        self.check_readable()
     }
 
-    fn settle_on(&mut self, machine: &Machine<'_>) -> Result<(), Failure> {
+    /// For the proxy, which only warns of an unreadable file, because its clients have an outage if it doesn't start.
+    pub(super) fn settle_for_proxy(&mut self) -> Result<(), Failure> {
+        self.settle_on(&Machine::new(&variable, &has_default_daemon), Timer::Ignored)?;
+        if let Err(failure) = self.check_readable() {
+            warn(&failure);
+        }
+        Ok(())
+    }
+
+    /// Also reads the timer's file. [`Self::backups`] reports the files that can't be read.
+    pub(super) fn settle_for_backups(&mut self, group: Option<&str>) -> Result<(), Failure> {
+        self.settle_on(&Machine::new(&variable, &has_default_daemon), Timer::Read { group })
+    }
+
+    /// Fails if an unreadable file may name other daemons than those that the command would ask.
+    fn check_readable(&self) -> Result<(), Failure> {
+        let has_own = self.own_file().is_some_and(|file| file.settings != Settings::default());
+        if has_own || !self.settled.given.at.is_empty() {
+            return Ok(());
+        }
+        let forbidden = self.settled.found.skipped.iter().find(|file| file.reason == Reason::Forbidden);
+        forbidden.map_or(Ok(()), |file| Err(file.needed("--at")))
+    }
+
+    /// The files that apply, in the order of their precedence.
+    fn files(&self) -> impl Iterator<Item = &FleetFile> {
+        self.settled.found.files.iter()
+    }
+
+    fn own_file(&self) -> Option<&FleetFile> {
+        self.files().find(|file| Some(&file.path) == self.settled.first_file.as_ref())
+    }
+
+    fn file_with_addresses(&self) -> Option<&FleetFile> {
+        self.files().find(|file| !file.settings.at.is_empty())
+    }
+
+    /// The group of the local daemon, if it has only one.
+    fn only_filed_group(&self) -> Option<String> {
+        let groups = &self.files().find_map(|file| file.daemon.as_ref())?.groups;
+        if groups.len() == 1 { groups.keys().next().cloned() } else { None }
+    }
+
+    fn settle_on(&mut self, machine: &Machine<'_>, timer: Timer<'_>) -> Result<(), Failure> {
         let (options, variables) = (self.options(), Settings::of_variables(machine.variable)?);
         let given = Settings {
             at: options.at,
@@ -150,17 +209,24 @@ impl ConnectArgs {
         }
         settled.shared =
             (machine.variable)("REDISCLI_AUTH").map(|text| Password::Variable("REDISCLI_AUTH", text.into()));
+        settled.unit = timer_file::of_unit(machine.variable);
         match self.config.clone().or_else(|| (machine.variable)("VEDETTE_CONFIG").map(PathBuf::from)) {
-            Some(path) => settled.file = Some(FleetFile::named(&path)?),
+            Some(path) => settled.found = Found::named(&path)?,
             None => {
-                let found = machine.find(&settled.given.at)?;
-                settled.file = found.file;
-                settled.skipped = Arc::new(found.skipped.map(OnceLock::from).unwrap_or_default());
-                settled.skips_backups = found.skips_backups;
+                let mut of_timer = None;
+                if let Timer::Read { group } = timer
+                    && settled.unit.is_none()
+                {
+                    settled.timer_file = Some(machine.timer_file.clone());
+                    // `backups` reports an error, because it knows whether the command depends on this file.
+                    of_timer = timer_file::read(&machine.timer_file, group).ok().flatten();
+                }
+                settled.first_file = machine.fleet_files.first().cloned();
+                settled.found = machine.find(&settled.given.at, of_timer)?;
             }
         }
         *self.settled = settled;
-        self.tls_settings(self.settled.file.as_ref()).check()
+        self.tls_settings(None).check()
     }
 
     /// What the command line says.
@@ -185,18 +251,19 @@ impl ConnectArgs {
 
     /// The daemons, in the order in which they are tried. Never empty.
     pub(super) fn addresses(&self) -> Result<Vec<Address>, Failure> {
-        let Settled { given, wrong_at, file, group, .. } = &*self.settled;
+        let Settled { given, wrong_at, group, .. } = &*self.settled;
         if let Some(why) = wrong_at {
             return Err(Failure::Usage(why.clone()));
         }
-        let filed = file.as_ref().map(|file| file.daemons_of(group.as_deref())).unwrap_or_default();
+        let filed =
+            self.file_with_addresses().map(|file| file.daemons_of(group.as_deref())).unwrap_or_default();
         let mut lists = [given.at.clone(), filed].into_iter();
         Ok(lists.find(|list| !list.is_empty()).unwrap_or_else(|| vec![default_daemon()]))
     }
 
     /// The groups of the daemon whose file gives the addresses, and the file's name. Another daemon may have other groups.
     pub(super) fn filed_groups(&self) -> Option<(Vec<String>, String)> {
-        let file = self.settled.file.as_ref()?;
+        let file = self.file_with_addresses()?;
         let groups = &file.daemon.as_ref()?.groups;
         let applies = self.settled.given.at.is_empty() && !groups.is_empty();
         applies.then(|| (groups.keys().cloned().collect(), format!("'{}'", file.path.display())))
@@ -210,12 +277,12 @@ impl ConnectArgs {
 
     /// Whether the user has named a daemon. A daemon's file that is only found doesn't count.
     pub(super) fn names_daemon(&self) -> bool {
-        let Settled { given, wrong_at, file, .. } = &*self.settled;
+        let Settled { given, wrong_at, .. } = &*self.settled;
         let names = |file: &FleetFile| {
-            let is_only_found = file.is_default && file.daemon.is_some();
+            let is_only_found = file.is_default && file.is_of_service();
             !is_only_found && !file.settings.at.is_empty()
         };
-        !given.at.is_empty() || wrong_at.is_some() || file.as_ref().is_some_and(names)
+        !given.at.is_empty() || wrong_at.is_some() || self.files().any(names)
     }
 
     /// The same logins at another daemon.
@@ -270,23 +337,28 @@ impl ConnectArgs {
         }
     }
 
-    /// The settings for backups in the file. Says so if those of a default file don't apply.
-    pub(super) fn backups(&self) -> BackupSettings {
-        if let Some(why) = self.settled.skipped.get()
-            && self.settled.skips_backups
-        {
-            // There is no other place to report a failed write.
-            let _ = writeln!(std::io::stderr(), "vedette: {why}");
+    /// Fails if the daemon on this machine doesn't answer, unless the user has asked for other daemons. A rolling restart
+    /// must not go on to the next machine just because another daemon has answered.
+    pub(super) async fn check_local_daemon(&self) -> Result<(), Failure> {
+        let Some(local) = &self.settled.found.local_daemon else { return Ok(()) };
+        if !self.settled.given.at.is_empty() || self.address()? == *local {
+            return Ok(());
         }
-        self.settled.file.as_ref().map(|file| file.backups.clone()).unwrap_or_default()
+        let anonymous = Login { tls: self.login()?.tls, ..Login::default() };
+        let Some(why) = silence(&anonymous, local).await else { return Ok(()) };
+        Err(Failure::NoAnswer(format!(
+            "the daemon on this machine doesn't answer at {}: {why}. Start it, or ask only other daemons with --at",
+            with_port(&local.0, local.1)
+        )))
     }
 
-    /// Adds to a failed login why a default file wasn't used.
+    /// Adds to a failed login why files weren't used.
     pub(super) fn explain(&self, failure: Failure) -> Failure {
-        match (failure, self.settled.skipped.get()) {
-            (Failure::NoAnswer(text), Some(why)) => Failure::NoAnswer(format!("{text}. {why}")),
-            (failure, _) => failure,
-        }
+        let Failure::NoAnswer(text) = failure else { return failure };
+        let mut sentences = vec![text];
+        sentences.extend(self.settled.found.skipped.iter().map(ToString::to_string));
+        sentences.extend(self.settled.withheld.get().cloned());
+        Failure::NoAnswer(sentences.join(". "))
     }
 
     /// A client of the daemon.
@@ -303,6 +375,25 @@ impl ConnectArgs {
         let at = self.address()?;
         Ok(self.login()?.client_within(&at, limit).with_patient_lookup())
     }
+}
+
+/// Whether a file has the directives of a daemon. `port` alone doesn't count, because ~/.ssh/config has it, too.
+pub(crate) fn is_daemon_file(path: &Path) -> bool {
+    let names = fleet_conf::names(&file::read_text(path).unwrap_or_default());
+    names.contains("sentinel") || names.contains("vedette")
+}
+
+fn variable(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|text| !text.is_empty())
+}
+
+fn has_default_daemon() -> bool {
+    TcpStream::connect_timeout(&SocketAddr::from((Ipv4Addr::LOCALHOST, DAEMON_PORT)), TIMEOUT).is_ok()
+}
+
+fn warn(text: &dyn std::fmt::Display) {
+    // There is no other place to report a failed write.
+    let _ = writeln!(std::io::stderr(), "vedette: {text}");
 }
 
 /// Why a daemon is of no use. One that refuses the login counts as an answer: the command then names the login.

@@ -64,9 +64,12 @@ impl ConnectArgs {
     pub(in crate::console) fn paste(&self) -> Paste {
         let given = self.options();
         let at: Vec<String> = given.at.iter().map(|(host, port)| with_port(host, port)).collect();
-        let file = self.settled.file.as_ref();
-        // A default fleet.conf wouldn't apply if it names the daemon otherwise than the remedy does.
-        let found = file.filter(|file| file.is_default && file.daemon.is_none()).map(|file| &file.path);
+        // A default fleet.conf wouldn't apply if it names the daemon otherwise than the remedy does. But --config would
+        // hide the other files.
+        let found = match &self.settled.found.files[..] {
+            [file] if file.is_default && !file.is_of_service() && !file.is_of_other_fleet => Some(&file.path),
+            _ => None,
+        };
         let lasting = |path: &Option<std::path::PathBuf>| {
             path.as_deref().filter(|path| is_lasting(path)).map(path_word)
         };

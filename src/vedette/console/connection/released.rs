@@ -37,6 +37,7 @@ fn each_setting_of_a_fleet_conf_keeps_its_meaning() {
         encrypt_to: vec!["age1tlrycxq8swtzy8aedeyxgz4q0v6wvqx5t4pzjn9us3r02py35f7swj4ms6".to_owned()],
         allows_http: true,
         uses_instance_credentials: false,
+        ..BackupSettings::default()
     };
     assert_eq!(backups, expected);
 }

@@ -47,7 +47,7 @@ pub(super) struct Tls {
     pub(super) checks_names: bool,
 }
 
-/// The lines of `fleet.conf` for `backup` and `restore`.
+/// The settings of a file for `backup` and `restore`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(in crate::console) struct BackupSettings {
     pub(in crate::console) store: Option<String>,
@@ -56,6 +56,65 @@ pub(in crate::console) struct BackupSettings {
     pub(in crate::console) encrypt_to: Vec<String>,
     pub(in crate::console) allows_http: bool,
     pub(in crate::console) uses_instance_credentials: bool,
+    pub(in crate::console) variables: StoreVariables,
+}
+
+/// The variables with the keys and the endpoint of an object storage.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub(in crate::console) struct StoreVariables(pub(super) BTreeMap<String, String>);
+
+impl StoreVariables {
+    const PREFIXES: [&str; 4] = ["AWS_", "GOOGLE_", "AZURE_", "VEDETTE_STORE_CA"];
+
+    pub(super) fn among(all: impl IntoIterator<Item = (String, String)>) -> Self {
+        let set = all.into_iter().filter(|(_, value)| !value.is_empty());
+        Self(set.filter(|(name, _)| Self::PREFIXES.iter().any(|prefix| name.starts_with(prefix))).collect())
+    }
+
+    pub(in crate::console) fn of_process() -> Self {
+        let all = std::env::vars_os();
+        Self::among(all.filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok())))
+    }
+
+    /// The variables of a file that complete those of the environment, `own`.
+    ///
+    /// Two sets of keys are never mixed: with AWS_PROFILE in the environment, the file adds only its endpoint and region.
+    /// If the environment has another endpoint, the file adds nothing.
+    pub(in crate::console) fn missing_in(&self, own: &Self) -> Vec<(String, String)> {
+        let mut missing = Vec::new();
+        for prefix in Self::PREFIXES {
+            if own.of(prefix).any(|(name, value)| is_endpoint(name) && self.0.get(name) != Some(value)) {
+                continue;
+            }
+            let has_keys = own.of(prefix).any(|(name, _)| is_credential(name));
+            for (name, value) in self.of(prefix) {
+                let is_replaced = own.0.contains_key(name) || (has_keys && is_credential(name));
+                if !is_replaced {
+                    missing.push((name.clone(), value.clone()));
+                }
+            }
+        }
+        missing
+    }
+
+    fn of(&self, prefix: &'static str) -> impl Iterator<Item = (&String, &String)> {
+        self.0.iter().filter(move |(name, _)| name.starts_with(prefix))
+    }
+}
+
+fn is_endpoint(variable: &str) -> bool {
+    ["ENDPOINT", "BASE_URL", "ACCOUNT_NAME"].iter().any(|part| variable.contains(part))
+}
+
+fn is_credential(variable: &str) -> bool {
+    let parts = ["KEY", "TOKEN", "PROFILE", "CREDENTIALS", "SERVICE_ACCOUNT", "ROLE", "CLIENT"];
+    parts.iter().any(|part| variable.contains(part)) && !variable.contains("_SSE_")
+}
+
+impl std::fmt::Debug for StoreVariables {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        out.debug_list().entries(self.0.keys()).finish()
+    }
 }
 
 impl Settings {

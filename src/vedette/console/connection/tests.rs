@@ -1,3 +1,5 @@
+mod layers;
+
 use std::fs;
 
 use clap::FromArgMatches as _;
@@ -14,7 +16,7 @@ const DAEMON: &str = "port 26379\ndir DIR\nlogfile made.log\nrequirepass inline\
                       vedette auth-pass-file a nodes\n\
                       sentinel known-sentinel a 10.0.0.2 26379 0123456789012345678901234567890123456789\n";
 
-/// A machine with the password files `daemons` and `nodes`. Its default files are `fleet.conf` and `sentinel.conf`.
+/// A machine with the password files `daemons` and `nodes`. Its default files are in the same directory.
 struct Host {
     folder: tempfile::TempDir,
     has_default_daemon: bool,
@@ -46,11 +48,18 @@ impl Host {
         };
         let machine = Machine {
             variable: &variable,
-            fleet_files: vec![self.folder.path().join("fleet.conf")],
-            daemon_files: vec![self.folder.path().join("sentinel.conf")],
+            fleet_files: ["own.conf", "fleet.conf"].map(|name| self.folder.path().join(name)).into(),
+            daemon_files: ["sentinel.conf", "redis.conf", "running.conf"]
+                .map(|name| self.folder.path().join(name))
+                .into(),
+            timer_file: self.folder.path().join("timer"),
+            is_in_use: &|path| path.ends_with("running.conf"),
             has_default_daemon: &|| self.has_default_daemon,
         };
-        connect.settle_on(&machine).map(|()| connect).map_err(|error| error.to_string())
+        connect
+            .settle_on(&machine, Timer::Read { group: None })
+            .map(|()| connect)
+            .map_err(|error| error.to_string())
     }
 
     /// The addresses, the daemons' login and that of the nodes of group `a`.
@@ -81,7 +90,10 @@ fn an_option_beats_a_variable_and_a_variable_beats_the_file() {
     let options = "--at 10.0.0.1 --sentinel-pass-file DIR/nodes --node-user o";
     assert_eq!(host.shown(&format!("{variables} {options}")), "10.0.0.1:26379 :of-nodes o:n");
     assert_eq!(host.shown("--at 10.0.0.1 REDISCLI_AUTH=r"), "10.0.0.1:26379 :r,of-daemons ops:r,of-nodes");
-    assert_eq!(host.settle("").unwrap().backups().store, Some(host.expand("DIR/backups")));
+    assert_eq!(
+        host.settle("").unwrap().backups(None, None, Needs::Store).unwrap().store,
+        Some(host.expand("DIR/backups"))
+    );
     assert!(!format!("{:?}", host.settle("VEDETTE_NODE_PASS=secret").unwrap()).contains("secret"));
 }
 

@@ -1,0 +1,215 @@
+//! Reads the environment files of the backup units, so that `restore` finds the store that they write to.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use super::environment_file::{parse, words};
+use super::file::{FleetFile, Skipped, read_text};
+use super::settings::{self, BackupSettings, Password, Settings, StoreVariables, Variables};
+
+/// The settings that have a variable.
+pub(super) const VARIABLES: [(&str, &str); 14] = [
+    ("config", "VEDETTE_CONFIG"),
+    ("at", "VEDETTE_AT"),
+    ("sentinel-user", "VEDETTE_SENTINEL_USER"),
+    ("sentinel-pass-file", "VEDETTE_SENTINEL_PASS_FILE"),
+    ("sentinel-pass", "VEDETTE_SENTINEL_PASS"),
+    ("node-user", "VEDETTE_NODE_USER"),
+    ("node-pass-file", "VEDETTE_NODE_PASS_FILE"),
+    ("node-pass", "VEDETTE_NODE_PASS"),
+    ("cacert", "VEDETTE_CACERT"),
+    ("cert", "VEDETTE_CERT"),
+    ("key", "VEDETTE_KEY"),
+    ("tls", "VEDETTE_TLS"),
+    ("store", "VEDETTE_STORE"),
+    ("origin", "VEDETTE_BACKUP_ORIGIN"),
+];
+
+/// Values by their names, and the file that has each.
+#[derive(Default)]
+struct Values {
+    texts: BTreeMap<String, String>,
+    places: BTreeMap<String, PathBuf>,
+}
+
+impl Values {
+    fn set(&mut self, name: &str, text: String, place: &Path) {
+        self.texts.insert(name.to_owned(), text);
+        self.places.insert(name.to_owned(), place.to_owned());
+    }
+
+    fn get(&self, name: &str) -> Option<String> {
+        self.texts.get(name).filter(|text| !text.is_empty()).cloned()
+    }
+
+    fn with_place(&self, name: &str) -> Option<(String, PathBuf)> {
+        self.get(name).zip(self.places.get(name).cloned())
+    }
+
+    fn add_file(&mut self, path: &Path) -> Result<(), Skipped> {
+        for (name, text) in parse(&String::from_utf8_lossy(&read_text(path)?)) {
+            self.set(&name, text, path);
+        }
+        Ok(())
+    }
+
+    /// Adds the settings that the variables amount to, under the names of their options.
+    fn add_settings(&mut self) {
+        // The timer's settings win over those of the continuous backup.
+        self.add_options("FOLLOW_OPTIONS");
+        for (name, variable) in VARIABLES {
+            if let Some((text, place)) = self.with_place(variable) {
+                self.set(name, text, &place);
+            }
+        }
+        self.add_options("OPTIONS");
+    }
+
+    fn add_options(&mut self, variable: &str) {
+        let Some((line, place)) = self.with_place(variable) else { return };
+        for (name, values) in options(&line) {
+            self.set(&name, values.join(","), &place);
+        }
+    }
+
+    fn backups(&self) -> BackupSettings {
+        // An empty key is kept, so that the command refuses it instead of writing plain text.
+        let keys = self.texts.get("encrypt-to").into_iter().flat_map(|keys| keys.split(','));
+        BackupSettings {
+            // A unit runs in the root directory.
+            store: self.get("store").map(|store| super::fleet_conf::store_in(Path::new("/"), store)),
+            origin: self.get("origin"),
+            identity: self.get("identity").map(|path| Path::new("/").join(path)),
+            encrypt_to: keys.map(str::to_owned).collect(),
+            allows_http: self.texts.contains_key("allow-http"),
+            uses_instance_credentials: self.texts.contains_key("instance-credentials"),
+            variables: StoreVariables::among(self.texts.clone()),
+        }
+    }
+
+    /// The value of the setting that a variable stands for.
+    fn setting_of(&self, variable: &str) -> Option<String> {
+        self.get(VARIABLES.iter().find(|(_, name)| *name == variable)?.0)
+    }
+
+    fn settings(&self, path: &Path) -> Result<Settings, Skipped> {
+        let variable: Variables<'_> = &|name| self.setting_of(name);
+        let mut settings = Settings::of_variables(variable).map_err(|why| Skipped::invalid(path, why))?;
+        settings.at = settings::addresses(variable).map_err(|why| Skipped::invalid(path, why))?;
+        settings.tls.checks_names = self.texts.contains_key("check-names");
+        for account in [&mut settings.daemons, &mut settings.nodes] {
+            if account.password.is_none() {
+                account.password = self.get("REDISCLI_AUTH").map(|text| Password::Text(text.into()));
+            }
+        }
+        Ok(settings)
+    }
+}
+
+/// The values of each long option in a command line.
+fn options(line: &str) -> BTreeMap<String, Vec<String>> {
+    let mut options: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    let mut rest = words(line).into_iter().take_while(|word| word != "--").peekable();
+    while let Some(word) = rest.next() {
+        let word = if word == "-c" { "--config" } else { &word };
+        let Some(option) = word.strip_prefix("--") else { continue };
+        let (name, value) = match option.split_once('=') {
+            Some((name, value)) => (name, Some(value.to_owned())),
+            None => (option, rest.next_if(|next| !next.starts_with('-'))),
+        };
+        options.entry(name.to_owned()).or_default().extend(value);
+    }
+    options
+}
+
+/// Inside a backup unit, returns what the continuous backup shares with the timer's OPTIONS. Otherwise the writes of a
+/// group with encrypted snapshots would be stored in plain text.
+///
+/// A unit needn't open its files, because systemd has read them as root. It is recognized by the variables that the
+/// units of all releases set.
+pub(super) fn of_unit(variable: Variables<'_>) -> Option<BackupSettings> {
+    variable("GROUP")?;
+    variable("KEEP").or_else(|| variable("WINDOW"))?;
+    let mut values = Values::default();
+    values.set("OPTIONS", variable("OPTIONS").unwrap_or_default(), Path::new(""));
+    values.add_settings();
+    Some(BackupSettings { store: None, origin: None, identity: None, ..values.backups() })
+}
+
+/// The files for single groups, by the names of their units' instances.
+fn instances(common: &Path) -> BTreeMap<String, PathBuf> {
+    let prefix = format!("{}-", common.display());
+    let entries = common.parent().and_then(|directory| directory.read_dir().ok()).into_iter().flatten();
+    let paths = entries.flatten().map(|entry| entry.path());
+    paths.filter_map(|path| Some((path.to_str()?.strip_prefix(&prefix)?.to_owned(), path))).collect()
+}
+
+/// Whether a file gives its group this name, in GROUP or in `--as`.
+fn names_group(path: &Path, group: &str) -> bool {
+    let mut values = Values::default();
+    if values.add_file(path).is_err() {
+        return false;
+    }
+    values.add_settings();
+    ["GROUP", "as"].iter().any(|name| values.get(name).as_deref() == Some(group))
+}
+
+/// The file of a group or, without a name, that of the only group that has one.
+fn file_of_group(common: &Path, group: Option<&str>) -> Option<PathBuf> {
+    let mut all = instances(common);
+    if let Some(path) = group.and_then(|name| all.remove(name)) {
+        return Some(path);
+    }
+    // Editors and package managers leave copies, such as NAME~ and NAME.bak.
+    all.retain(|name, _| !name.contains(['~', '.']));
+    match group {
+        Some(group) => all.into_values().find(|path| names_group(path, group)),
+        None if all.len() == 1 => all.into_values().next(),
+        None => None,
+    }
+}
+
+/// Reads the file for all groups, and then the group's own, as the units do.
+pub(super) fn read(common: &Path, group: Option<&str>) -> Result<Option<FleetFile>, Skipped> {
+    let mut paths = Vec::new();
+    if common.symlink_metadata().is_ok() {
+        paths.push(common.to_owned());
+    }
+    if group.is_none()
+        && let Some(file) = read_all(&paths)?
+        && file.backups.store.is_some()
+    {
+        return Ok(Some(file));
+    }
+    paths.extend(file_of_group(common, group));
+    read_all(&paths)
+}
+
+fn read_all(paths: &[PathBuf]) -> Result<Option<FleetFile>, Skipped> {
+    let Some(path) = paths.last() else { return Ok(None) };
+    let mut values = Values::default();
+    for path in paths {
+        values.add_file(path)?;
+    }
+    values.add_settings();
+    let mut file = FleetFile {
+        path: path.clone(),
+        is_default: true,
+        is_of_timer: true,
+        settings: values.settings(path)?,
+        backups: values.backups(),
+        places: values.places.clone(),
+        ..FleetFile::default()
+    };
+    if let Some(config) = values.get("config") {
+        let named = FleetFile::read(&Path::new("/").join(config))?;
+        file.add_backups(&named);
+        if file.settings.at.is_empty() {
+            file.settings.at = named.settings.at;
+        }
+        file.settings.daemons = file.settings.daemons.or(named.settings.daemons);
+        file.settings.nodes = file.settings.nodes.or(named.settings.nodes);
+        file.settings.tls = file.settings.tls.or(named.settings.tls);
+    }
+    Ok(Some(file))
+}
