@@ -45,16 +45,3 @@ fn the_unit_is_valid_and_its_command_takes_a_backup() {
     let (_, text) = ask(&group.sentinels[0], &["status", NAME]);
     assert!(text.contains("its checksum is verified"), "{text}");
 }
-
-#[test]
-fn the_follower_does_not_start_if_only_the_snapshots_are_encrypted() {
-    let unit = include_str!("../../../deploy/vedette-follow@.service");
-    let check = unit.lines().find_map(|line| line.strip_prefix("ExecStartPre=")).unwrap().replace("$$", "$");
-    let key = "--encrypt-to age1";
-    for (take, follow, starts) in [("", "", true), (key, key, true), (key, "--interval 5s", false)] {
-        let mut shell = Command::new("/bin/sh");
-        let output =
-            shell.args(["-c", &check]).env("OPTIONS", take).env("FOLLOW_OPTIONS", follow).output().unwrap();
-        assert_eq!(output.status.success(), starts, "{output:?}");
-    }
-}

@@ -136,6 +136,12 @@ until on 3 bash -c ': </dev/tcp/10.0.0.9/7070'; do sleep 0.1; done
 run_on 3 age-keygen
 ls "$MACHINE"/s3/objects/backups/redis/mymaster/snapshots/*.rdb.zst.age
 run_on 3 'backup verify'
+# In an incident, root's shell has none of the store's variables.
+(unset "${!AWS_@}" && on 3 bash -c 'vedette restore --identity ~/backup-key.txt --into-group mymaster --dry-run')
+# The continuous backup works with the timer's file, and encrypts the writes.
+on 3 systemctl restart vedette-follow@mymaster
+until find "$s3/objects/backups" -name '*.age' -not -path '*/snapshots/*' | grep .; do sleep 0.2; done
+on 3 systemctl stop vedette-follow@mymaster
 
 # ---- Later
 
