@@ -17,7 +17,7 @@ systemctl restart redis-sentinel
 
 run 'vedette convert'
 grep "write 'sentinel auth-pass mymaster'" "$printed"
-run 'systemctl revert'
+run 'rm /etc/systemd'
 run 'vedette status'
 ready
 redis-cli -p 26379 info server | grep 'executable:.*/redis-sentinel'
