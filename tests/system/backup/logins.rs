@@ -76,11 +76,9 @@ fn each_url_of_a_copy_says_whether_its_server_has_tls() {
     assert_eq!(secure.call(&["GET", "second"]).text(), "2");
 
     let take = format!("backup take {NAME} {tls} --node");
-    site.run(&format!("{take} {plain_url}")).ok();
     site.run(&format!("{take} redis://localhost:{}", secure.port())).ok();
-    // Only a URL can turn TLS off.
-    site.write("password", PASSWORD);
-    site.run(&format!("{take} {} --node-pass-file password", address(&plain))).exits(3);
+    // Outside such a copy, whoever answers in plaintext must not get the password.
+    site.run(&format!("{take} {plain_url}")).exits(3);
 }
 
 #[test]
