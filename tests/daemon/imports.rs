@@ -30,7 +30,8 @@ const FOLDERS: &[&[&str]] = &[
 ];
 /// The layers inside the engine. A part may import only parts in the rows above its own.
 const ENGINE: &[&[&str]] = &[
-    &["policy", "switchover"],
+    &["policy"],
+    &["switchover"],
     &["state"],
     &["fence"],
     &["strict"],

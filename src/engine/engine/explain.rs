@@ -192,12 +192,6 @@ fn shown(address: &Address, cx: &Context<'_>) -> String {
     address.shown_with_port(cx.shared.announce_hostnames)
 }
 
-/// When an instance last answered PING. `None` if it never did.
-fn last_reply(instance: &Instance, cx: &Context<'_>) -> Option<u64> {
-    let link = cx.shared.links.get(instance.link)?;
-    link.was_ok.then(|| link.ok_at.as_millis())
-}
-
 /// Since when a reply is overdue, if it is late.
 fn silent_since(instance: &Instance, cx: &Context<'_>) -> Option<Time> {
     let link = cx.shared.links.get(instance.link).filter(|link| link.was_ok)?;
@@ -221,7 +215,7 @@ fn node(instance: &Instance, cx: &Context<'_>) -> Node {
         down_since: instance.down_since.map(Time::as_millis),
         refuses_login: failing.is_some_and(|link| link.refused_on.is_some() && is_recent(link.refused_at)),
         replies_with_errors: failing.is_some_and(|link| link.pong_at > link.ok_at && is_recent(link.pong_at)),
-        last_reply: last_reply(instance, cx),
+        last_reply: forecast::last_reply(instance, cx),
         ping_us: ping_us(instance, cx),
         slowest_ping_us: cx
             .shared
@@ -263,7 +257,7 @@ fn writes(group: &Group, no_route: Option<WriteRefusal>, cx: &Context<'_>) -> Wr
         return Writes::NotPrimary;
     }
     if current.is_down() || group.down_evidence.is_some() || silent_since(current, cx).is_some() {
-        return Writes::Down { since: last_reply(current, cx) };
+        return Writes::Down { since: forecast::last_reply(current, cx) };
     }
     // After a switch, the promotion is known before the new primary has replied to this daemon.
     if data.info_at.is_none() && group.generation == 0 {
@@ -409,7 +403,7 @@ fn daemons(group: &Group, cx: &Context<'_>) -> Vec<Daemon> {
         address: shown(&peer.address, cx),
         id: peer.run_id.clone(),
         down: peer.is_down(),
-        last_reply: last_reply(peer, cx),
+        last_reply: forecast::last_reply(peer, cx),
         ping_us: ping_us(peer, cx),
         cannot_vote: why_no_vote(group, peer, cx),
         reports_down: peer.peer().is_some_and(|peer| peer.reports_down),

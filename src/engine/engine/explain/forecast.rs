@@ -62,10 +62,16 @@ pub(super) fn forecast<'g>(group: &'g Group, situation: Situation, cx: &Context<
     Forecast { replicas: all.into_iter().map(|(_, prospect)| prospect).collect(), reason }
 }
 
+/// When an instance last answered PING. `None` if it never did.
+pub(super) fn last_reply(instance: &Instance, cx: &Context<'_>) -> Option<u64> {
+    let link = cx.shared.links.get(instance.link)?;
+    link.was_ok.then(|| link.ok_at.as_millis())
+}
+
 fn unreachable(group: &Group, instance: &Instance, contact: Contact, cx: &Context<'_>) -> Option<Obstacle> {
     Some(match contact {
         Contact::Answers => return None,
-        Contact::Down => Obstacle::Down { since: super::last_reply(instance, cx) },
+        Contact::Down => Obstacle::Down { since: last_reply(instance, cx) },
         Contact::Disconnected => Obstacle::Disconnected,
         Contact::Silent => Obstacle::Silent,
         // With Leases only its replication history speaks against it, and an administrator can overrule that.
