@@ -177,9 +177,12 @@ fn log_in(conn: ConnId, reply: &Reply, groups: &Groups, cx: &mut Context<'_>) ->
     if !matches!(reply, Reply::Error(_)) || !refused || known.authenticated {
         return false;
     }
-    (known.authenticated, known.skip) = (true, 1);
     let Some(group) = known.hellos.keys().find_map(|id| groups.get(id)) else { return false };
     let Some(auth) = requests::auth(group, Kind::Peer, false, cx) else { return false };
+    if let Some(known) = cx.shared.introductions.by_conn(conn) {
+        known.authenticated = true;
+        known.skip = 1;
+    }
     cx.out.push(Action::Send { conn, args: auth });
     cx.out.push(Action::Send { conn, args: words([group.renamed("SENTINEL"), "myid"]) });
     true
