@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::console::ask;
 use super::strict::{self, wait_for_output, wait_until_protected};
 use crate::support::group::NAME;
+use crate::support::node::{REDIS, redis_8_8};
 use crate::support::poll::holds_for;
 use crate::support::{Group, Node, Sentinel, Spec, eventually};
 
@@ -258,11 +259,7 @@ fn without_the_wait_a_frozen_primary_is_replaced_and_confirms_nothing_more() {
 
 #[test]
 fn a_write_by_a_module_of_redis_8_8_causes_a_mark_and_a_read_does_not() {
-    let group = with_files(
-        Spec { server: crate::support::node::redis_8_8(), ..Spec::default() },
-        "vedette marks NAME yes",
-    )
-    .start();
+    let group = with_files(Spec { server: redis_8_8(), ..Spec::default() }, "vedette marks NAME yes").start();
     let primary = &group.nodes[0];
     eventually("the first mark counts no write", || mark(primary).is_some_and(|name| name.ends_with("_0_2")));
     primary.call(&["GET", "key"]);
@@ -272,7 +269,7 @@ fn a_write_by_a_module_of_redis_8_8_causes_a_mark_and_a_read_does_not() {
 
 #[test]
 fn a_full_primary_keeps_a_mark_that_would_be_replaced_without_a_transaction() {
-    let mut spec = with_files(Spec::default(), "vedette marks NAME yes");
+    let mut spec = with_files(Spec { server: REDIS, ..Spec::default() }, "vedette marks NAME yes");
     spec.node_lines.push("user daemon on >secret ~* &* +@all".to_owned());
     spec.group_lines.extend([format!("auth-user {NAME} daemon"), format!("auth-pass {NAME} secret")]);
     let group = spec.start();

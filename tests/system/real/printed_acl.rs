@@ -8,7 +8,7 @@ use tempfile::TempDir;
 
 use super::strict::{self, wait_until_protected};
 use crate::support::group::NAME;
-use crate::support::node::{NodeSpec, newest_redis, newest_valkey};
+use crate::support::node::{NodeSpec, REDIS, newest_redis, newest_valkey};
 use crate::support::{Forwarder, Node, Spec, eventually};
 
 const ROLES: [&str; 4] = ["daemon", "proxy", "backup", "restore"];
@@ -33,7 +33,7 @@ fn acl(role: &str, options: &str) -> String {
 #[test]
 fn each_server_accepts_the_lines_for_its_version_with_all_features() {
     let features = "strict,marks,min-replicas,cache,kubernetes,rescue,web,notifications,scan,cluster";
-    for program in [NodeSpec::default().program, newest_redis(), newest_valkey()] {
+    for program in [REDIS, newest_redis(), newest_valkey()] {
         let node = Node::start(&NodeSpec { program, ..NodeSpec::default() });
         for role in ROLES {
             let line =
@@ -46,7 +46,7 @@ fn each_server_accepts_the_lines_for_its_version_with_all_features() {
 
 #[test]
 fn no_role_is_refused_a_command_in_a_strict_group() {
-    let mut spec: Spec = strict::spec();
+    let mut spec = Spec { server: REDIS, ..strict::spec() };
     spec.node_lines.extend(ROLES.map(|role| acl(role, "--with strict,scan")));
     spec.head.extend(ROLES[..3].iter().map(|role| acl(role, "--on daemons")));
     spec.head.extend(["sentinel sentinel-user peer", "sentinel sentinel-pass PASSWORD"].map(str::to_owned));

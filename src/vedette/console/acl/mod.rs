@@ -21,7 +21,7 @@ pub(crate) struct AclArgs {
     /// The features in use, separated by commas. Those that don't concern the role are ignored.
     #[arg(long, value_enum, value_delimiter = ',', value_name = "FEATURES")]
     with: Vec<Feature>,
-    /// The version of the oldest Redis or Valkey server in the group. A server refuses a line that names a command it lacks.
+    /// The version of the Redis or Valkey server. Print the line again after an upgrade, because a newer server can need more.
     #[arg(long, default_value = "7.0", value_name = "VERSION")]
     server_version: Version,
 }

@@ -57,7 +57,7 @@ const PROXY: &[Grant] = &[
 
 const BACKUP: &[Grant] = &[
     always("-@all +psync +replconf +info +ping"),
-    with(&[Scan], "~* +@read +select"),
+    with(&[Scan], "~* +@read +select +config|get"),
     with(&[Scan], "+function|list").since(7, 0),
     with(&[Scan], "+client|no-touch").since(7, 2),
     with(&[Cluster], "+cluster|nodes +cluster|info"),
