@@ -81,6 +81,7 @@ fn no_role_is_refused_a_command_in_a_strict_group() {
     wait_until_protected(&group);
     let logs = group.nodes.iter().map(|node| node.call(&["ACL", "LOG"]));
     for log in logs.chain(group.running().map(|daemon| daemon.call(&["ACL", "LOG"]))) {
-        assert!(log.items().is_empty(), "{log:?}");
+        let refused: Vec<String> = log.items().iter().map(|entry| format!("{:?}", entry.fields())).collect();
+        assert!(refused.is_empty(), "{refused:#?}");
     }
 }

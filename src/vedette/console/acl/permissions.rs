@@ -67,8 +67,9 @@ const RESTORE: &[Grant] = &[
     always("~* -@all +@read +@write +@transaction -@dangerous"),
     always("+restore +select +wait +info +config|get +client|setname +client|list"),
     always("+function|list").since(7, 0),
-    // The snapshot with which a restore can be undone.
-    always("+psync +replconf +ping"),
+    // The snapshot with which a restore can be undone, and the check that the user may take it.
+    always("+psync +replconf +ping +acl|whoami"),
+    always("+acl|dryrun").since(7, 0),
     with(&[Scan], "+client|no-touch").since(7, 2),
     with(&[Cluster], "+cluster|nodes +cluster|info"),
 ];
@@ -88,7 +89,7 @@ const BACKUP_ON_DAEMONS: &[Grant] = &[
     always(
         "-@all +sentinel|masters +sentinel|get-master-addr-by-name +sentinel|replicas +sentinel|sentinels",
     ),
-    always("+sentinel|backup-report"),
+    always("+ping +sentinel|backup-report"),
 ];
 
 /// The user's name in the manual, and its permissions.
