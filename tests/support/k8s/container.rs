@@ -18,7 +18,7 @@ use rustix::process::Signal;
 
 use super::root::{Root, entry_point};
 use crate::hosts::{with_hosts, with_port};
-use crate::node::REDIS;
+use crate::node::{REDIS, newest_redis};
 use crate::{Host, Process};
 
 /// The port of Redis in each Pod.
@@ -260,6 +260,7 @@ fn program(command: &[String]) -> Command {
     let words: Vec<&str> = command.iter().map(String::as_str).collect();
     match words[..] {
         [] => Command::new(REDIS),
+        ["newest-redis"] => Command::new(newest_redis()),
         ["/vedette/vedette", "boot", "exec", "redis-server"] => {
             let mut program = Command::new(crate::vedette());
             program.arg0("vedette").args(["boot", "exec", REDIS]);

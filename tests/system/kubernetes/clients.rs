@@ -46,10 +46,15 @@ fn wait_for_libraries(world: &World, pod: &str) {
 }
 
 fn is_offered(world: &World, address: &str) -> [bool; 2] {
+    [world.replica_endpoints().iter().any(|one| one == address), is_listed(world, address)]
+}
+
+/// Whether Sentinel clients would use this replica.
+fn is_listed(world: &World, address: &str) -> bool {
     let replicas = world.members[0].command(&["SENTINEL", "REPLICAS", GROUP]).unwrap();
     let is_it = |row: &&crate::support::Value| row.items()[3].text() == address;
     let flags = replicas.items().iter().find(is_it).map(|row| row.items()[9].text());
-    [world.replica_endpoints().iter().any(|one| one == address), flags.is_some_and(|flags| flags == "slave")]
+    flags.is_some_and(|flags| flags == "slave")
 }
 
 fn set_period(world: &World, milliseconds: &str) {
@@ -110,4 +115,35 @@ fn no_client_of_the_service_stays_on_a_former_primary() {
     for reader in &mut readers {
         assert_eq!(reader.call(&["PING"]).text(), "PONG", "readers of the other replicas stay connected");
     }
+}
+
+#[test]
+fn a_writer_on_a_replica_is_disconnected_and_its_readers_stay() {
+    let newest = |objects: String| {
+        objects.replace("image: redis\n", "image: redis\n          command: [newest-redis]\n")
+    };
+    let world = World::build(0, 0, newest, &[]).start_members();
+    let primary = world.wait_for_primary();
+    for member in &world.members {
+        assert_eq!(member.command(&["SENTINEL", "DEBUG", "INFO-PERIOD", "1000"]).unwrap().text(), "OK");
+    }
+    let connect = |address: &str| world.client().run(|| Client::connect(address, PORT).unwrap());
+    let replicas = world.pods().into_iter().filter(|(pod, ..)| *pod != primary);
+    for (kinds_of_errors, (.., address)) in [0, 200].into_iter().zip(replicas) {
+        eventually("the replica is offered", || is_listed(&world, &address));
+        let mut reader = connect(&address);
+        // From Redis 7.4 on, this turns the error counters off.
+        for kind in 0..kinds_of_errors {
+            assert!(
+                reader.call(&["EVAL", &format!("return redis.error_reply('KIND{kind} x')"), "0"]).is_error()
+            );
+        }
+        assert_eq!(reader.call(&["INFO", "errorstats"]).text().contains("DISABLED"), kinds_of_errors > 0);
+        assert!(connect(&address).call(&["SET", "slip", "1"]).is_error());
+        let mut writer = connect(&address);
+        eventually("the writer is disconnected", || writer.command(&["SET", "stuck", "1"]).is_err());
+        assert_eq!(reader.call(&["PING"]).text(), "PONG");
+        assert!(is_listed(&world, &address));
+    }
+    assert!(world.event("WriterOnReplica").contains("1 in all"));
 }

@@ -5,7 +5,8 @@
 //! primary is therefore closed: readers are kept away from it, and each member disconnects its clients again and again.
 //!
 //! The patch that moves the Service also lists that replica in an annotation, and a member removes it when the period is
-//! over. No clocks are compared, and any member can go on. A replica that refuses writes later is listed again.
+//! over. No clocks are compared, and any member can go on.
+//! A writer that arrives later is left to [`super::writers`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -15,25 +16,18 @@ use super::calls::{LIMIT, Recipient};
 use super::failover::start_after;
 use super::service::{self, Follows};
 use super::state::{LeaseContext, LeaseGroup};
-use super::{clients, members, report};
+use super::{clients, members};
 use crate::engine::monitor::requests;
-use crate::engine::state::context::words;
 use crate::engine::state::group::Group;
 use crate::engine::state::instance::{Instance, InstanceRef};
-use crate::engine::state::links::{Request, Tag};
-use crate::engine::state::refusals::Change;
-use crate::protocol::info::fields;
 use crate::protocol::resp::Reply;
 use crate::protocol::role::Role;
 use crate::types::objects::{CLOSED, Call, Kind, POD_KEY, Service, closed_replicas};
-use crate::types::time::Time;
 
 /// The length of a period, unless the Service sets another one.
 const DEFAULT_LENGTH: Duration = Duration::from_secs(60);
-/// Most clients that are disconnected after one look. The server searches all its clients for each.
-const MOST_AT_ONCE: usize = 1000;
 
-fn length(group: &Group) -> Duration {
+pub(super) fn length(group: &Group) -> Duration {
     group.options.closed_for.unwrap_or(DEFAULT_LENGTH)
 }
 
@@ -80,14 +74,12 @@ pub(super) fn reconcile(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) 
         |pod: &&String| **pod != primary.instance.pod && follows != Follows::LaterEpoch && !length.is_zero();
     let selected = service.selector.get(POD_KEY).filter(is_left_behind).and_then(|pod| ip_of(pod, leased));
     let listed = listed(service, &primary.instance.pod, leased);
-    for ip in leased.periods.update((&listed, selected), (epoch, length), now) {
-        // Refused writes count from now on.
+    for ip in leased.periods.update((&listed, selected), epoch, now) {
+        // Refused writes count from this report on.
         if let Some(which) = replica_at(ip, cx.group) {
             requests::ask_info(cx.group, &which, cx.base);
-            leased.periods.refused.insert(ip, (now, None));
         }
     }
-    count_refused_writes(leased, cx.group);
     if matches!(follows, Follows::Committed(_)) {
         change_list(leased, service, cx);
     }
@@ -101,23 +93,6 @@ fn replica_at(ip: IpAddr, group: &Group) -> Option<InstanceRef> {
     Some(InstanceRef::Replica(replica.name.clone()))
 }
 
-fn count_refused_writes(leased: &mut LeaseGroup, group: &Group) {
-    let periods = &mut leased.periods;
-    let is_up = |ip: &IpAddr| group.replicas.values().any(|it| it.address.ip == Some(*ip) && !it.is_down());
-    periods.refused.retain(|ip, _| is_up(ip));
-    periods.with_writer.retain(is_up);
-    for replica in group.replicas.values() {
-        let (Some(ip), Some(data)) = (replica.address.ip, replica.data()) else { continue };
-        let is_new = |at: &Time| periods.refused.get(&ip).is_none_or(|(read_at, _)| read_at < at);
-        let is_open = !periods.replicas.contains_key(&ip) && data.role == Role::Replica && !replica.is_down();
-        if let (true, Some(at), Some(info)) = (is_open, data.info_at.filter(is_new), &data.info_text) {
-            let count = fields(info).find(|(key, _)| *key == "errorstat_READONLY");
-            let count = count.and_then(|(_, value)| value.strip_prefix("count=")?.parse().ok());
-            periods.note_refused(ip, at, count.unwrap_or(0));
-        }
-    }
-}
-
 /// Changes the Service's list if it is outdated.
 fn change_list(leased: &mut LeaseGroup, service: &Service, cx: &mut LeaseContext<'_, '_>) {
     let now = cx.base.now;
@@ -127,16 +102,6 @@ fn change_list(leased: &mut LeaseGroup, service: &Service, cx: &mut LeaseContext
         .then(|| start_after(cx.me, members::alive(cx.members, now), &cx.group.name, cx.group.config_epoch));
     if !leased.periods.change.take(delay, now) {
         return;
-    }
-    for place in leased.pods.values() {
-        if place.address.ip.is_some_and(|ip| wanted.contains(&ip) && !present.contains(&ip)) {
-            let text = format!(
-                "A client writes to the replica in Pod '{}', so its clients are disconnected. If this repeats, look for \
-                 an application that uses another address than Service '{}'",
-                place.pod, service.name
-            );
-            report::warn(leased, "WriterOnReplica", &text, cx);
-        }
     }
     let (name, version) = (service.name.clone(), service.version.clone());
     let annotations = [annotation(&wanted)].into();
@@ -158,15 +123,8 @@ fn look(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
         let Some(which) = replica_at(*ip, cx.group).filter(|_| is_closed) else { continue };
         closed.push(*ip);
         if period.look_at <= now {
-            period.asked(now);
-            if let Some(link) =
-                cx.group.get(&which).filter(|it| requests::has_room(it, cx.base)).map(|it| it.link)
-            {
-                // This member may have missed a promotion.
-                requests::ask_role(cx.group, &which, cx.base);
-                let list = words([cx.group.renamed("CLIENT"), "LIST"]);
-                cx.base.send(link, list, Tag::Coordination(cx.group.id, Request::Clients));
-            }
+            period.schedule_look(now);
+            clients::ask(cx.group, &which, cx.base);
         }
         leased.periods.due_at = leased.periods.due_at.into_iter().chain([period.look_at]).min();
     }
@@ -188,18 +146,9 @@ pub(super) fn on_clients(
     let Some(node) = group.get(which).filter(is_replica) else { return };
     let Some(ip) = node.address.ip.filter(|ip| group.syncs.closed.contains(ip)) else { return };
     let Some(period) = leased.periods.replicas.get_mut(&ip) else { return };
-    if matches!(reply, Reply::Error(error) if error.starts_with("NOPERM") || error.starts_with("ERR")) {
-        let text = "A former primary refuses CLIENT LIST, so clients of the Service can stay there. Give the user that \
-                    vedette logs in as the right +client|list";
-        return cx.base.warn_once(Some(group), &format!("clients of {}", group.name), text.to_owned());
-    }
-    let Reply::Bulk(list) = reply else { return };
-    let list = String::from_utf8_lossy(list);
+    let Some(list) = clients::list(group, reply, cx.base) else { return };
     let ids: Vec<u64> = clients::of_services(&list).collect();
-    for id in ids.iter().filter(|id| **id <= period.last_client).take(MOST_AT_ONCE) {
-        let kill = words([group.renamed("CLIENT"), "KILL", "ID", &id.to_string()]);
-        cx.base.send(node.link, kill, Tag::Change(Change::Kill));
-    }
+    clients::disconnect(group, node, ids.iter().copied().filter(|id| *id <= period.last_client), cx.base);
     period.last_client = ids.iter().copied().max().unwrap_or(0);
     period.looked(!ids.is_empty(), cx.base.now);
     leased.periods.due_at = leased.periods.due_at.into_iter().chain([period.look_at]).min();

@@ -36,6 +36,7 @@ mod opinions;
 mod outside;
 mod pause;
 mod periods;
+mod refused_writes;
 mod repairs;
 mod report;
 mod rescue;
@@ -48,6 +49,7 @@ mod strict;
 #[cfg(test)]
 mod tests;
 mod turn;
+mod writers;
 
 use std::collections::BTreeMap;
 
@@ -143,7 +145,12 @@ impl Coordination for Leases {
         cx: &mut Context<'_>,
     ) {
         if request == Request::Clients {
-            self.on_group(group, cx, |leased, cx| closing::on_clients(leased, which, reply, cx));
+            self.on_group(group, cx, |leased, cx| {
+                closing::on_clients(leased, which, reply, cx);
+                writers::on_clients(leased, which, reply, cx);
+            });
+        } else if request == Request::CommandStats {
+            self.on_group(group, cx, |leased, cx| writers::on_command_stats(leased, which, reply, cx));
         }
     }
 
@@ -300,6 +307,7 @@ fn reconcile(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
     apply_committed_primary(leased, cx);
     update_replicas(leased, cx);
     closing::reconcile(leased, cx);
+    writers::reconcile(leased, cx);
     announce_outside(leased, cx);
 }
 

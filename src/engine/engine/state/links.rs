@@ -91,8 +91,10 @@ pub(crate) enum Request {
     ConfigAddress,
     /// SENTINEL STRICT with a request of a claim: the number of its ticket, and of its write.
     Share(u64, u64),
-    /// CLIENT LIST, at a closed replica.
+    /// CLIENT LIST, at a replica.
     Clients,
+    /// INFO commandstats, at a replica that no longer counts its errors.
+    CommandStats,
     /// A step of the planned switchover at that epoch.
     Switchover { epoch: u64, ask: Ask },
 }

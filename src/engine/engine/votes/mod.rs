@@ -149,7 +149,7 @@ impl Coordination for Votes {
                 self.claims.on_reply(group, which, (ticket, serial), reply, cx);
                 false
             }
-            Request::Clients => false,
+            Request::Clients | Request::CommandStats => false,
             Request::Switchover { epoch, ask } => {
                 switchover::on_reply(group, ask, epoch, reply, cx);
                 false
