@@ -28,7 +28,7 @@ pub(super) enum Command {
     /// Show whether clients can write, what vedette is doing, and what you should do
     ///
     /// Exit status: 0 if all groups are healthy, 1 if a group has no primary or a failover would fail. Without --at, it
-    /// is never 0 while the daemon on this machine is stopped.
+    /// isn't 0 while this machine's daemon is stopped, if the fleet lists that daemon and you may read its file.
     ///
     /// If --at names a node of a Redis Cluster, it shows that cluster's shards and slots. The user and the
     /// password are then those of its nodes.

@@ -68,7 +68,7 @@ impl Request {
             }
             _ if !has_tools(&name) => {}
             // Earlier releases start a daemon with a file of this name.
-            "config" if console::is_daemon_file(Path::new("config")) => {}
+            word @ ("acl" | "config") if console::is_daemon_file(Path::new(word)) => {}
             word if Command::has_subcommand(word) => return command(args),
             word if is_meant_as_command(word) => return help(word, args),
             word if word.starts_with('-') => {

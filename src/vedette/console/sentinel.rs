@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use super::Failure;
 use super::source::Source;
 use crate::link::client::Refusal;
+use crate::link::login::Address;
 use crate::protocol::info::{Info, fields};
 use crate::protocol::resp::Reply;
 use crate::types::explanation::{
@@ -50,6 +51,14 @@ fn rows(reply: &Reply) -> Vec<Fields> {
 /// The names in the reply to SENTINEL MASTERS.
 pub(super) fn names(reply: &Reply) -> Vec<String> {
     rows(reply).iter().map(|row| row.text("name").to_owned()).collect()
+}
+
+/// The addresses in the reply to SENTINEL SENTINELS.
+pub(super) fn addresses(reply: &Reply) -> Vec<Address> {
+    rows(reply)
+        .iter()
+        .filter_map(|row| Some((row.text("ip").to_owned(), row.text("port").parse().ok()?)))
+        .collect()
 }
 
 /// Explains one group or all. Empty if the group doesn't exist.

@@ -42,6 +42,41 @@ done
 as_user vedette list
 rm -r /etc/vedette
 
+# The first snapshot in the timer's store is an undo snapshot. It is encrypted, and only --store allows deleting there.
+cat >/etc/default/vedette-backup <<END
+VEDETTE_STORE=/var/lib/of-timer
+OPTIONS=--encrypt-to age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p
+END
+REDISCLI_AUTH=node-secret redis-cli set key value
+REDISCLI_AUTH=node-secret redis-cli --rdb /var/lib/saved.rdb
+vedette restore mymaster --file /var/lib/saved.rdb --into-group mymaster --exact --yes 2>"$printed"
+grep 'using the store /var/lib/of-timer' "$printed"
+ls /var/lib/of-timer/mymaster/snapshots/*.age
+for command in 'take --keep 1' 'prune --keep 1' follow; do
+    # shellcheck disable=SC2086
+    not vedette backup $command 2>"$printed"
+    grep 'this command deletes backups' "$printed"
+done
+vedette backup prune --keep 1 --store /var/lib/of-timer
+rm /etc/default/vedette-backup
+
+# The file of a retired daemon counts only while the fleet lists its address.
+rm /etc/redis/sentinel.conf
+sed '/^bind/s/10.0.0.1/10.0.0.4/; /announce-ip/d' /etc/redis/sentinel-1.conf >/etc/redis/sentinel.conf
+until vedette status; do sleep 0.1; done
+echo 'at 10.0.0.2,10.0.0.4' | install -D /dev/stdin /etc/vedette/fleet.conf
+not vedette status 2>"$printed"
+grep "local daemon of '/etc/redis/sentinel.conf'" "$printed"
+rm -r /etc/vedette
+
+# A daemon's file may have the name of a newer command. The mistake in it shows that it was loaded.
+for name in acl config; do
+    echo 'sentinel no-such-directive' >~/$name
+    (cd && not vedette $name &>"$printed")
+    grep no-such-directive "$printed"
+done
+vedette acl daemon
+
 # The second half runs on a machine without a daemon.
 rm /etc/redis/sentinel.conf
 not vedette list

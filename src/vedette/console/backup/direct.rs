@@ -11,9 +11,13 @@ pub(super) fn source(args: &RestoreArgs) -> Result<Option<Source>, Failure> {
     if !args.live && args.import.file.is_none() {
         return Ok(None);
     }
-    let logins = &args.common.logins;
-    let source =
-        args.source.source(&args.name, logins.fleet()?, logins.node_login(args.source.node.as_ref())?);
+    let mut logins = args.common.logins.clone();
+    let fleet = logins.fleet()?;
+    // The selected group is the target, whose password must not go to the source.
+    if args.source.node.is_none() {
+        logins.select_group(&args.name);
+    }
+    let source = args.source.source(&args.name, fleet, logins.node_login(args.source.node.as_ref())?);
     Ok(Some(Source { import: args.import.import(&args.common)?, ..source }))
 }
 

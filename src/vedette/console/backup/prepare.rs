@@ -2,11 +2,12 @@
 
 use std::path::PathBuf;
 
-use super::args::{BackupArgs, BackupCommand, Common, RestoreArgs, SourceArgs, StoreArgs};
+use super::args::{BackupArgs, BackupCommand, Common, Depth, RestoreArgs, SourceArgs, StoreArgs};
+use crate::backup::catalog::Catalog;
 use crate::backup::endpoint::Endpoint;
 use crate::backup::store::{Store, check_name};
 use crate::console::Failure;
-use crate::console::connection::{BackupSettings, ConnectArgs, Needs};
+use crate::console::connection::{BackupSettings, ConnectArgs, Merged, Needs, Newest, warn};
 use crate::console::group::{self, Search};
 
 /// Returns the connection options.
@@ -16,29 +17,49 @@ pub(in crate::console) async fn prepare(args: &mut BackupArgs) -> Result<Connect
             args.common.logins.settle_for_backups(named(&args.group))?;
             let has_file = args.import.file.is_some();
             running_group(&mut args.group, &args.source, has_file, &mut args.common.logins).await?;
-            settle_writer(&args.common.logins, &mut args.common.store, &args.group, &mut args.encrypt_to)?;
-            add_identity(&mut args.common.identity, &args.common.store.file);
+            let Common { logins, store, identity, .. } = &mut args.common;
+            let merged = logins.backups(
+                Some(&args.group),
+                store.given().as_deref(),
+                writer_needs(&args.encrypt_to),
+            )?;
+            if args.keep.is_some() {
+                merged.check_deletion()?;
+            }
+            let inherits_recipients = merged.inherits_recipients && args.encrypt_to.is_empty();
+            apply(merged, store, Some(args.name.as_ref().unwrap_or(&args.group))).await?;
+            add_recipients(&mut args.encrypt_to, &store.file);
+            add_identity(identity, &store.file);
+            // A command that was written for plain snapshots must go on taking backups.
+            if inherits_recipients && identity.is_none() && args.verify == Depth::Load {
+                warn(&"only the checksum is verified, because --verify load needs --identity in this store");
+                args.verify = Depth::Checksum;
+            }
             Ok(args.common.logins.clone())
         }
         BackupCommand::Follow(args) => {
             args.logins.settle_for_backups(named(&args.group))?;
             running_group(&mut args.group, &args.source, false, &mut args.logins).await?;
-            settle_writer(&args.logins, &mut args.store, &args.group, &mut args.encrypt_to)?;
+            let needs = writer_needs(&args.encrypt_to);
+            let merged = args.logins.backups(Some(&args.group), args.store.given().as_deref(), needs)?;
+            merged.check_deletion()?;
+            apply(merged, &mut args.store, Some(args.name.as_ref().unwrap_or(&args.group))).await?;
+            add_recipients(&mut args.encrypt_to, &args.store.file);
             Ok(args.logins.clone())
         }
         BackupCommand::Find(args) => {
             let mut connect = ConnectArgs::of_file(args.config.clone());
-            settle(&mut connect, &mut args.store, named(&args.name), Needs::Store)?;
+            settle(&mut connect, &mut args.store, named(&args.name)).await?;
             add_identity(&mut args.identity, &args.store.file);
             stored_group(&mut args.name, &mut args.store, &connect).await?;
             Ok(connect)
         }
         BackupCommand::List(args) => {
-            settle(&mut args.connect, &mut args.store, args.name.as_deref(), Needs::Store)?;
+            settle(&mut args.connect, &mut args.store, args.name.as_deref()).await?;
             Ok(args.connect.clone())
         }
         BackupCommand::Verify(args) => {
-            settle_common(&mut args.common, &args.name, Needs::Store)?;
+            settle_common(&mut args.common, &args.name).await?;
             stored_group(&mut args.name, &mut args.common.store, &args.common.logins).await?;
             if args.common.logins.names_daemon() {
                 choose(&mut args.common.logins).await;
@@ -46,12 +67,15 @@ pub(in crate::console) async fn prepare(args: &mut BackupArgs) -> Result<Connect
             Ok(args.common.logins.clone())
         }
         BackupCommand::Prune(args) => {
-            settle(&mut args.connect, &mut args.store, named(&args.name), Needs::Store)?;
+            settle(&mut args.connect, &mut args.store, named(&args.name)).await?;
             stored_group(&mut args.name, &mut args.store, &args.connect).await?;
+            args.connect
+                .backups(Some(&args.name), args.store.given().as_deref(), Needs::Nothing)?
+                .check_deletion()?;
             Ok(args.connect.clone())
         }
         BackupCommand::Earlier { name, common, .. } => {
-            settle_common(common, name, Needs::Store)?;
+            settle_common(common, name).await?;
             Ok(common.logins.clone())
         }
         BackupCommand::RunServer { .. } => Ok(ConnectArgs::default()),
@@ -61,14 +85,25 @@ pub(in crate::console) async fn prepare(args: &mut BackupArgs) -> Result<Connect
 /// Returns the connection options.
 pub(in crate::console) async fn prepare_restore(args: &mut RestoreArgs) -> Result<ConnectArgs, Failure> {
     let has_file = args.import.file.is_some();
-    let needs = if args.live || has_file { Needs::Nothing } else { Needs::Store };
-    settle_common(&mut args.common, &args.name, needs)?;
     if args.live || has_file {
-        running_group(&mut args.name, &args.source, has_file, &mut args.common.logins).await?;
+        let Common { logins, store, identity, .. } = &mut args.common;
+        logins.settle_for_backups(named(&args.name))?;
+        running_group(&mut args.name, &args.source, has_file, logins).await?;
+        let needs = if args.copy.has_undo() { Needs::Undo } else { Needs::Nothing };
+        let merged = logins.backups(Some(&args.name), store.given().as_deref(), needs)?;
+        apply(merged, store, Some(&args.name)).await?;
+        add_identity(identity, &store.file);
     } else {
+        settle_common(&mut args.common, &args.name).await?;
         stored_group(&mut args.name, &mut args.common.store, &args.common.logins).await?;
     }
     if let Some(target) = &args.into_group {
+        // The undo snapshot has the target's data, so the target's recipients for this store apply, too.
+        if args.copy.has_undo() {
+            let store = args.common.store.location()?.to_string();
+            let of_target = args.common.logins.backups(Some(target), Some(&store), Needs::Nothing)?;
+            add_recipients(&mut args.common.store.file.encrypt_to, &of_target.into_settings());
+        }
         args.common.logins.select_group(target);
         choose(&mut args.common.logins).await;
     }
@@ -93,19 +128,43 @@ fn named(group: &str) -> Option<&str> {
     (group != group::ONLY).then_some(group)
 }
 
-fn settle(
+async fn settle(
     connect: &mut ConnectArgs,
     store: &mut StoreArgs,
     group: Option<&str>,
-    needs: Needs,
 ) -> Result<(), Failure> {
     connect.settle_for_backups(group)?;
-    store.file = connect.backups(group, store.given().as_deref(), needs)?;
-    Ok(())
+    let merged = connect.backups(group, store.given().as_deref(), Needs::Store)?;
+    apply(merged, store, group).await
 }
 
-fn settle_common(common: &mut Common, group: &str, needs: Needs) -> Result<(), Failure> {
-    settle(&mut common.logins, &mut common.store, named(group), needs)?;
+/// Completes the store's options. If a file couldn't be read, checks the backups that are stored under `name`.
+async fn apply(mut merged: Merged, store: &mut StoreArgs, name: Option<&str>) -> Result<(), Failure> {
+    let unread = merged.unread.take();
+    store.file = merged.into_settings();
+    match unread {
+        Some(unread) => unread.check(newest(store, name).await.unwrap_or(Newest::Missing)),
+        None => Ok(()),
+    }
+}
+
+/// Without a name, any group counts.
+async fn newest(store: &StoreArgs, name: Option<&str>) -> Result<Newest, Failure> {
+    let store = store.open(false)?;
+    let names = match name {
+        Some(name) => vec![name.to_owned()],
+        None => stored_names(&store).await?,
+    };
+    for name in names {
+        if let Some(last) = Catalog::read(&store.folder(&name)?).await?.snapshots.last() {
+            return Ok(if last.manifest.recipients.is_empty() { Newest::Plain } else { Newest::Encrypted });
+        }
+    }
+    Ok(Newest::Missing)
+}
+
+async fn settle_common(common: &mut Common, group: &str) -> Result<(), Failure> {
+    settle(&mut common.logins, &mut common.store, named(group)).await?;
     add_identity(&mut common.identity, &common.store.file);
     Ok(())
 }
@@ -116,19 +175,14 @@ fn add_identity(given: &mut Option<PathBuf>, file: &BackupSettings) {
     }
 }
 
-/// Completes the store and the recipients of a command that writes backups. Each group may have its own.
-fn settle_writer(
-    connect: &ConnectArgs,
-    store: &mut StoreArgs,
-    group: &str,
-    recipients: &mut Vec<String>,
-) -> Result<(), Failure> {
-    let needs = if recipients.is_empty() { Needs::StoreAndRecipients } else { Needs::Store };
-    store.file = connect.backups(Some(group), store.given().as_deref(), needs)?;
-    if recipients.is_empty() {
-        recipients.clone_from(&store.file.encrypt_to);
+fn add_recipients(given: &mut Vec<String>, file: &BackupSettings) {
+    if given.is_empty() {
+        given.clone_from(&file.encrypt_to);
     }
-    Ok(())
+}
+
+const fn writer_needs(recipients: &[String]) -> Needs {
+    if recipients.is_empty() { Needs::StoreAndRecipients } else { Needs::Store }
 }
 
 /// If no daemon answers, the command fails at the first one, and writes its report. A follower waits.
@@ -163,7 +217,13 @@ async fn stored_group(
             &format!("the store {}", store.location()?),
         )?;
         // This group's timer may have moved on to a store of its own. Unreadable files have been reported already.
-        store.file = connect.backups(Some(name.as_str()), store.given().as_deref(), Needs::Nothing)?;
+        let before = store.location()?;
+        store.file =
+            connect.backups(Some(name.as_str()), store.given().as_deref(), Needs::Nothing)?.into_settings();
+        let after = store.location()?;
+        if after != before {
+            warn(&format!("using the store {after} from the timer's file for {name}"));
+        }
     }
     Ok(())
 }

@@ -19,7 +19,8 @@ const COMMAND: &str = "vedette restore --exact";
 const OWNER: &str = "undo";
 
 /// Stores and verifies a snapshot of the target. It is encrypted to the keys of the `restored` one, which the user has.
-/// That is `None` if the data are not from the store. Without such keys, it gets those of the target's own backups.
+/// That is `None` if the data are not from the store. Without such keys, it gets those of the target's own backups,
+/// or else those that the configuration has for the store.
 pub(super) async fn take(
     args: &RestoreArgs,
     request: &Request,
@@ -41,7 +42,8 @@ pub(super) async fn take(
     let origin = catalog.snapshot_of_group(&traces).or(restored).map(|one| &one.origin);
     let own = catalog.snapshots.iter().rfind(|one| origin.is_none_or(|origin| one.origin == *origin));
     let model = restored.filter(|one| !one.manifest.recipients.is_empty()).or(own);
-    let recipients = Recipients::parse(model.map_or(&[], |one| &one.manifest.recipients))?;
+    let earlier = model.map(|one| &one.manifest.recipients).filter(|keys| !keys.is_empty());
+    let recipients = Recipients::parse(earlier.unwrap_or(&args.common.store.file.encrypt_to))?;
     let import = args.import.import(&args.common)?.filter(|_| args.import.scan);
     let source = Source { nodes, ..source };
     let labels = Labels {

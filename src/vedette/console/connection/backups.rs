@@ -1,11 +1,18 @@
 //! Adds up what the files say about the store.
 //!
-//! A missing password is noticed at once, but a missing `store` or `encrypt-to` is not. So a file that can't be read
-//! stops the command, unless the command has these settings from a source that would win over the file anyway.
+//! A missing password is noticed at once, but a wrong store or a missing `encrypt-to` is not. So there are three rules:
+//!
+//! - Recipients belong to a store. If any file encrypts the backups in a store, so does each command that writes there.
+//! - A command doesn't delete from a store that it only inherits, such as the timer's.
+//! - A file that can't be read stops a command that may depend on it.
+
+use std::path::{Path, PathBuf};
 
 use super::file::{FleetFile, Reason, Skipped};
 use super::settings::BackupSettings;
-use super::{ConnectArgs, timer_file, warn};
+use super::timer_file::{self, Units};
+use super::{ConnectArgs, warn};
+use crate::backup::store::Location;
 use crate::console::Failure;
 
 pub(in crate::console) const DEFAULT_STORE: &str = "/var/lib/vedette/backups";
@@ -17,16 +24,136 @@ pub(in crate::console) enum Needs {
     Store,
     /// It writes backups, and has no `--encrypt-to`.
     StoreAndRecipients,
+    /// It stores an undo snapshot, and reads no backup whose recipients it could use.
+    Undo,
+}
+
+impl Needs {
+    const fn has_recipients(self) -> bool {
+        matches!(self, Self::StoreAndRecipients | Self::Undo)
+    }
+
+    /// The options that make a command independent of the files.
+    const fn options(self) -> &'static str {
+        match self {
+            Self::Nothing | Self::Store => "--store",
+            Self::StoreAndRecipients => "--store and --encrypt-to",
+            Self::Undo => "--no-undo",
+        }
+    }
+}
+
+/// The newest backup of a group in a store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::console) enum Newest {
+    Missing,
+    Plain,
+    Encrypted,
+}
+
+/// A file that is usually private and may have backup settings. The store's content decides whether a command can do
+/// without it: for example, a plain snapshot in the default store shows that another one belongs there.
+pub(in crate::console) struct Unread {
+    file: Skipped,
+    needs: Needs,
+    /// The store is from an option, a variable or the user's own file, so it may be a new one.
+    is_own_store: bool,
+}
+
+impl Unread {
+    pub(in crate::console) fn check(&self, newest: Newest) -> Result<(), Failure> {
+        let is_safe = match newest {
+            Newest::Missing => self.is_own_store,
+            Newest::Plain => true,
+            // An undo snapshot gets the recipients of the earlier ones.
+            Newest::Encrypted => self.needs != Needs::StoreAndRecipients,
+        };
+        if !is_safe {
+            return Err(self.file.needed(self.needs.options()));
+        }
+        warn(&self.file);
+        Ok(())
+    }
 }
 
 /// The backup settings of all files together.
-pub(super) struct Merged {
+#[derive(Default)]
+pub(in crate::console) struct Merged {
     pub(super) sum: FleetFile,
-    /// Why the timer's file, or a part of it, is left out.
+    /// Why the timer's file can't be read.
     pub(super) skipped_timer: Option<Skipped>,
+    /// How the units' backups differ from those of this command.
+    pub(super) differences: Vec<String>,
+    /// The store is from the timer's file, or from a file behind the command's first one.
+    inherits_store: bool,
+    /// The recipients are those of another writer.
+    pub(in crate::console) inherits_recipients: bool,
+    pub(in crate::console) unread: Option<Unread>,
+}
+
+impl Merged {
+    pub(in crate::console) fn into_settings(self) -> BackupSettings {
+        self.sum.backups
+    }
+
+    /// A script's `--keep 1` that was written for the default store must not delete the timer's snapshots.
+    pub(in crate::console) fn check_deletion(&self) -> Result<(), Failure> {
+        if !self.inherits_store {
+            return Ok(());
+        }
+        Err(Failure::Usage(format!(
+            "this command deletes backups, so it doesn't take its store from '{}'. Add --store {} for that store, or \
+             --store {DEFAULT_STORE} for the default one",
+            self.sum.place("store"),
+            store_text(self.sum.store())
+        )))
+    }
+
+    fn inherit_recipients(&mut self, writer: &FleetFile) {
+        if self.sum.backups.encrypt_to.is_empty() && !writer.backups.encrypt_to.is_empty() {
+            self.sum.copy_recipients(writer);
+            self.inherits_recipients = true;
+        }
+    }
+}
+
+/// A URL that isn't accepted may contain a key.
+pub(super) fn store_text(store: &str) -> String {
+    Location::parse(store).map_or_else(|_| "(invalid)".to_owned(), |location| location.to_string())
+}
+
+fn is_same_store(one: &str, other: &str) -> bool {
+    match (Location::parse(one), Location::parse(other)) {
+        (Ok(Location::Folder(one)), Ok(Location::Folder(other))) => canonical(&one) == canonical(&other),
+        (Ok(one), Ok(other)) => one == other,
+        (Err(_), _) | (_, Err(_)) => one == other,
+    }
+}
+
+/// Resolves symbolic links and `..` in an absolute path whose end may not exist yet.
+fn canonical(path: &Path) -> PathBuf {
+    let mut resolved = PathBuf::new();
+    for part in path {
+        if part == ".." {
+            resolved.pop();
+        } else {
+            resolved.push(part);
+            resolved = resolved.canonicalize().unwrap_or(resolved);
+        }
+    }
+    resolved
 }
 
 impl FleetFile {
+    fn store(&self) -> &str {
+        self.backups.store.as_deref().unwrap_or(DEFAULT_STORE)
+    }
+
+    pub(super) fn copy_recipients(&mut self, other: &Self) {
+        self.backups.encrypt_to.clone_from(&other.backups.encrypt_to);
+        self.places.insert("encrypt-to".to_owned(), other.place("encrypt-to").into());
+    }
+
     /// Takes from a later file the backup settings that this one lacks.
     pub(super) fn add_backups(&mut self, later: &Self) {
         let own = &mut self.backups;
@@ -56,48 +183,105 @@ impl FleetFile {
 impl ConnectArgs {
     /// `given` is the store in `--store` or VEDETTE_STORE.
     pub(super) fn merge_backups(&self, group: Option<&str>, given: Option<&str>) -> Merged {
-        let mut sum = FleetFile::default();
+        let mut merged = Merged::default();
+        let units = self.units(group).unwrap_or_else(|skipped| {
+            merged.skipped_timer = Some(skipped);
+            Units::default()
+        });
         for file in self.files().filter(|file| !file.is_of_timer) {
-            sum.add_backups(file);
+            merged.sum.add_backups(file);
         }
+        let filed = merged.sum.backups.store.clone();
+        let mut store = given.or(filed.as_deref()).unwrap_or(DEFAULT_STORE);
         if let Some(unit) = &self.settled.unit {
-            if !unit.encrypt_to.is_empty() {
-                sum.backups.encrypt_to.clone_from(&unit.encrypt_to);
+            let backups = &mut merged.sum.backups;
+            if !unit.shared.encrypt_to.is_empty() {
+                backups.encrypt_to.clone_from(&unit.shared.encrypt_to);
             }
-            sum.backups.allows_http |= unit.allows_http;
-            sum.backups.uses_instance_credentials |= unit.uses_instance_credentials;
+            backups.allows_http |= unit.shared.allows_http;
+            backups.uses_instance_credentials |= unit.shared.uses_instance_credentials;
+        } else if given.is_none() {
+            if let (None, Some(timer)) = (&filed, &units.timer) {
+                store = timer.store();
+            }
+            let first = self.files().find(|file| self.is_written_for_command(file));
+            let is_behind = filed.is_none() || first.is_some_and(|file| file.backups.store.is_none());
+            merged.inherits_store = is_behind && !is_same_store(store, DEFAULT_STORE);
         }
-        let skipped_timer = self.add_timer(&mut sum, group, given).err();
-        Merged { sum, skipped_timer }
+        self.add_units(&mut merged, &units, store);
+        let found = &self.settled.found;
+        for file in &found.confs {
+            if file.backups.store.as_deref().is_some_and(|own| is_same_store(own, store)) {
+                merged.inherit_recipients(file);
+            }
+        }
+        // An address that the machine's file doesn't list, such as 127.0.0.1, must not turn off its encryption.
+        if let Some(file) = &found.system
+            && (file.backups.store.is_none() || is_same_store(store, DEFAULT_STORE))
+        {
+            merged.inherit_recipients(file);
+        }
+        merged
     }
 
-    /// The timer's keys and options belong to its store, so a command that uses another store gets none of them.
-    fn add_timer(
-        &self,
-        sum: &mut FleetFile,
-        group: Option<&str>,
-        given: Option<&str>,
-    ) -> Result<(), Skipped> {
-        let Some(path) = &self.settled.timer_file else { return Ok(()) };
+    /// Whether a file would apply to the command's addresses without the help of other files.
+    fn is_written_for_command(&self, file: &FleetFile) -> bool {
+        !file.is_of_service()
+            && (!file.is_default || self.settled.given.at.iter().all(|at| file.has_daemon(at)))
+    }
+
+    fn units(&self, group: Option<&str>) -> Result<Units, Skipped> {
+        if let Some(unit) = &self.settled.unit {
+            return Ok(unit.both.clone());
+        }
+        let Some(path) = &self.settled.timer_file else { return Ok(Units::default()) };
         // The file is read again, because a daemon may have named the group by now.
-        let only = self.only_filed_group();
-        let Some(mut timer) = timer_file::read(path, group.or(only.as_deref()))? else { return Ok(()) };
-        timer.is_of_other_fleet = !self.files().any(|file| file.is_of_timer && !file.is_of_other_fleet);
-        let filed = sum.backups.store.as_deref();
-        let of_timer = timer.backups.store.as_deref().or(filed).unwrap_or(DEFAULT_STORE);
-        if given.or(filed).is_some_and(|used| used.trim_end_matches('/') != of_timer.trim_end_matches('/')) {
-            let reason = if given.is_some() { Reason::Unrelated } else { Reason::OtherStore };
-            return Err(Skipped::new(&timer.path, reason, "the timer writes to another store".to_owned()));
+        timer_file::read(path, group.or(self.only_filed_group().as_deref()))
+    }
+
+    /// A unit's keys and recipients belong to its store, so a command that uses another store gets none of them.
+    fn add_units(&self, merged: &mut Merged, units: &Units, store: &str) {
+        let is_inside = self.settled.unit.is_some();
+        let is_of_other_fleet = !self.files().any(|file| file.is_of_timer && !file.is_of_other_fleet);
+        let mut named = Vec::new();
+        for (name, unit) in units.each() {
+            let own = self.store_of_unit(unit);
+            if is_same_store(own, store) {
+                merged.inherit_recipients(unit);
+                if !is_inside {
+                    merged.sum.add_backups(&FleetFile { is_of_other_fleet, ..unit.clone() });
+                }
+            } else if !is_inside && unit.backups != BackupSettings::default() && !named.contains(&own) {
+                named.push(own);
+                let path = unit.path.display();
+                merged
+                    .differences
+                    .push(format!("With '{path}', {name} writes to another store: {}", store_text(own)));
+            }
         }
-        // A script that finds its store without this file may restore its own snapshots without a private key.
-        let gives_store = given.or(filed).is_none() && timer.backups.store.is_some();
-        let withheld = if gives_store { None } else { timer.places.remove("encrypt-to") };
-        sum.add_backups(&timer);
-        if let Some(place) = withheld {
-            let why = "outside the units, it applies only if the store comes from that file, too";
-            return Err(Skipped::new(&place, Reason::Recipients, why.to_owned()));
+        if is_inside || merged.inherits_recipients || merged.sum.backups.encrypt_to.is_empty() {
+            return;
         }
-        Ok(())
+        let system_encrypts =
+            self.settled.found.system.iter().any(|file| !file.backups.encrypt_to.is_empty());
+        for (name, unit) in units.each() {
+            if unit.backups.encrypt_to.is_empty() && (unit.has_config || !system_encrypts) {
+                let place = merged.sum.place("encrypt-to");
+                merged.differences.push(format!("The encrypt-to in '{place}' doesn't apply to {name}"));
+            }
+        }
+    }
+
+    /// A unit without a store of its own uses that of the machine's fleet.conf, if it reads that file.
+    fn store_of_unit<'a>(&'a self, unit: &'a FleetFile) -> &'a str {
+        if let Some(system) = &self.settled.found.system
+            && unit.backups.store.is_none()
+            && !unit.has_config
+            && (system.settings.at.is_empty() || unit.settings.at.iter().all(|at| system.has_daemon(at)))
+        {
+            return system.store();
+        }
+        unit.store()
     }
 
     /// The backup settings of the files. Warns of each file that may have others.
@@ -106,44 +290,54 @@ impl ConnectArgs {
         group: Option<&str>,
         given: Option<&str>,
         needs: Needs,
-    ) -> Result<BackupSettings, Failure> {
-        let Merged { sum, skipped_timer } = self.merge_backups(group, given);
+    ) -> Result<Merged, Failure> {
+        let mut merged = self.merge_backups(group, given);
         if needs == Needs::Nothing {
-            return Ok(sum.backups);
+            return Ok(merged);
         }
         let unit = self.settled.unit.as_ref();
         let lacks_recipients =
-            needs == Needs::StoreAndRecipients && unit.is_none_or(|unit| unit.encrypt_to.is_empty());
+            needs.has_recipients() && unit.is_none_or(|unit| unit.shared.encrypt_to.is_empty());
         let has_own_store = self.own_file().is_some_and(|file| file.backups.store.is_some());
-        let uses_default = given.is_none() && sum.backups.store.is_none();
-        let writes_plain = lacks_recipients && sum.backups.encrypt_to.is_empty();
+        let mut private = merged.skipped_timer.clone();
         for skipped in &self.settled.found.skipped {
             match skipped.reason {
-                Reason::Forbidden if !has_own_store && lacks_recipients => {
-                    return Err(skipped.needed("--store and --encrypt-to"));
+                Reason::Forbidden if !has_own_store && (lacks_recipients || given.is_none()) => {
+                    return Err(skipped.needed(needs.options()));
                 }
-                Reason::Forbidden if !has_own_store && given.is_none() => {
-                    return Err(skipped.needed("--store"));
-                }
-                Reason::Hidden if uses_default => return Err(skipped.needed("--store")),
-                Reason::Hidden if writes_plain => warn(skipped),
                 Reason::Forbidden | Reason::OtherStore => warn(skipped),
-                Reason::Hidden
-                | Reason::Invalid
-                | Reason::Credentials
-                | Reason::Recipients
-                | Reason::Unrelated => {}
+                Reason::Hidden => private = Some(skipped.clone()),
+                Reason::Invalid | Reason::Credentials | Reason::Unrelated => {}
             }
         }
-        if let Some(skipped) = skipped_timer {
-            let may_name_store = skipped.reason != Reason::Recipients;
-            if may_name_store && uses_default {
-                return Err(skipped.needed("--store"));
-            }
-            if (may_name_store && given.is_none()) || (writes_plain && skipped.reason != Reason::Unrelated) {
-                warn(&skipped);
-            }
+        let uses_default = given.is_none() && merged.sum.backups.store.is_none();
+        let writes_plain = lacks_recipients && merged.sum.backups.encrypt_to.is_empty();
+        if uses_default || writes_plain {
+            let needs = if writes_plain { needs } else { Needs::Store };
+            let is_own_store = given.is_some() || has_own_store;
+            merged.unread = private.map(|file| Unread { file, needs, is_own_store });
         }
-        Ok(sum.backups)
+        if given.is_none() {
+            self.announce_store(&merged);
+        }
+        if needs.has_recipients() && merged.inherits_recipients {
+            warn(&format!("this store is encrypted to the keys in '{}'", merged.sum.place("encrypt-to")));
+        }
+        Ok(merged)
+    }
+
+    /// Prints the store if the user may expect another one.
+    fn announce_store(&self, merged: &Merged) {
+        let source = self.files().find(|file| !file.is_of_timer && file.backups.store.is_some());
+        if merged.inherits_store || source.is_some_and(|file| !self.is_written_for_command(file)) {
+            let store = store_text(merged.sum.store());
+            warn(&format!("using the store {store} from '{}'", merged.sum.place("store")));
+        }
+        for difference in &merged.differences {
+            warn(difference);
+        }
+        if let (Some(skipped), None) = (&merged.skipped_timer, &merged.unread) {
+            warn(skipped);
+        }
     }
 }

@@ -22,6 +22,10 @@ pub(super) struct FleetFile {
     /// The user hasn't named it.
     pub(super) is_default: bool,
     pub(super) is_of_timer: bool,
+    /// A unit with `--config` reads no other file.
+    pub(super) has_config: bool,
+    /// Its addresses and credentials have been removed, because it doesn't list all daemons that the command asks.
+    pub(super) is_withheld: bool,
     /// The command asks other daemons than its own, so it only supplies the store.
     pub(super) is_of_other_fleet: bool,
     pub(super) settings: Settings,
@@ -52,8 +56,6 @@ pub(super) enum Reason {
     OtherStore,
     /// Only its addresses and credentials are left out.
     Credentials,
-    /// Only its `--encrypt-to` is left out.
-    Recipients,
     /// It has nothing for this command.
     Unrelated,
 }
@@ -82,13 +84,7 @@ impl Skipped {
 
 impl fmt::Display for Skipped {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let part = match self.reason {
-            Reason::Credentials => "The login in ",
-            Reason::Recipients => "--encrypt-to in ",
-            Reason::Invalid | Reason::Forbidden | Reason::Hidden | Reason::OtherStore | Reason::Unrelated => {
-                ""
-            }
-        };
+        let part = if self.reason == Reason::Credentials { "The login in " } else { "" };
         write!(out, "{part}'{}' was not used: {}", self.path.display(), self.why)
     }
 }

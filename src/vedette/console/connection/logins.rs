@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use super::file::{FleetFile, Reason, Skipped, unlisted};
 use super::settings::{Account, Password, Settings, Tls};
-use super::{ConnectArgs, TIMEOUT};
+use super::{ConnectArgs, TIMEOUT, timer_file};
 use crate::agent::options::TlsWith;
 use crate::backup::endpoint::Endpoint;
 use crate::backup::fleet::Fleet;
@@ -177,6 +177,17 @@ impl ConnectArgs {
     /// Names the group whose data nodes [`Self::node_login`] is for.
     pub(in crate::console) fn select_group(&mut self, group: &str) {
         self.settled.group = Some(group.to_owned());
+        // The timer's files were read for another group or for none, and each group may have its own password.
+        let settled = &mut *self.settled;
+        let used = settled.found.files.iter_mut().find(|file| file.is_of_timer && !file.is_withheld);
+        let (Some(used), Some(path)) = (used, &settled.timer_file) else { return };
+        used.settings.nodes = Account::default();
+        if let Some(own) = timer_file::read(path, Some(group)).ok().and_then(|units| units.timer)
+            && own.settings.at == used.settings.at
+        {
+            used.settings.nodes = own.settings.nodes;
+            used.places.extend(own.places.into_iter().filter(|(name, _)| name.starts_with("node-")));
+        }
     }
 
     /// The files, without the default ones that don't list this node.

@@ -41,15 +41,20 @@ pub(super) struct Found {
     /// In the order of their precedence, and without the settings that belong to another fleet.
     pub(super) files: Vec<FleetFile>,
     pub(super) skipped: Vec<Skipped>,
-    /// The daemon on this machine, if it belongs to the fleet.
-    pub(super) local_daemon: Option<Address>,
+    /// Each readable `fleet.conf`, including those of other fleets.
+    pub(super) confs: Vec<FleetFile>,
+    /// The machine's `fleet.conf`, which is the only one that the units read.
+    pub(super) system: Option<FleetFile>,
+    /// The file of the daemon on this machine, if it lists a daemon of the fleet.
+    pub(super) local_daemon: Option<FleetFile>,
 }
 
 impl Found {
     /// A file that the user names is the only one, and applies to any address.
     pub(super) fn named(path: &Path) -> Result<Self, Failure> {
         let file = FleetFile::named(path)?;
-        Ok(Self { local_daemon: file.own_address().cloned(), files: vec![file], skipped: Vec::new() })
+        let local_daemon = file.daemon.is_some().then(|| file.clone());
+        Ok(Self { local_daemon, files: vec![file], ..Self::default() })
     }
 
     /// Adds what a file has for the daemons in `asked`. The file's own daemons are those of `owner`.
@@ -67,6 +72,7 @@ impl Found {
             self.skipped.push(Skipped::new(&file.path, Reason::Credentials, unlisted(other)));
         }
         file.settings = Settings::default();
+        file.is_withheld = true;
         // The timer often lists only one daemon of its fleet.
         file.is_of_other_fleet = !file.is_of_timer || !asked.iter().any(|one| owner.has_daemon(one));
         self.files.push(file);
@@ -129,14 +135,15 @@ impl<'a> Machine<'a> {
                 found.add(file.clone(), file, &asked);
             }
         }
+        let system = confs.iter().find(|conf| Some(&conf.path) == self.fleet_files.last());
         if let Some(file) = &timer {
-            // The timer's user reads only the machine's fleet.conf.
-            let system = confs.iter().find(|conf| Some(&conf.path) == self.fleet_files.last());
             let mut owners = std::iter::once(file).chain(system);
             found.add(file.clone(), owners.find(|one| !one.settings.at.is_empty()).unwrap_or(last), &asked);
         }
         let related = daemons.iter().filter(|file| asked.iter().any(|one| file.has_daemon(one)));
-        found.local_daemon = found.files.iter().chain(related).find_map(FleetFile::own_address).cloned();
+        found.local_daemon = found.files.iter().chain(related).find(|file| file.daemon.is_some()).cloned();
+        found.system = system.cloned();
+        found.confs = confs;
         Ok(found)
     }
 

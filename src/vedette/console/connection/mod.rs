@@ -24,15 +24,16 @@ use std::time::Duration;
 
 use clap::Args;
 
-pub(super) use self::backups::{DEFAULT_STORE, Needs};
+pub(super) use self::backups::{DEFAULT_STORE, Merged, Needs, Newest};
 pub(super) use self::daemon_file::used_by;
 use self::file::{FleetFile, Reason};
 use self::machine::{Found, Machine};
 pub(super) use self::paste::Paste;
 use self::settings::{Account, Password, Settings, Tls};
 pub(super) use self::settings::{BackupSettings, StoreVariables};
-use super::Failure;
 use super::addresses::{DAEMON_PORT, Secretive, daemons, default_daemon};
+use super::source::Source;
+use super::{Failure, sentinel};
 use crate::agent::options::TlsWith;
 use crate::link::client::{Client, Refusal};
 use crate::link::login::{Address, Login};
@@ -111,12 +112,12 @@ struct Settled {
     /// REDISCLI_AUTH, which serves both logins.
     shared: Option<Password>,
     found: Found,
-    /// The place of the fleet.conf that wins over all other files.
+    /// The place of the user's fleet.conf, which wins over all other files.
     first_file: Option<PathBuf>,
     /// The place of the timer's file, if the command reads it.
     timer_file: Option<PathBuf>,
     /// Inside a backup unit, the settings that systemd has read from that file.
-    unit: Option<BackupSettings>,
+    unit: Option<timer_file::Inside>,
     /// Why a server got no credentials from the files.
     withheld: Arc<OnceLock<String>>,
     /// The daemon that has answered.
@@ -209,7 +210,7 @@ impl ConnectArgs {
         }
         settled.shared =
             (machine.variable)("REDISCLI_AUTH").map(|text| Password::Variable("REDISCLI_AUTH", text.into()));
-        settled.unit = timer_file::of_unit(machine.variable);
+        settled.unit = timer_file::of_unit(machine.variable, &machine.timer_file);
         match self.config.clone().or_else(|| (machine.variable)("VEDETTE_CONFIG").map(PathBuf::from)) {
             Some(path) => settled.found = Found::named(&path)?,
             None => {
@@ -219,9 +220,10 @@ impl ConnectArgs {
                 {
                     settled.timer_file = Some(machine.timer_file.clone());
                     // `backups` reports an error, because it knows whether the command depends on this file.
-                    of_timer = timer_file::read(&machine.timer_file, group).ok().flatten();
+                    of_timer =
+                        timer_file::read(&machine.timer_file, group).ok().and_then(|units| units.timer);
                 }
-                settled.first_file = machine.fleet_files.first().cloned();
+                settled.first_file = machine.fleet_files.iter().rev().nth(1).cloned();
                 settled.found = machine.find(&settled.given.at, of_timer)?;
             }
         }
@@ -340,16 +342,40 @@ impl ConnectArgs {
     /// Fails if the daemon on this machine doesn't answer, unless the user has asked for other daemons. A rolling restart
     /// must not go on to the next machine just because another daemon has answered.
     pub(super) async fn check_local_daemon(&self) -> Result<(), Failure> {
-        let Some(local) = &self.settled.found.local_daemon else { return Ok(()) };
+        let Some(file) = &self.settled.found.local_daemon else { return Ok(()) };
+        let (Some(daemon), Some(local)) = (&file.daemon, file.own_address()) else { return Ok(()) };
         if !self.settled.given.at.is_empty() || self.address()? == *local {
             return Ok(());
         }
         let anonymous = Login { tls: self.login()?.tls, ..Login::default() };
         let Some(why) = silence(&anonymous, local).await else { return Ok(()) };
+        if file.is_default && !self.is_in_fleet(daemon).await? {
+            return Ok(());
+        }
         Err(Failure::NoAnswer(format!(
-            "the daemon on this machine doesn't answer at {}: {why}. Start it, or ask only other daemons with --at",
+            "the local daemon of '{}' doesn't answer at {}: {why}. Start it, or ask only other daemons with --at",
+            file.path.display(),
             with_port(&local.0, local.1)
         )))
+    }
+
+    /// Whether an `at` line or the answering daemon lists this daemon. A retired one may have left its file behind.
+    async fn is_in_fleet(&self, daemon: &daemon_file::Daemon) -> Result<bool, Failure> {
+        let confs = self.files().filter(|file| !file.is_of_service());
+        if confs.flat_map(|file| &file.settings.at).any(|at| daemon.is_at(at)) {
+            return Ok(true);
+        }
+        let mut source = Source::new(self)?;
+        for group in daemon.groups.keys() {
+            let may_be_listed = match source.ask(&["SENTINEL", "SENTINELS", group]).await? {
+                Ok(reply) => sentinel::addresses(&reply).iter().any(|at| daemon.is_at(at)),
+                Err(refusal) => !refusal.contains("No such master"),
+            };
+            if may_be_listed {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Adds to a failed login why files weren't used.
@@ -391,7 +417,7 @@ fn has_default_daemon() -> bool {
     TcpStream::connect_timeout(&SocketAddr::from((Ipv4Addr::LOCALHOST, DAEMON_PORT)), TIMEOUT).is_ok()
 }
 
-fn warn(text: &dyn std::fmt::Display) {
+pub(super) fn warn(text: &dyn std::fmt::Display) {
     // There is no other place to report a failed write.
     let _ = writeln!(std::io::stderr(), "vedette: {text}");
 }

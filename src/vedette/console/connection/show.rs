@@ -3,13 +3,12 @@
 use clap::ValueEnum as _;
 use serde::Serialize;
 
-use super::backups::DEFAULT_STORE;
+use super::backups::{DEFAULT_STORE, store_text};
 use super::file::FleetFile;
 use super::logins::Attempt;
 use super::settings::{Account, Password, Settings, StoreVariables, Variables};
 use super::timer_file::VARIABLES;
 use super::{ConnectArgs, variable};
-use crate::backup::store::Location;
 use crate::console::args::ConfigArgs;
 use crate::console::table::Terminal;
 use crate::console::{Exit, Failure, Output};
@@ -99,6 +98,7 @@ impl ConnectArgs {
         }
         let merged = self.merge_backups(self.settled.group.as_deref(), variable("VEDETTE_STORE").as_deref());
         shown.notes.extend(merged.skipped_timer.as_ref().map(ToString::to_string));
+        shown.notes.extend(merged.differences);
         show_backups(&mut shown, &merged.sum, variable, own);
         Ok(shown)
     }
@@ -149,11 +149,6 @@ impl ConnectArgs {
             shown.add(&name, &value, &from);
         }
     }
-}
-
-/// A URL that isn't accepted may contain a key.
-fn store_text(store: &str) -> String {
-    Location::parse(store).map_or_else(|_| "(invalid)".to_owned(), |location| location.to_string())
 }
 
 fn show_backups(shown: &mut Shown, sum: &FleetFile, variable: Variables<'_>, own: &StoreVariables) {

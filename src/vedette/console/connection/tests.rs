@@ -91,7 +91,7 @@ fn an_option_beats_a_variable_and_a_variable_beats_the_file() {
     assert_eq!(host.shown(&format!("{variables} {options}")), "10.0.0.1:26379 :of-nodes o:n");
     assert_eq!(host.shown("--at 10.0.0.1 REDISCLI_AUTH=r"), "10.0.0.1:26379 :r,of-daemons ops:r,of-nodes");
     assert_eq!(
-        host.settle("").unwrap().backups(None, None, Needs::Store).unwrap().store,
+        host.settle("").unwrap().backups(None, None, Needs::Store).unwrap().into_settings().store,
         Some(host.expand("DIR/backups"))
     );
     assert!(!format!("{:?}", host.settle("VEDETTE_NODE_PASS=secret").unwrap()).contains("secret"));

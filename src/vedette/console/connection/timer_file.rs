@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::environment_file::{parse, words};
 use super::file::{FleetFile, Skipped, read_text};
-use super::settings::{self, BackupSettings, Password, Settings, StoreVariables, Variables};
+use super::settings::{self, Account, BackupSettings, Password, Settings, StoreVariables, Variables};
 
 /// The settings that have a variable.
 pub(super) const VARIABLES: [(&str, &str); 14] = [
@@ -25,8 +25,44 @@ pub(super) const VARIABLES: [(&str, &str); 14] = [
     ("origin", "VEDETTE_BACKUP_ORIGIN"),
 ];
 
+/// The settings of both backup units. They share the variables, but each has its own options.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Units {
+    pub(super) timer: Option<FleetFile>,
+    follower: Option<FleetFile>,
+}
+
+impl Units {
+    /// Leaves out a continuous backup with invalid options, because it doesn't start.
+    fn new(timer: Option<FleetFile>, values: &Values, path: &Path) -> Self {
+        let mut follower = values.clone().into_unit("FOLLOW_OPTIONS", path).ok();
+        // The writes of a group with encrypted snapshots must not be stored in plain text anywhere.
+        if let (Some(follower), Some(timer)) = (&mut follower, &timer)
+            && follower.backups.encrypt_to.is_empty()
+            && !timer.backups.encrypt_to.is_empty()
+        {
+            follower.copy_recipients(timer);
+        }
+        Self { timer, follower }
+    }
+
+    /// Each unit, with its name for messages.
+    pub(super) fn each(&self) -> impl Iterator<Item = (&'static str, &FleetFile)> {
+        let both = [("the timer", &self.timer), ("the continuous backup", &self.follower)];
+        both.into_iter().filter_map(|(name, unit)| Some((name, unit.as_ref()?)))
+    }
+}
+
+/// What a command inside a backup unit finds in its environment.
+#[derive(Clone, Debug)]
+pub(super) struct Inside {
+    /// The timer's OPTIONS, some of which also count as options of the continuous backup.
+    pub(super) shared: BackupSettings,
+    pub(super) both: Units,
+}
+
 /// Values by their names, and the file that has each.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Values {
     texts: BTreeMap<String, String>,
     places: BTreeMap<String, PathBuf>,
@@ -54,15 +90,43 @@ impl Values {
     }
 
     /// Adds the settings that the variables amount to, under the names of their options.
-    fn add_settings(&mut self) {
-        // The timer's settings win over those of the continuous backup.
-        self.add_options("FOLLOW_OPTIONS");
+    fn add_settings(&mut self, options: &str) {
         for (name, variable) in VARIABLES {
             if let Some((text, place)) = self.with_place(variable) {
                 self.set(name, text, &place);
             }
         }
-        self.add_options("OPTIONS");
+        self.add_options(options);
+    }
+
+    /// The settings of the unit whose options are in the variable `options`.
+    fn into_unit(mut self, options: &str, path: &Path) -> Result<FleetFile, Skipped> {
+        self.add_settings(options);
+        let mut file = FleetFile {
+            path: path.to_owned(),
+            is_default: true,
+            is_of_timer: true,
+            settings: self.settings(path)?,
+            backups: self.backups(),
+            places: self.places.clone(),
+            ..FleetFile::default()
+        };
+        if let Some(config) = self.get("config") {
+            let named = FleetFile::read(&Path::new("/").join(config))?;
+            file.has_config = true;
+            file.add_backups(&named);
+            if file.settings.at.is_empty() {
+                file.settings.at = named.settings.at;
+            }
+            file.settings.daemons = file.settings.daemons.or(named.settings.daemons);
+            file.settings.nodes = file.settings.nodes.or(named.settings.nodes);
+            file.settings.tls = file.settings.tls.or(named.settings.tls);
+        }
+        // The credentials are those of one server, which may not belong to any group.
+        if self.get("node").is_some() {
+            file.settings = Settings { at: file.settings.at, ..Settings::default() };
+        }
+        Ok(file)
     }
 
     fn add_options(&mut self, variable: &str) {
@@ -122,26 +186,31 @@ fn options(line: &str) -> BTreeMap<String, Vec<String>> {
     options
 }
 
-/// Inside a backup unit, returns what the continuous backup shares with the timer's OPTIONS. Otherwise the writes of a
-/// group with encrypted snapshots would be stored in plain text.
+/// Returns `None` outside the backup units. `path` is the timer's file.
 ///
 /// A unit needn't open its files, because systemd has read them as root. It is recognized by the variables that the
 /// units of all releases set.
-pub(super) fn of_unit(variable: Variables<'_>) -> Option<BackupSettings> {
+pub(super) fn of_unit(variable: Variables<'_>, path: &Path) -> Option<Inside> {
     variable("GROUP")?;
     variable("KEEP").or_else(|| variable("WINDOW"))?;
     let mut values = Values::default();
-    values.set("OPTIONS", variable("OPTIONS").unwrap_or_default(), Path::new(""));
-    values.add_settings();
-    Some(BackupSettings { store: None, origin: None, identity: None, ..values.backups() })
+    for name in VARIABLES.map(|(_, name)| name).into_iter().chain(["OPTIONS", "FOLLOW_OPTIONS"]) {
+        values.set(name, variable(name).unwrap_or_default(), path);
+    }
+    let both = Units::new(values.clone().into_unit("OPTIONS", path).ok(), &values, path);
+    values.add_options("OPTIONS");
+    Some(Inside { shared: values.backups(), both })
 }
 
 /// The files for single groups, by the names of their units' instances.
 fn instances(common: &Path) -> BTreeMap<String, PathBuf> {
-    let prefix = format!("{}-", common.display());
     let entries = common.parent().and_then(|directory| directory.read_dir().ok()).into_iter().flatten();
     let paths = entries.flatten().map(|entry| entry.path());
-    paths.filter_map(|path| Some((path.to_str()?.strip_prefix(&prefix)?.to_owned(), path))).collect()
+    paths.filter_map(|path| Some((instance_of(common, &path)?, path))).collect()
+}
+
+fn instance_of(common: &Path, path: &Path) -> Option<String> {
+    Some(path.to_str()?.strip_prefix(common.to_str()?)?.strip_prefix('-')?.to_owned())
 }
 
 /// Whether a file gives its group this name, in GROUP or in `--as`.
@@ -150,7 +219,8 @@ fn names_group(path: &Path, group: &str) -> bool {
     if values.add_file(path).is_err() {
         return false;
     }
-    values.add_settings();
+    values.add_options("FOLLOW_OPTIONS");
+    values.add_options("OPTIONS");
     ["GROUP", "as"].iter().any(|name| values.get(name).as_deref() == Some(group))
 }
 
@@ -170,46 +240,24 @@ fn file_of_group(common: &Path, group: Option<&str>) -> Option<PathBuf> {
 }
 
 /// Reads the file for all groups, and then the group's own, as the units do.
-pub(super) fn read(common: &Path, group: Option<&str>) -> Result<Option<FleetFile>, Skipped> {
-    let mut paths = Vec::new();
-    if common.symlink_metadata().is_ok() {
-        paths.push(common.to_owned());
-    }
-    if group.is_none()
-        && let Some(file) = read_all(&paths)?
-        && file.backups.store.is_some()
-    {
-        return Ok(Some(file));
-    }
-    paths.extend(file_of_group(common, group));
-    read_all(&paths)
-}
-
-fn read_all(paths: &[PathBuf]) -> Result<Option<FleetFile>, Skipped> {
-    let Some(path) = paths.last() else { return Ok(None) };
+pub(super) fn read(common: &Path, group: Option<&str>) -> Result<Units, Skipped> {
     let mut values = Values::default();
-    for path in paths {
-        values.add_file(path)?;
+    let mut last = None;
+    if common.symlink_metadata().is_ok() {
+        values.add_file(common)?;
+        last = Some(common.to_owned());
     }
-    values.add_settings();
-    let mut file = FleetFile {
-        path: path.clone(),
-        is_default: true,
-        is_of_timer: true,
-        settings: values.settings(path)?,
-        backups: values.backups(),
-        places: values.places.clone(),
-        ..FleetFile::default()
-    };
-    if let Some(config) = values.get("config") {
-        let named = FleetFile::read(&Path::new("/").join(config))?;
-        file.add_backups(&named);
-        if file.settings.at.is_empty() {
-            file.settings.at = named.settings.at;
-        }
-        file.settings.daemons = file.settings.daemons.or(named.settings.daemons);
-        file.settings.nodes = file.settings.nodes.or(named.settings.nodes);
-        file.settings.tls = file.settings.tls.or(named.settings.tls);
+    let needs_own = group.is_some() || values.clone().into_unit("OPTIONS", common)?.backups.store.is_none();
+    if needs_own && let Some(own) = file_of_group(common, group) {
+        values.add_file(&own)?;
+        last = Some(own);
     }
-    Ok(Some(file))
+    let Some(path) = last else { return Ok(Units::default()) };
+    let mut timer = values.clone().into_unit("OPTIONS", &path)?;
+    // If the file is for one group, no other group's servers get its password.
+    let owner = values.get("GROUP").or_else(|| instance_of(common, &path));
+    if owner.is_some() && owner.as_deref() != group {
+        timer.settings.nodes = Account::default();
+    }
+    Ok(Units::new(Some(timer), &values, &path))
 }

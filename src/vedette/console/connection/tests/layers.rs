@@ -16,7 +16,7 @@ impl Host {
     }
 
     fn backups(&self, line: &str, group: Option<&str>, store: Option<&str>) -> BackupSettings {
-        self.settle(line).unwrap().backups(group, store, Needs::StoreAndRecipients).unwrap()
+        self.settle(line).unwrap().backups(group, store, Needs::StoreAndRecipients).unwrap().into_settings()
     }
 
     /// Root can read any file, so the refusal is simulated.
@@ -25,6 +25,11 @@ impl Host {
         connect.settled.found.skipped.push(Skipped::new("fleet.conf".as_ref(), reason, String::new()));
         connect
     }
+}
+
+fn runs(connect: &ConnectArgs, store: Option<&str>, needs: Needs, newest: Newest) -> bool {
+    let Ok(merged) = connect.backups(None, store, needs) else { return false };
+    merged.unread.is_none_or(|unread| unread.check(newest).is_ok())
 }
 
 #[test]
@@ -93,12 +98,13 @@ fn an_unreadable_file_stops_the_commands_that_depend_on_it() {
         (Reason::Forbidden, None, Needs::Store, false),
         (Reason::Forbidden, Some("/a"), Needs::StoreAndRecipients, false),
         (Reason::Forbidden, Some("/a"), Needs::Store, true),
+        (Reason::Forbidden, None, Needs::Undo, false),
         (Reason::Forbidden, None, Needs::Nothing, true),
         (Reason::Hidden, None, Needs::StoreAndRecipients, false),
         (Reason::Hidden, Some("/a"), Needs::StoreAndRecipients, true),
     ] {
-        let result = host.refusing("--at a", reason).backups(None, store, needs);
-        assert_eq!(result.is_ok(), works, "{reason:?} {store:?} {needs:?}");
+        let result = runs(&host.refusing("--at a", reason), store, needs, Newest::Missing);
+        assert_eq!(result, works, "{reason:?} {store:?} {needs:?}");
     }
     let connect = Host::with("own.conf", FLEET).refusing("", Reason::Forbidden);
     assert!(
@@ -106,7 +112,7 @@ fn an_unreadable_file_stops_the_commands_that_depend_on_it() {
     );
 
     std::os::unix::fs::symlink("missing", host.folder.path().join("timer")).unwrap();
-    assert!(host.settle("").unwrap().backups(None, None, Needs::Store).is_err());
+    assert!(!runs(&host.settle("").unwrap(), None, Needs::Store, Newest::Missing));
     assert_eq!(host.backups("GROUP=a KEEP=7", None, None), BackupSettings::default());
     std::os::unix::fs::symlink("missing", host.folder.path().join("fleet.conf")).unwrap();
     assert!(host.settle("").unwrap_err().contains("fleet.conf"));
@@ -125,7 +131,7 @@ fn the_store_of_the_timer_is_known_with_its_keys() {
     }
     let clean = host.backups("", None, None);
     let named = host.backups("", None, Some("s3://b/p/"));
-    assert_eq!(named, BackupSettings { encrypt_to: Vec::new(), ..clean.clone() });
+    assert_eq!(named, clean);
     assert!(clean.allows_http && clean.encrypt_to == ["age1a"] && clean.variables.0.len() == 1);
     assert!(!format!("{clean:?}").contains("secret"));
     assert_eq!(host.backups("", None, Some("s3://other")), BackupSettings::default());
@@ -175,7 +181,11 @@ fn the_local_daemon_counts_only_in_its_own_fleet() {
         [("", Some(default_daemon())), (FLEET, Some(default_daemon())), ("at other\n", None)]
     {
         let connect = Host::with("sentinel.conf", DAEMON).and("fleet.conf", text).settle("").unwrap();
-        assert_eq!(connect.settled.found.local_daemon, expected, "{text}");
+        assert_eq!(
+            connect.settled.found.local_daemon.as_ref().and_then(FleetFile::own_address),
+            expected.as_ref(),
+            "{text}"
+        );
     }
 }
 
@@ -196,4 +206,111 @@ fn each_setting_is_shown_with_its_source_and_without_secrets() {
         "AWS_SECRET_ACCESS_KEY (hidden) DIR/timer",
     ];
     assert_eq!(rows, expected.map(|row| host.expand(row)));
+}
+
+#[test]
+fn nothing_is_deleted_from_an_inherited_store() {
+    for (host, line, store, deletes) in [
+        (Host::with("timer", TIMER), "", None, false),
+        (Host::with("timer-a", "OPTIONS=--store /a"), "", None, false),
+        (Host::with("fleet.conf", "store /a").and("own.conf", "node-user me"), "", None, false),
+        (Host::with("timer", TIMER), "", Some("s3://b/p"), true),
+        (Host::with("timer", TIMER).and("fleet.conf", "store s3://b/p"), "", None, true),
+        (Host::with("timer", "VEDETTE_STORE=/var/lib/vedette/backups/"), "", None, true),
+        (Host::with("fleet.conf", "store /a"), "GROUP=a KEEP=7 VEDETTE_AT=b", None, true),
+    ] {
+        let merged = host.settle(line).unwrap().merge_backups(Some("a"), store);
+        assert_eq!(merged.check_deletion().is_ok(), deletes, "{:?}", merged.sum);
+    }
+}
+
+#[test]
+fn a_password_of_the_timer_goes_only_to_its_own_servers() {
+    for (name, more, expected) in [
+        ("timer", "", ":t"),
+        ("timer-a", "", ":t"),
+        ("timer-b", "GROUP=a", ":t"),
+        ("timer-b", "", ":"),
+        ("timer-b", "OPTIONS=--as a", ":"),
+        ("timer", "GROUP=b", ":"),
+        ("timer", "OPTIONS=--node x:1", ":"),
+        ("timer-a", "OPTIONS=--node x:1", ":"),
+    ] {
+        let host = Host::with(name, &format!("VEDETTE_NODE_PASS=t\n{more}"));
+        let mut connect = host.settle("").unwrap();
+        connect.select_group("b");
+        connect.select_group("a");
+        assert_eq!(shown(&connect.node_login(None).unwrap()), expected, "{name} {more}");
+    }
+}
+
+#[test]
+fn recipients_apply_to_every_spelling_of_their_store() {
+    for (name, text) in [
+        ("timer", "VEDETTE_STORE=DIR/s\nOPTIONS=--encrypt-to age1a"),
+        ("timer", "FOLLOW_OPTIONS=--store file://DIR/link/s --encrypt-to age1a"),
+        ("own.conf", "at other\nstore s\nencrypt-to age1a"),
+    ] {
+        let host = Host::with(name, text);
+        std::os::unix::fs::symlink(".", host.folder.path().join("link")).unwrap();
+        for store in ["DIR/./s/", "file://DIR/s", "DIR/link/s", "DIR/new/../s"] {
+            assert_eq!(
+                host.backups("--at b", None, Some(&host.expand(store))).encrypt_to,
+                ["age1a"],
+                "{text} {store}"
+            );
+        }
+        assert!(host.backups("--at b", None, Some("/other")).encrypt_to.is_empty(), "{text}");
+    }
+}
+
+#[test]
+fn each_unit_encrypts_if_the_other_one_does() {
+    let host = Host::with("x.conf", "encrypt-to age1a");
+    for unit in ["KEEP=7 FOLLOW_OPTIONS", "WINDOW=7d OPTIONS"] {
+        for option in ["--encrypt-to=age1a", "--config=DIR/x.conf"] {
+            let line = format!("GROUP=a {unit}={option}");
+            assert_eq!(host.backups(&line, None, None).encrypt_to, ["age1a"], "{line}");
+        }
+    }
+}
+
+#[test]
+fn a_unit_with_an_unlisted_address_keeps_its_store_and_encrypts() {
+    let host = Host::with("fleet.conf", "at 10.0.0.1\nstore /a\nencrypt-to age1a");
+    let backups = host.backups("GROUP=a KEEP=7 VEDETTE_AT=127.0.0.1", None, None);
+    assert_eq!(backups.store, None);
+    assert_eq!(backups.encrypt_to, ["age1a"]);
+    assert!(host.backups("--at other", None, Some("/b")).encrypt_to.is_empty());
+}
+
+#[test]
+fn the_store_of_the_continuous_backup_does_not_hide_that_of_the_timer() {
+    let host = Host::with("timer", "FOLLOW_OPTIONS=--store /b --encrypt-to age1a");
+    let merged = host.settle("").unwrap().merge_backups(None, None);
+    assert!(merged.differences[0].ends_with("another store: /b"));
+    assert_eq!(merged.into_settings(), BackupSettings::default());
+}
+
+#[test]
+fn the_stored_backups_decide_if_the_file_of_the_timer_is_unreadable() {
+    let writes = Needs::StoreAndRecipients;
+    for (conf, store, needs, expected) in [
+        ("", None, Needs::Store, [false, true, true]),
+        ("", None, Needs::Undo, [false, true, true]),
+        ("", None, writes, [false, true, false]),
+        ("", Some("/a"), writes, [true, true, false]),
+        ("store /a", None, writes, [false, true, false]),
+        ("store /a\nencrypt-to age1a", None, writes, [true; 3]),
+    ] {
+        let host = Host::with("fleet.conf", conf);
+        std::os::unix::fs::symlink("missing", host.folder.path().join("timer")).unwrap();
+        let connect = host.settle("").unwrap();
+        let all = [Newest::Missing, Newest::Plain, Newest::Encrypted];
+        assert_eq!(
+            all.map(|newest| runs(&connect, store, needs, newest)),
+            expected,
+            "{conf} {store:?} {needs:?}"
+        );
+    }
 }
