@@ -178,7 +178,11 @@ fn delay(group: &RedisGroup) -> Option<Effect> {
     if !group.may_change() {
         return Some(warning("The instances don't change before the cutover."));
     }
-    let is_ready = group.status.get(Kind::Ready).is_some_and(|ready| ready.has(Status::True));
+    // Refused writes delay no step.
+    let is_ready = group
+        .status
+        .get(Kind::Ready)
+        .is_some_and(|ready| ready.has(Status::True) || ready.reason() == Some(Reason::WritesRefused));
     (!is_ready)
         .then(|| warning("The group is not ready. A step that needs all instances in sync waits for that."))
 }

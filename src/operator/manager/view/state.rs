@@ -104,7 +104,9 @@ impl Group {
             return (GroupState::Creating, Tone::Acting, NO_STATUS.to_owned());
         };
         let is_current = status.observed_generation == self.generation();
-        let (is_ready, is_stalled) = (ready.has(Status::True), self.condition(Kind::Stalled).is_some());
+        // With this reason, `Ready` only repeats `Available`.
+        let is_ready = ready.has(Status::True) || ready.reason() == Some(Reason::WritesRefused);
+        let is_stalled = self.condition(Kind::Stalled).is_some();
         let why = sentence(if is_ready { &available.message } else { &ready.message });
         // The operator has seen no other state since its first look, which follows the creation at once.
         let since_start = |one: &Condition| milliseconds(&one.last_transition_time).zip(created(metadata));

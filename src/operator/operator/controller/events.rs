@@ -26,7 +26,8 @@ const REPORTED: [Kind; 9] = [
     Kind::Following,
 ];
 /// Reasons that need a person's attention, although they may end by themselves.
-const WARNINGS: [Reason; 10] = [
+const WARNINGS: [Reason; 11] = [
+    Reason::WritesRefused,
     Reason::SettingsDiffer,
     Reason::StartsWithRole,
     Reason::UnknownReplica,

@@ -106,8 +106,8 @@ fn other_pods_come_and_go(site: &Site, primary: &str) {
     client.call(&["CONFIG", "SET", "maxmemory", "1"]);
     create_pod(site, "shop-1", "shop");
     assert!(wait_for(site, "cache", "PodsPublished", "HashRefused").contains("OOM"));
-    site.wait_until_ready("cache");
     client.call(&["CONFIG", "SET", "maxmemory", "0"]);
+    site.wait_until_ready("cache");
     expect_field(site, "app:shop-1", "node", Some("far"));
     client.call(&["PERSIST", "app:shop-1"]);
     site.lose_pods(&["shop-0", "shop-1"].map(|name| (name.to_owned(), String::new())));

@@ -73,7 +73,9 @@ pub(super) fn conditions(
         .as_ref()
         .map_or_else(|| availability(seen), |cluster| cluster::availability(cluster, seen, sets));
     let mut all = vec![condition(Kind::Available, status, reason, &message)];
-    match problem {
+    // This is added after all steps are decided, because an update or more memory can be the fix.
+    let refused_writes = (reason == Reason::WritesRefused).then(|| Problem::passing(reason, message));
+    match problem.or(refused_writes) {
         None => all.push(condition(
             Kind::Ready,
             Status::True,

@@ -323,7 +323,7 @@ fn a_full_primary_is_not_available_and_is_still_updated() {
             format!("role:master\nused_memory:11\nmaxmemory:10\nmaxmemory_policy:{policy}\ndb0:keys=1\n");
         report(&mut seen, &primary).writes = Report::from_info(&info).writes;
         assert_eq!(condition(&group, &seen, "Available").reason, reason);
-        assert_eq!(condition(&group, &seen, "Ready").status, "True");
+        assert_eq!(condition(&group, &seen, "Ready").status, condition(&group, &seen, "Available").status);
         seen.set.as_mut().unwrap().status.as_mut().unwrap().update_revision = Some("larger".into());
         seen.set.as_mut().unwrap().spec.as_mut().unwrap().template.metadata = None;
         assert!(matches!(outcome(&group, &seen).steps[..], [Step::Evict(..)]));
