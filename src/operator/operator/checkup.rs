@@ -3,6 +3,7 @@
 use serde::Deserialize as _;
 use serde_json::Value;
 
+use super::hazards::directives::UNSAFE;
 use super::hazards::{Surroundings, hazards};
 use super::mistakes::mistakes;
 use super::types::RedisGroup;
@@ -30,7 +31,11 @@ pub fn checkup(object: &Value) -> Vec<Finding> {
     let has_server = group.status.get(Kind::Available).is_some_and(|one| one.has(Status::True));
     let found = hazards(&group, &Surroundings { has_server, ..Surroundings::default() });
     let title = "A part of the RedisGroup can't work";
-    let hazards = found.iter().map(|one| finding(one.reason, title, &one.harm, &one.remedy));
+    let hazards = found.iter().map(|one| {
+        // Unsafe directives share a reason, so their titles must differ.
+        let own = if one.reason == UNSAFE { one.harm.split_once(": ") } else { None };
+        finding(one.reason, own.map_or(title, |(subject, _)| subject), &one.harm, &one.remedy)
+    });
     let mistakes = mistakes(&group.spec).into_iter();
     let mistakes = mistakes.map(|(field, why)| finding(&field, title, &why, &format!("Correct {field}")));
     let stalled = group.status.get(Kind::Stalled).map(|one| {

@@ -4,7 +4,7 @@
 //! group's surroundings. What it can't read causes no finding. [`super::mistakes`] has the values that are never right.
 
 mod certificate;
-mod directives;
+pub(super) mod directives;
 mod memory;
 
 use std::collections::BTreeMap;
@@ -66,6 +66,7 @@ pub(crate) fn hazards(group: &RedisGroup, known: &Surroundings) -> Vec<Hazard> {
     if !known.has_server {
         all.extend(directives::hazards(&group.spec));
     }
+    all.extend(directives::harmful(&group.spec));
     all
 }
 

@@ -11,9 +11,12 @@
 //! - `controller`: reads, watches and writes
 //! - `insight`: what the manager can ask about the instances
 //! - `effects`, `mistakes`, `hazards`: what a change will cause, and why it can't work, before it is made
+//! - `catalog`: which values of a directive break a guarantee
 //! - `checkup`: the same checks for `vedette doctor`
 //! - `consent`: which stores and Secrets of a RedisBackup a group may use
 
+#[doc(hidden)]
+pub mod catalog;
 mod checkup;
 pub(crate) mod consent;
 mod controller;

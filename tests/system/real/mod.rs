@@ -12,6 +12,7 @@ mod command_line;
 mod compose;
 pub(crate) mod console;
 mod decisions;
+mod directives;
 pub(crate) mod disk;
 mod doctor;
 mod early_leave;

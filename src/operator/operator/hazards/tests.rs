@@ -65,6 +65,27 @@ fn directives_are_compared_with_the_memory_limit_and_the_known_names() {
 }
 
 #[test]
+fn a_directive_is_checked_whichever_field_it_comes_from() {
+    for (mut server, part) in [
+        (json!({"args": ["--Slave-Read-Only", "NO"]}), "'replica-read-only no' is unsafe"),
+        (json!({"args": ["--appendonly no", "--save", ""]}), "deleted keys return"),
+        (json!({"args": ["--requirepass", "secret"]}), "'--requirepass' is unsafe"),
+        (json!({"command": ["redis-server", "/config/redis.conf", "--repl-timeout", "5"]}), "spec.template"),
+        (json!({"args": ["--repl-timeout", "5", "--repl-ping-slave-period", "1"]}), ""),
+        (json!({"args": ["--maxmemory", "1GB"]}), "memory limit"),
+        (json!({"args": ["--maxmemory", "1GB"], "resources": {"limits": {"memory": "2Gi"}}}), ""),
+    ] {
+        server["name"] = "redis".into();
+        let spec = json!({
+            "storage": {"size": "1Gi"},
+            "resources": {"limits": {"memory": "1Gi"}},
+            "template": {"spec": {"containers": [server]}},
+        });
+        expect(&spec, &Surroundings::default(), part);
+    }
+}
+
+#[test]
 fn a_secret_is_reported_without_its_content() {
     let [certificate, key] = pair();
     let mut with_other_issuer = secret(&certificate, &key);

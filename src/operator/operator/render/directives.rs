@@ -3,6 +3,7 @@
 //! Both must mean the same, or a value that the running server accepts would stop the next one from starting.
 
 use crate::files::grammar::{quote_if_needed, split_words};
+use crate::operator::catalog;
 use crate::operator::types::config::{OWN_DIRECTIVES, SEPARATOR};
 
 /// Directives that CONFIG doesn't know. Their words are written as the user gave them.
@@ -44,8 +45,6 @@ const NEEDED_COMMANDS: [&str; 23] = [
     "subscribe",
     "sync",
 ];
-/// Smallest `maxclients`.
-const LEAST_CLIENTS: u64 = 20;
 /// Longest value, in bytes.
 const LONGEST: usize = 4096;
 
@@ -90,14 +89,8 @@ pub(in crate::operator) fn mistake(name: &str, value: &str) -> Option<String> {
     if value.len() > LONGEST {
         return Some(format!("the value is longer than {LONGEST} bytes"));
     }
-    let number = argument(value).parse::<u64>().ok();
-    if ["replica-priority", "slave-priority"].contains(&name) && number == Some(0) {
-        return Some("it applies to all instances, so none could become the primary".to_owned());
-    }
-    if name == "maxclients" && number.is_some_and(|number| number < LEAST_CLIENTS) {
-        return Some(format!(
-            "the vedettes, the replicas and the probes need connections, so it must be at least {LEAST_CLIENTS}"
-        ));
+    if let Some(why) = catalog::refusal(name, &argument(value)) {
+        return Some(why.to_owned());
     }
     if AT_START.contains(&name) {
         return lines(name, value).iter().find_map(|line| mistake_in_line(name, line));

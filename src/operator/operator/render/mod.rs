@@ -6,6 +6,7 @@
 pub(super) mod backups;
 pub(super) mod cluster;
 pub(super) mod directives;
+pub(super) mod effective;
 pub(super) mod fleet;
 pub(super) mod follower;
 pub(super) mod forwarder;

@@ -14,7 +14,7 @@ use crate::types::hang;
 /// The annotation of the ConfigMap with the Pod template as it was rendered.
 pub(in crate::operator) const TEMPLATE: &str = "vedette.dev/template";
 /// The annotation with the names of the directives that the operator has set on the instances.
-const SETTINGS: &str = "vedette.dev/settings";
+pub(super) const SETTINGS: &str = "vedette.dev/settings";
 /// The annotation with a digest of the settings for which the instances were restarted last.
 const RESTART_FOR: &str = "vedette.dev/restart-for";
 /// The annotation with the server's image for a spec without one. It is chosen once.

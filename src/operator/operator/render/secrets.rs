@@ -204,7 +204,7 @@ impl Passwords {
 
 /// The value of `min-replicas-to-write`.
 pub(in crate::operator) fn needed_replicas(spec: &GroupSpec) -> i32 {
-    super::settings(spec)
+    super::effective::settings(spec)
         .get(MIN_REPLICAS)
         .and_then(|text| directives::argument(text).parse().ok())
         .unwrap_or(0)

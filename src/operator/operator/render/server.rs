@@ -110,6 +110,19 @@ pub(in crate::operator) fn mistake(spec: &GroupSpec, name: &str, value: &str) ->
     directives::mistake(name, value).or_else(|| spec.shards.and_then(|_| cluster::mistake(name, value)))
 }
 
+/// The directives at the end of redis.conf. Those in `held` replace the values of the spec.
+pub(super) fn in_file(spec: &GroupSpec, held: &BTreeMap<&str, Option<String>>) -> BTreeMap<String, String> {
+    let mut settings = settings(spec);
+    if spec.storage.is_none() {
+        for (name, value) in WITHOUT_FILES {
+            settings.entry(name.to_owned()).or_insert_with(|| value.to_owned());
+        }
+    }
+    settings.retain(|name, _| !held.contains_key(name.as_str()));
+    settings.extend(held.iter().filter_map(|(name, value)| Some(((*name).to_owned(), value.clone()?))));
+    settings
+}
+
 /// The content of redis.conf.
 pub(super) fn config(spec: &GroupSpec, held: &BTreeMap<&str, Option<String>>) -> String {
     let mut text = String::from(
@@ -129,15 +142,7 @@ pub(super) fn config(spec: &GroupSpec, held: &BTreeMap<&str, Option<String>>) ->
         text.push_str("port 0\n");
     }
     text.push_str(&cluster::fixed_lines(spec));
-    let mut settings = settings(spec);
-    if spec.storage.is_none() {
-        for (name, value) in WITHOUT_FILES {
-            settings.entry(name.to_owned()).or_insert_with(|| value.to_owned());
-        }
-    }
-    settings.retain(|name, _| !held.contains_key(name.as_str()));
-    settings.extend(held.iter().filter_map(|(name, value)| Some(((*name).to_owned(), value.clone()?))));
-    for (name, value) in &settings {
+    for (name, value) in &in_file(spec, held) {
         for line in directives::lines(name, value) {
             // Writing to a String can't fail.
             let _ = writeln!(text, "{name} {line}");

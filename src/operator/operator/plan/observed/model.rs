@@ -189,6 +189,10 @@ pub(in crate::operator) struct Postponed {
     pub(in crate::operator::plan) hazards: Vec<Hazard>,
     /// The value that takes the place of `maxmemory` in `spec.config`.
     pub(in crate::operator::plan) maxmemory: Option<u64>,
+    /// The directives that keep their previous values.
+    pub(in crate::operator::plan) directives: Vec<String>,
+    /// The number that takes the place of `spec.replicas`.
+    pub(in crate::operator::plan) instances: Option<i32>,
     /// Whether the servers start with the memory limit that they had before.
     pub(in crate::operator::plan) keeps_memory: bool,
     /// The user's `spec.tls`, and why its Secret can't be used.

@@ -9,6 +9,7 @@ use super::model::Observed;
 use super::servers::Report;
 use super::set::{self, Set};
 use super::{data, jobs, pods};
+use crate::operator::render::effective::reserved_replicas;
 use crate::operator::render::resources::{self, MEMORY, RESIZABLE, amounts, memory_limit};
 use crate::operator::types::{RedisGroup, Resources};
 
@@ -204,7 +205,7 @@ fn without_room(group: &RedisGroup, seen: &Observed, pod: &Pod, why: String) -> 
     // An only instance without a file gets a replica for its update.
     let is_alone = group.spec.replicas == 1 && data::can_restart(group, seen);
     // The new Pod may never find a node. Only a person may risk the last spare replica for that.
-    let needed = group.spec.failover.min_replicas.max(group.spec.failover.strict_replicas);
+    let needed = reserved_replicas(&group.spec).max(group.spec.failover.strict_replicas);
     let is_automatic = seen.size.as_ref().is_some_and(|record| record.before.memory.is_some());
     let is_needed = is_alone || is_automatic && group.spec.replicas <= needed + 2;
     if is_needed && pods::may_run(pod) { Progress::NodeFull(why) } else { Progress::Outdated }

@@ -211,7 +211,7 @@ fn lacks_password(group: &RedisGroup, report: &Report) -> bool {
 
 /// The directives that CONFIG knows, with their arguments.
 fn settings(group: &RedisGroup) -> BTreeMap<String, String> {
-    let all = render::settings(&group.spec).into_iter();
+    let all = render::effective::settings(&group.spec).into_iter();
     let known = all.filter(|(name, _)| !directives::AT_START.contains(&name.as_str()));
     known.map(|(name, value)| (name, directives::argument(&value))).collect()
 }

@@ -1,12 +1,13 @@
-//! Leaves the memory settings of a spec pending that would let the kernel kill the servers.
+//! Leaves the parts of a spec pending that would lose writes, lock the operator out, or let the kernel kill the servers.
 
+use crate::operator::catalog::{Action, canonical};
 use crate::operator::hazards::{self, Surroundings};
 use crate::operator::plan::observed::model::Observed;
 use crate::operator::plan::observed::{data, owners, pods};
 use crate::operator::plan::rules::autoscale;
 use crate::operator::plan::rules::instances::safety;
 use crate::operator::render::resources::{self, MEMORY};
-use crate::operator::render::{self, MAXMEMORY};
+use crate::operator::render::{self, MAXMEMORY, directives, effective};
 use crate::operator::types::{ALLOW_EVICTION, RedisGroup, Resources};
 
 /// The annotation of the ConfigMap while its Pod template has the earlier memory limit.
@@ -28,6 +29,52 @@ pub(in crate::operator) fn postpone(group: &mut RedisGroup, seen: &mut Observed)
         group.spec.config.insert(MAXMEMORY.to_owned(), bytes.to_string());
         seen.postponed.maxmemory = Some(bytes);
     }
+    seen.postponed.directives = keep_directives(group, seen);
+    if let Some(count) = instances_for_writes(group, seen) {
+        group.spec.replicas = count;
+        seen.postponed.instances = Some(count);
+    }
+}
+
+/// Gives harmful directives the values that were applied last. Returns the names of those whose edit is now pending.
+///
+/// A harmful value that the servers have already is therefore kept, and an upgrade of the operator changes nothing.
+fn keep_directives(group: &mut RedisGroup, seen: &Observed) -> Vec<String> {
+    let record = seen.record(group);
+    let spec = &mut group.spec;
+    let violated = effective::of_file(spec).violations_in(&hazards::directives::context(spec));
+    let postponed = violated.iter().filter(|rule| rule.action == Action::Postpone);
+    let mut pending = Vec::new();
+    for name in postponed.flat_map(|rule| [Some(rule.name), rule.depends_on]).flatten() {
+        let mut applied = record.map(effective::applied).unwrap_or_default();
+        applied.retain(|key, _| canonical(key) == name);
+        let wanted = effective::of_file(spec);
+        spec.config.retain(|key, value| canonical(key) != name || directives::mistake(key, value).is_some());
+        for (key, value) in applied {
+            spec.config.entry(key).or_insert(value);
+        }
+        // The value was harmless until the password was removed. Once locked out, the operator couldn't correct it.
+        if name == "protected-mode" {
+            spec.config.entry(name.to_owned()).and_modify(|value| *value = "no".to_owned());
+        }
+        if effective::of_file(spec).get(name) != wanted.get(name) {
+            pending.push(name.to_owned());
+        }
+    }
+    pending
+}
+
+/// The number of instances at which scaling down stops, because the primary would refuse writes with fewer.
+///
+/// With `min-replicas-to-write 1`, a group that is scaled from 3 to 1 keeps 2. Lowering the directive instead would give
+/// up a guarantee that the user has asked for. No instance is ever added for this.
+fn instances_for_writes(group: &RedisGroup, seen: &Observed) -> Option<i32> {
+    let present = seen.sets().filter_map(|set| set.spec.as_ref()?.replicas).max()?;
+    if !(1..present).contains(&group.spec.replicas) {
+        return None;
+    }
+    let needed = i32::try_from(effective::of_file(&group.spec).needed_replicas()).ok()?;
+    (group.spec.replicas..present).contains(&needed).then(|| needed + 1)
 }
 
 /// The larger resources with which the data on the volumes were last used, while the servers start on them. Only a server

@@ -35,14 +35,20 @@ pub(super) fn volumes(group: &RedisGroup, seen: &Observed) -> Option<Finding> {
 pub(super) fn hazards(group: &RedisGroup, seen: &Observed) -> Option<Condition> {
     let all = &seen.postponed.hazards;
     let reason = all.first()?.reason.to_owned();
-    let in_force = seen.postponed.maxmemory.map(|bytes| format!("For now, maxmemory is {} MiB", bytes >> 20));
+    let mut sentences = Vec::from_iter(all.iter().take(MOST_HAZARDS).map(hazards::Hazard::text));
+    if all.len() > MOST_HAZARDS {
+        sentences.push(format!("'kubectl vedette doctor' lists {} more", all.len() - MOST_HAZARDS));
+    }
+    let kept = &seen.postponed;
+    sentences.extend(kept.maxmemory.map(|bytes| format!("For now, maxmemory is {} MiB", bytes >> 20)));
+    sentences.extend(kept.directives.iter().map(|name| format!("The change of {name} is pending")));
+    sentences.extend(kept.instances.map(|count| format!("Scaling below {count} instances is pending")));
     let known = group.status.condition(hazards::CONDITION).map(|known| known.last_transition_time.clone());
     Some(Condition {
         kind: hazards::CONDITION.to_owned(),
         status: Status::False.as_str().to_owned(),
         reason,
-        message: Vec::from_iter(all.iter().take(MOST_HAZARDS).map(hazards::Hazard::text).chain(in_force))
-            .join(". "),
+        message: sentences.join(". "),
         last_transition_time: known.unwrap_or_else(|| times::written(seen.now)),
         observed_generation: group.metadata.generation.unwrap_or_default(),
     })

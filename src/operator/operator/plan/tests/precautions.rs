@@ -71,6 +71,77 @@ fn a_maxmemory_that_an_older_operator_has_applied_stays() {
     assert_eq!(reason(&cluster, "SpecSafe"), "MaxmemoryAboveLimit");
 }
 
+fn setting<'c>(cluster: &'c Cluster, name: &str) -> Option<&'c str> {
+    cluster.server(0).unwrap().settings.get(name).map(String::as_str)
+}
+
+fn warning(cluster: &Cluster) -> &str {
+    &cluster.group.status.condition("SpecSafe").unwrap().message
+}
+
+#[test]
+fn a_harmful_directive_stays_pending_and_is_taken_back_without_a_restart() {
+    for (name, value) in [("slave-read-only", "No"), ("repl-timeout", "1"), ("min-slaves-to-write", "3")] {
+        let mut cluster = running(&json!({}));
+        edit(&mut cluster, &json!({"config": {name: value, "hz": 20}}));
+        assert_eq!((setting(&cluster, name), setting(&cluster, "hz")), (None, Some("20")));
+        assert!(warning(&cluster).contains(name) && warning(&cluster).ends_with("is pending"));
+        edit(&mut cluster, &json!({"config": {"hz": 20}}));
+        assert_eq!((&*reason(&cluster, "SpecSafe"), starts(&cluster)), ("", 3));
+        assert_eq!(setting(&running(&json!({"config": {name: value}})), name), None);
+    }
+}
+
+#[test]
+fn a_directive_that_another_one_needs_is_not_removed() {
+    let mut cluster = running(&json!({"config": {"repl-timeout": 5, "repl-ping-slave-period": 1}}));
+    assert_eq!(reason(&cluster, "SpecSafe"), "");
+    edit(&mut cluster, &json!({"config": {"repl-timeout": 5}}));
+    assert_eq!((setting(&cluster, "repl-ping-slave-period"), starts(&cluster)), (Some("1"), 3));
+    assert_eq!(reason(&cluster, "SpecSafe"), "DirectiveUnsafe");
+}
+
+#[test]
+fn a_harmful_directive_that_an_older_operator_has_applied_stays() {
+    let mut cluster = running(&json!({"config": {"replica-read-only": "yes"}}));
+    cluster.edit("config", json!({"replica-read-only": "no"}));
+    let record = cluster.objects.get_mut(&id(&cluster.group, "v1", "ConfigMap", "cache")).unwrap();
+    record["data"]["redis.conf"] = "appendonly yes\nreplica-read-only no\n".into();
+    edit(&mut cluster, &json!({}));
+    assert_eq!((setting(&cluster, "replica-read-only"), starts(&cluster)), (Some("no"), 3));
+    assert!(!warning(&cluster).contains("is pending"));
+}
+
+#[test]
+fn removing_the_password_does_not_lock_the_operator_out() {
+    let mut cluster = running(&json!({"config": {"protected-mode": true}}));
+    assert_eq!((setting(&cluster, "protected-mode"), &*reason(&cluster, "SpecSafe")), (Some("yes"), ""));
+    edit(&mut cluster, &json!({"auth": {"enabled": false}}));
+    assert_eq!(setting(&cluster, "protected-mode"), Some("no"));
+}
+
+#[test]
+fn scaling_down_keeps_the_replicas_that_writes_need() {
+    for name in ["min-replicas-to-write", "min-slaves-to-write"] {
+        let mut cluster = running(&json!({"config": {name: 1}}));
+        edit(&mut cluster, &json!({"replicas": 1}));
+        assert_eq!((cluster.read().1.pods.len(), setting(&cluster, "min-replicas-to-write")), (2, Some("1")));
+        assert!(warning(&cluster).ends_with("Scaling below 2 instances is pending"));
+        edit(&mut cluster, &json!({"config": {name: 0}}));
+        assert_eq!((cluster.read().1.pods.len(), &*reason(&cluster, "SpecSafe")), (1, ""));
+    }
+}
+
+#[test]
+fn a_primary_without_enough_replicas_is_not_ready() {
+    let (group, mut seen, [primary, _]) = at_rest();
+    report(&mut seen, &primary).settings.insert("min-replicas-to-write".to_owned(), "2".to_owned());
+    for (good, reason) in [(1, "WritesRefused"), (2, "Ready")] {
+        report(&mut seen, &primary).writes.good_replicas = Some(good);
+        assert_eq!(condition(&group, &seen, "Ready").reason, reason);
+    }
+}
+
 /// Whether a removed user leaves the running servers and their file.
 fn removes_user(cluster: &mut Cluster) -> bool {
     edit(cluster, &json!({"users": []}));

@@ -12,6 +12,7 @@ use crate::operator::plan::observed::sizes::{self, Progress};
 use crate::operator::plan::observed::{data, pods, source};
 use crate::operator::plan::rules::requests;
 use crate::operator::plan::rules::step::Step;
+use crate::operator::render::effective::reserved_replicas;
 use crate::operator::types::{PrimaryUpdate, REPLACE, RedisGroup, SWITCHOVER};
 
 /// Poll interval while an instance isn't in sync, writes its file or has an old certificate.
@@ -58,7 +59,7 @@ pub(in crate::operator) fn instances(set: &Set<'_>) -> Instances {
     Instances {
         wanted: group.spec.replicas,
         replicas: set.and_then(|set| set.spec.as_ref()?.replicas).unwrap_or(at_creation),
-        min_replicas: group.spec.failover.min_replicas,
+        min_replicas: reserved_replicas(&group.spec),
         can_restart: data::can_restart(group, seen),
         have_writes_ended: data::have_writes_ended(seen),
         is_converting: data::is_converting(group, seen),

@@ -12,6 +12,7 @@ use crate::operator::plan::observed::ids::id;
 use crate::operator::plan::observed::model::Observed;
 use crate::operator::plan::observed::{nodes, pods};
 use crate::operator::plan::rules::step::Step;
+use crate::operator::render::effective::reserved_replicas;
 use crate::operator::types::{RedisGroup, Spread};
 use crate::types::conditions::Reason;
 
@@ -76,7 +77,7 @@ pub(in crate::operator) fn of_members(group: &RedisGroup, seen: &Observed) -> Ve
 /// The next steps for a group whose instances are all in sync. The primary stays.
 pub(super) fn of_instances(group: &RedisGroup, seen: &Observed) -> Vec<Step> {
     // The primary would refuse writes while a replica that it needs moves.
-    let can_stop_one = group.spec.replicas - 1 > group.spec.failover.min_replicas;
+    let can_stop_one = group.spec.replicas - 1 > reserved_replicas(&group.spec);
     let set = seen.set.as_ref().filter(|_| can_stop_one);
     set.map(|set| steps(group, set, &seen.pods, Crowd::of_instances(group, 2, seen), seen.primary()))
         .unwrap_or_default()

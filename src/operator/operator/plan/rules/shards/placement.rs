@@ -7,6 +7,7 @@ use crate::operator::plan::observed::ids::id;
 use crate::operator::plan::observed::set::Set;
 use crate::operator::plan::observed::{nodes, pods};
 use crate::operator::plan::rules::step::Step;
+use crate::operator::render::effective::reserved_replicas;
 use crate::operator::types::{GroupSpec, PrimaryUpdate, Spread};
 use crate::redis_cluster::Instance;
 use crate::types::conditions::Reason;
@@ -100,7 +101,7 @@ impl<'s> Placement<'s> {
             return Err("The operator moves only replicas. Raise spec.replicas");
         } else if self.spec.update.primary == PrimaryUpdate::Manual {
             return Err("The operator moves nothing while spec.update.primary is Manual");
-        } else if self.spec.replicas - 1 <= self.spec.failover.min_replicas {
+        } else if self.spec.replicas - 1 <= reserved_replicas(self.spec) {
             return Err(
                 "No replica can move, because spec.failover.minReplicas needs all. Raise spec.replicas",
             );
