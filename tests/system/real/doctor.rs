@@ -49,6 +49,10 @@ fn each_fault_is_found_with_its_remedy_and_a_healthy_fleet_has_none() {
     finds(&mut group, 0, "A primary that is cut off takes writes", |group| {
         set(group, replicas[0], "min-replicas-to-write", "1");
     });
+    set(&mut group, primary, "slave-read-only", "no");
+    finds(&mut group, 0, "A server has an unsafe value of replica-read-only", |group| {
+        set(group, primary, "replica-read-only", "yes");
+    });
     set(&mut group, replicas[1], "appendonly", "no");
     finds(&mut group, 0, "A restart of the whole group loses all data", |group| {
         set(group, replicas[1], "appendonly", "yes");

@@ -48,7 +48,7 @@ pub(super) async fn check(explanation: &mut Explanation, connect: &ConnectArgs) 
         );
         let mut readable = Vec::new();
         for Surveyed { node, probe, .. } in &mut nodes {
-            if let Some(found) = settings::check(probe, facts, &node.address).await {
+            if let Some(found) = settings::check(probe, facts, node).await {
                 results.done.extend(found);
                 readable.push((node.address.clone(), &mut probe.client));
             } else {

@@ -4,19 +4,47 @@ use std::net::IpAddr;
 
 use crate::console::daemons::finding;
 use crate::console::probe::Probe;
-use crate::types::explanation::{Facts, Finding, Severity};
+use crate::operator::catalog::{Configuration, Rule};
+use crate::types::explanation::{Facts, Finding, Node, Severity};
 
 pub(super) const CUT_OFF: &str = "cut-off-primary";
 pub(super) const PERSISTENCE: &str = "persistence";
 
-/// The results of [`CUT_OFF`] and [`PERSISTENCE`]. `None` if the node doesn't show its settings.
-pub(super) async fn check(probe: &mut Probe, facts: &Facts, at: &str) -> Option<[Option<Finding>; 2]> {
-    let guard = match probe.setting("min-replicas-to-write").await {
-        Some(value) => value,
-        None => probe.setting("min-slaves-to-write").await?,
+/// `None` if the server doesn't show its settings.
+async fn read(probe: &mut Probe) -> Option<Configuration> {
+    let reply = probe.ask(&["CONFIG", "GET", "*"]).await?;
+    let mut config = Configuration::default();
+    for pair in reply.elements()?.chunks(2) {
+        if let [name, value] = pair
+            && let Some((name, value)) = name.text().zip(value.text())
+        {
+            config.set(name, value);
+        }
+    }
+    Some(config)
+}
+
+fn unsafe_directive(facts: &Facts, node: &Node, config: &Configuration, rule: &Rule) -> Finding {
+    let title = format!("A server has an unsafe value of {}", rule.name);
+    let why = format!("{} has '{}': {}.", node.address, rule.line(config), rule.harm);
+    // The same advice is printed only once, so its command must fix all servers.
+    let (remedy, command) = if rule.needs_restart() && facts.access.kubernetes.is_none() {
+        (
+            format!("Set '{} {}' in redis.conf, and restart the server.", rule.name, rule.safe_value),
+            String::new(),
+        )
+    } else {
+        facts.set_on_nodes(&facts.nodes_up(), rule.name, rule.safe_value)
     };
-    let appends = probe.setting("appendonly").await?;
-    let saves = probe.setting("save").await?;
+    Finding { command, ..finding(facts, "directives", Severity::Advice, &title, why, &remedy) }
+}
+
+/// The results of [`CUT_OFF`] and [`PERSISTENCE`], and a finding for each unsafe directive. `None` if the node doesn't
+/// show its settings.
+pub(super) async fn check(probe: &mut Probe, facts: &Facts, node: &Node) -> Option<Vec<Option<Finding>>> {
+    let at = &node.address;
+    let config = read(probe).await?;
+    let guard = config.get("min-replicas-to-write")?;
     let advice = |check: &str, title: &str, why: String, (remedy, command): (String, String)| Finding {
         command,
         ..finding(facts, check, Severity::Advice, title, why, &remedy)
@@ -38,11 +66,15 @@ pub(super) async fn check(probe: &mut Probe, facts: &Facts, at: &str) -> Option<
         let why = format!("min-replicas-to-write is 0 on {at}. If it is cut off as the primary, it takes writes that are lost.");
         advice(CUT_OFF, "A primary that is cut off takes writes", why, facts.guard_writes())
     });
-    let unsaved = (appends == "no" && saves.is_empty()).then(|| {
+    let unsaved = (!config.is_persistent()).then(|| {
         let why = format!("{at} saves nothing to its disk: appendonly is no, and save is empty.");
         advice(PERSISTENCE, "A restart of the whole group loses all data", why, facts.turn_on_persistence())
     });
-    Some([unguarded.or(too_low), unsaved])
+    let mut results = vec![unguarded.or(too_low), unsaved];
+    results.extend(
+        config.violations().into_iter().map(|rule| Some(unsafe_directive(facts, node, &config, rule))),
+    );
+    Some(results)
 }
 
 /// What decides whether a node accepts clients from other hosts.
