@@ -5,10 +5,11 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use super::failover::start_after;
 use super::refused_writes::{count_by_commands, count_by_errors};
 use super::service::{self, Follows};
 use super::state::{LeaseContext, LeaseGroup};
-use super::{clients, closing, report};
+use super::{clients, closing, members, report};
 use crate::engine::state::context::words;
 use crate::engine::state::instance::{Instance, InstanceRef};
 use crate::engine::state::links::{Request, Tag};
@@ -68,9 +69,15 @@ fn note_count(leased: &mut LeaseGroup, which: &InstanceRef, count: u64, cx: &mut
     if !would_reach_primary(leased, cx) {
         return;
     }
-    if leased.periods.refused.entry(ip).or_default().note(count, cx.base.now) {
+    if leased.periods.refused.entry(ip).or_default().note(count, cx.base.now) && is_in_charge(cx) {
         clients::ask(cx.group, which, cx.base);
     }
+}
+
+/// Only the first member acts. Any other would miss the writer that the first has just disconnected, and suspect the readers.
+fn is_in_charge(cx: &LeaseContext<'_, '_>) -> bool {
+    start_after(cx.me, members::alive(cx.members, cx.base.now), &cx.group.name, cx.group.config_epoch)
+        .is_zero()
 }
 
 /// Whether clients may be disconnected, and the Service would then route them to a working primary.
