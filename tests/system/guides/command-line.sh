@@ -58,6 +58,13 @@ for command in 'take --keep 1' 'prune --keep 1' follow; do
     grep 'this command deletes backups' "$printed"
 done
 vedette backup prune --keep 1 --store /var/lib/of-timer
+# A job that has been using the default store stays there.
+vedette backup take --store /var/lib/vedette/backups
+for command in take prune; do
+    vedette backup $command --keep 1 2>"$printed"
+    grep 'using the default store' "$printed"
+done
+[ "$(find /var/lib/vedette/backups -name '*.zst' | wc -l)" = 1 ]
 rm /etc/default/vedette-backup
 
 # The file of a retired daemon counts only while the fleet lists its address.

@@ -341,6 +341,12 @@ pub(super) struct Common {
 }
 
 impl StoreArgs {
+    /// Acts as if `--store` had named the default store.
+    pub(super) fn use_default(&mut self) {
+        self.store = Some(DEFAULT_STORE.to_owned());
+        self.file = BackupSettings::default();
+    }
+
     pub(super) fn origin(&self) -> Result<Option<String>, crate::backup::Error> {
         let given = self.origin.clone().or_else(|| std::env::var("VEDETTE_BACKUP_ORIGIN").ok());
         let given =

@@ -18,14 +18,14 @@ pub(in crate::console) async fn prepare(args: &mut BackupArgs) -> Result<Connect
             let has_file = args.import.file.is_some();
             running_group(&mut args.group, &args.source, has_file, &mut args.common.logins).await?;
             let Common { logins, store, identity, .. } = &mut args.common;
+            if args.keep.is_some() {
+                keep_default_store(logins, store, &args.group, args.name.as_deref()).await?;
+            }
             let merged = logins.backups(
                 Some(&args.group),
                 store.given().as_deref(),
                 writer_needs(&args.encrypt_to),
             )?;
-            if args.keep.is_some() {
-                merged.check_deletion()?;
-            }
             let inherits_recipients = merged.inherits_recipients && args.encrypt_to.is_empty();
             apply(merged, store, Some(args.name.as_ref().unwrap_or(&args.group))).await?;
             add_recipients(&mut args.encrypt_to, &store.file);
@@ -40,9 +40,9 @@ pub(in crate::console) async fn prepare(args: &mut BackupArgs) -> Result<Connect
         BackupCommand::Follow(args) => {
             args.logins.settle_for_backups(named(&args.group))?;
             running_group(&mut args.group, &args.source, false, &mut args.logins).await?;
+            keep_default_store(&args.logins, &mut args.store, &args.group, args.name.as_deref()).await?;
             let needs = writer_needs(&args.encrypt_to);
             let merged = args.logins.backups(Some(&args.group), args.store.given().as_deref(), needs)?;
-            merged.check_deletion()?;
             apply(merged, &mut args.store, Some(args.name.as_ref().unwrap_or(&args.group))).await?;
             add_recipients(&mut args.encrypt_to, &args.store.file);
             Ok(args.logins.clone())
@@ -67,11 +67,14 @@ pub(in crate::console) async fn prepare(args: &mut BackupArgs) -> Result<Connect
             Ok(args.common.logins.clone())
         }
         BackupCommand::Prune(args) => {
-            settle(&mut args.connect, &mut args.store, named(&args.name)).await?;
+            args.connect.settle_for_backups(named(&args.name))?;
+            keep_default_store(&args.connect, &mut args.store, &args.name, None).await?;
+            let merged =
+                args.connect.backups(named(&args.name), args.store.given().as_deref(), Needs::Store)?;
+            apply(merged, &mut args.store, named(&args.name)).await?;
             stored_group(&mut args.name, &mut args.store, &args.connect).await?;
-            args.connect
-                .backups(Some(&args.name), args.store.given().as_deref(), Needs::Nothing)?
-                .check_deletion()?;
+            // The group that was found there can have a timer's file of its own.
+            keep_default_store(&args.connect, &mut args.store, &args.name, None).await?;
             Ok(args.connect.clone())
         }
         BackupCommand::Earlier { name, common, .. } => {
@@ -122,6 +125,24 @@ async fn settle_tls(node: Option<&mut Endpoint>, connect: &ConnectArgs) {
     {
         node.confirm_plaintext().await;
     }
+}
+
+/// For a command that deletes backups, and would inherit its store. If the default store has backups of the group, the command
+/// is taken for the job that made them, and stays there. Otherwise it needs `--store`. `stored_as` is the name in `--as`.
+async fn keep_default_store(
+    connect: &ConnectArgs,
+    store: &mut StoreArgs,
+    group: &str,
+    stored_as: Option<&str>,
+) -> Result<(), Failure> {
+    let merged = connect.backups(named(group), store.given().as_deref(), Needs::Nothing)?;
+    let Err(refusal) = merged.check_deletion() else { return Ok(()) };
+    store.use_default();
+    if matches!(newest(store, stored_as.or(named(group))).await, Ok(Newest::Missing) | Err(_)) {
+        return Err(refusal);
+    }
+    warn(&format!("using the default store, which has earlier backups: {refusal}"));
+    Ok(())
 }
 
 fn named(group: &str) -> Option<&str> {

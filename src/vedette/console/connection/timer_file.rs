@@ -1,11 +1,14 @@
 //! Reads the environment files of the backup units, so that `restore` finds the store that they write to.
 
 use std::collections::BTreeMap;
+use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use super::environment_file::{parse, words};
 use super::file::{FleetFile, Skipped, read_text};
 use super::settings::{self, Account, BackupSettings, Password, Settings, StoreVariables, Variables};
+
+const BYTE_ORDER_MARK: &str = "\u{feff}";
 
 /// The settings that have a variable.
 pub(super) const VARIABLES: [(&str, &str); 14] = [
@@ -83,7 +86,18 @@ impl Values {
     }
 
     fn add_file(&mut self, path: &Path) -> Result<(), Skipped> {
-        for (name, text) in parse(&String::from_utf8_lossy(&read_text(path)?)) {
+        let content = read_text(path)?;
+        // The units get only what systemd reads, and it takes a byte order mark for a part of the first name.
+        let mut start = [0; BYTE_ORDER_MARK.len()];
+        let is_read = std::fs::File::open(path).and_then(|mut file| file.read_exact(&mut start)).is_ok();
+        let mark = if is_read && start == BYTE_ORDER_MARK.as_bytes() { BYTE_ORDER_MARK } else { "" };
+        for (name, text) in parse(&format!("{mark}{}", String::from_utf8_lossy(&content))) {
+            if name.starts_with(BYTE_ORDER_MARK) || name.starts_with("export ") {
+                super::warn(&format!(
+                    "systemd ignores a line of '{}', because it begins with 'export' or with a byte order mark",
+                    path.display()
+                ));
+            }
             self.set(&name, text, path);
         }
         Ok(())

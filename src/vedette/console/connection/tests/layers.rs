@@ -314,3 +314,12 @@ fn the_stored_backups_decide_if_the_file_of_the_timer_is_unreadable() {
         );
     }
 }
+
+#[test]
+fn a_line_that_systemd_ignores_does_not_count() {
+    for (start, store) in [("\u{feff}", None), ("export ", None), ("\u{feff}# Backups\n", Some("/a"))] {
+        let host = Host::with("timer", &format!("{start}VEDETTE_STORE=/a"));
+        let merged = host.settle("").unwrap().merge_backups(Some("a"), None);
+        assert_eq!(merged.sum.backups.store.as_deref(), store, "{start:?}");
+    }
+}
