@@ -67,7 +67,7 @@ reasons! {
     PrimaryReady [Available] "the Service leads to a primary that is ready",
     NoPrimary [Available] "no primary is ready, or the Service leads to a replica",
     PrimarySilent [Available] "the primary doesn't answer the operator",
-    WritesRefused [Available] "a primary lacks replicas in sync, has full memory or a full volume, or is stopping",
+    WritesRefused [Available, Ready] "a primary lacks replicas in sync, has full memory or a full volume, or is stopping",
     SlotsServed [Available] "each slot has a primary that serves it",
     SlotsNotServed [Available] "a slot has no primary that serves it, or no instance is ready",
     SlotsUnknown [Available] "the operator has no reply from any instance",

@@ -14,6 +14,9 @@ use crate::files::value::memory;
 /// The directives of the modules of Redis 8 begin like this. Those of other modules have a dot.
 const OF_MODULES: [&str; 6] = ["search-", "ts-", "bf-", "cf-", "json-", "vset-"];
 
+/// The directives with a rule for any server that `CONFIG GET *` leaves out. A server shows them only by their exact names.
+pub const HIDDEN: [&str; 3] = ["aof-disable-auto-gc", "key-load-delay", "rdb-key-save-delay"];
+
 /// The name under which the table lists a directive: `Slave-Read-Only` is `replica-read-only`.
 pub(super) fn canonical(name: &str) -> String {
     name.to_ascii_lowercase().replace("slave", "replica")
@@ -86,6 +89,11 @@ fn number(text: &str) -> Option<u64> {
 
 fn rules() -> impl Iterator<Item = &'static Rule> {
     TABLE.iter().filter_map(|class| if let Class::Checked(rule) = class { Some(rule) } else { None })
+}
+
+/// Whether some values of this directive are harmful.
+pub(super) fn has_rule(name: &str) -> bool {
+    rules().any(|rule| rule.name == name)
 }
 
 /// Why no RedisGroup can have this value, whatever else its spec says.

@@ -76,10 +76,10 @@ pub(super) static TABLE: &[Class] = &[
     Checked(Rule {
         name: "min-replicas-max-lag",
         when: InGroup(|own, group| {
-            group.intended.needed_replicas() > 0
+            own.config.needed_replicas() > 0
                 && number(own.value) > group.intended.number("min-replicas-max-lag")
         }),
-        harm: "a primary in a network partition accepts writes for longer than failover.minReplicas allows, \
+        harm: "a primary in a network partition accepts writes long after its successor was promoted, \
                and these are lost",
         safe_value: "1",
         action: Warn,
@@ -256,7 +256,7 @@ pub(super) static TABLE: &[Class] = &[
         when: InGroup(|own, group| group.has_volumes && !own.config.is_persistent()),
         harm: "appendonly is off too, so after a crash a server loads an outdated dump.rdb from its volume, \
                and deleted keys return",
-        safe_value: "3600 1",
+        safe_value: "60 1",
         action: Warn,
         depends_on: None,
     }),
@@ -274,6 +274,14 @@ pub(super) static TABLE: &[Class] = &[
         when: InGroup(|own, group| !group.has_volumes && own.value == "yes"),
         harm: "without spec.storage, the AOF fills the node's ephemeral storage and is deleted with the Pod",
         safe_value: "no",
+        action: Warn,
+        depends_on: None,
+    }),
+    Checked(Rule {
+        name: "appendonly",
+        when: InGroup(|own, group| group.has_volumes && own.has_only_snapshots() && saves_rarely(own)),
+        harm: "snapshots can be over five minutes apart, so a crash can bring old data back",
+        safe_value: "yes",
         action: Warn,
         depends_on: None,
     }),
@@ -471,7 +479,7 @@ pub(super) static TABLE: &[Class] = &[
     Checked(Rule {
         name: "logfile",
         when: InGroup(|own, _| !own.value.is_empty() && !own.value.starts_with("/dev/")),
-        harm: "the log is never rotated, and the operator can't read why a server has exited",
+        harm: "a server doesn't start if the directory is read-only, and the operator can't read its log",
         safe_value: "",
         action: Warn,
         depends_on: None,
@@ -484,6 +492,22 @@ pub(super) static TABLE: &[Class] = &[
         }),
         harm: "it overrides failover.downAfter, so failovers don't begin when that field says",
         safe_value: "5000",
+        action: Warn,
+        depends_on: None,
+    }),
+    Checked(Rule {
+        name: "cluster-manual-failover-timeout",
+        when: InGroup(|own, group| group.is_cluster && own.is_in(..1000)),
+        harm: "the unit is milliseconds, so switchovers and rolling updates can keep timing out",
+        safe_value: "5000",
+        action: Warn,
+        depends_on: None,
+    }),
+    Checked(Rule {
+        name: "cluster-ping-interval",
+        when: InGroup(|own, group| group.is_cluster && own.is_in(1..)),
+        harm: "this debugging option changes how soon a failed primary is detected",
+        safe_value: "0",
         action: Warn,
         depends_on: None,
     }),
@@ -577,7 +601,12 @@ pub(super) static TABLE: &[Class] = &[
     // The server's own minimum of 1 MB is enough for the commands that monitor and configure it.
     Safe(&["client-query-buffer-limit", "proto-max-bulk-len"]),
     // The daemons detect a blocked or unreachable server by their own timeouts.
-    Safe(&["busy-reply-threshold", "lua-time-limit", "tcp-keepalive"]),
+    Safe(&[
+        "busy-reply-threshold",
+        "loading-process-events-interval-bytes",
+        "lua-time-limit",
+        "tcp-keepalive",
+    ]),
     // The operator and the daemons authenticate as users with explicit permissions, and need no protected command.
     Safe(&[
         "acl-pubsub-default",
@@ -598,7 +627,6 @@ pub(super) static TABLE: &[Class] = &[
     ]),
     // These can delay or abort a switchover or a slot migration, which leaves the data where they were.
     Safe(&[
-        "cluster-manual-failover-timeout",
         "cluster-slot-migration-handoff-max-lag-bytes",
         "cluster-slot-migration-write-pause-timeout",
         "slot-migration-max-failover-repl-bytes",
@@ -634,6 +662,13 @@ impl Setting<'_> {
             classes.contains(&class) && limits.any(|limit| (1..bytes).contains(&limit))
         })
     }
+}
+
+/// Whether a single write can stay unsaved for over five minutes. By default it can for an hour.
+fn saves_rarely(own: &Setting<'_>) -> bool {
+    let points: Vec<u64> =
+        own.config.get("save").unwrap_or_default().split_whitespace().filter_map(number).collect();
+    !points.chunks(2).any(|point| matches!(point, [..=300, ..=1]))
 }
 
 /// `nosave` is harmless with an AOF, which has the last writes anyway.

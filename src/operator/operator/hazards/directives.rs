@@ -58,6 +58,23 @@ pub(super) fn harmful(spec: &GroupSpec) -> Vec<Hazard> {
         };
         all.push(Hazard::new(UNSAFE, format!("'{}' is unsafe: {}", rule.line(&config), rule.harm), remedy));
     }
+    if all.is_empty() { reverted(spec, &arguments) } else { all }
+}
+
+/// An argument counts only until the operator applies its own value with CONFIG SET. For example, with `--appendonly no` a
+/// server starts from an old snapshot, and the operator's `appendonly yes` then overwrites the newer AOF.
+fn reverted(spec: &GroupSpec, arguments: &[(String, String)]) -> Vec<Hazard> {
+    let mut all = Vec::new();
+    for (name, live) in effective::settings(spec) {
+        let name = canonical(&name);
+        let Some((_, given)) = arguments.iter().rfind(|(other, _)| *other == name) else { continue };
+        let live = directives::argument(&live);
+        if catalog::has_rule(&name) && name != MAXMEMORY && !live.eq_ignore_ascii_case(given) {
+            let text =
+                format!("The servers start with '--{name} {given}', but the operator then sets '{live}'");
+            all.push(Hazard::new(UNSAFE, text, "Move the value from spec.template to spec.config"));
+        }
+    }
     all
 }
 

@@ -69,6 +69,8 @@ fn a_directive_is_checked_whichever_field_it_comes_from() {
     for (mut server, part) in [
         (json!({"args": ["--Slave-Read-Only", "NO"]}), "'replica-read-only no' is unsafe"),
         (json!({"args": ["--appendonly no", "--save", ""]}), "deleted keys return"),
+        (json!({"args": ["--appendonly no", "--save 60 1"]}), "but the operator then sets 'yes'"),
+        (json!({"args": ["--appendonly", "YES"]}), ""),
         (json!({"args": ["--requirepass", "secret"]}), "'--requirepass' is unsafe"),
         (json!({"command": ["redis-server", "/config/redis.conf", "--repl-timeout", "5"]}), "spec.template"),
         (json!({"args": ["--repl-timeout", "5", "--repl-ping-slave-period", "1"]}), ""),

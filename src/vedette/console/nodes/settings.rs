@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use crate::console::daemons::finding;
 use crate::console::probe::Probe;
-use crate::operator::catalog::{Configuration, Rule};
+use crate::operator::catalog::{Configuration, HIDDEN, Rule};
 use crate::types::explanation::{Facts, Finding, Node, Severity};
 
 pub(super) const CUT_OFF: &str = "cut-off-primary";
@@ -12,13 +12,15 @@ pub(super) const PERSISTENCE: &str = "persistence";
 
 /// `None` if the server doesn't show its settings.
 async fn read(probe: &mut Probe) -> Option<Configuration> {
-    let reply = probe.ask(&["CONFIG", "GET", "*"]).await?;
     let mut config = Configuration::default();
-    for pair in reply.elements()?.chunks(2) {
-        if let [name, value] = pair
-            && let Some((name, value)) = name.text().zip(value.text())
-        {
-            config.set(name, value);
+    for pattern in std::iter::once("*").chain(HIDDEN) {
+        let reply = probe.ask(&["CONFIG", "GET", pattern]).await?;
+        for pair in reply.elements()?.chunks(2) {
+            if let [name, value] = pair
+                && let Some((name, value)) = name.text().zip(value.text())
+            {
+                config.set(name, value);
+            }
         }
     }
     Some(config)

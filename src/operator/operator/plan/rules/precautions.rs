@@ -67,7 +67,8 @@ fn keep_directives(group: &mut RedisGroup, seen: &Observed) -> Vec<String> {
 /// The number of instances at which scaling down stops, because the primary would refuse writes with fewer.
 ///
 /// With `min-replicas-to-write 1`, a group that is scaled from 3 to 1 keeps 2. Lowering the directive instead would give
-/// up a guarantee that the user has asked for. No instance is ever added for this.
+/// up a guarantee that the user has asked for. No instance is added for this, but an update's temporary one stays if the
+/// group accepts writes only with it.
 fn instances_for_writes(group: &RedisGroup, seen: &Observed) -> Option<i32> {
     let present = seen.sets().filter_map(|set| set.spec.as_ref()?.replicas).max()?;
     if !(1..present).contains(&group.spec.replicas) {
