@@ -1,20 +1,26 @@
 //! `--confirm` in a strict group.
 
+use std::process::Command;
+
 use super::switchovers::count_through_switchovers;
 use super::{after, closed, holding, last_words, patient};
 use crate::support::group::NAME;
 use crate::support::{Group, Login, Value, eventually, poll};
 
+fn printed_user(option: &str) -> String {
+    let output = Command::new(env!("CARGO_BIN_EXE_vedette")).args(["acl", "proxy", option]).output().unwrap();
+    String::from_utf8(output.stdout).unwrap().trim().to_owned()
+}
+
 /// The primary goes on accepting writes while its replicas are frozen.
 pub(super) fn strict() -> Group {
     let mut spec = patient();
-    let guide = std::fs::read_to_string(crate::support::project().join("docs/forward.md")).unwrap();
-    let users = guide.lines().filter(|line| line.starts_with("user forwarder "));
-    let [on_nodes, on_daemons] = users.collect::<Vec<_>>()[..] else { panic!("the guide has two users") };
-    spec.node_lines = ["min-replicas-to-write 1", "min-replicas-max-lag 600", "repl-backlog-ttl 0", on_nodes]
-        .map(str::to_owned)
-        .into();
-    spec.head.extend([format!("vedette strict {NAME} 1"), on_daemons.to_owned()]);
+    let on_nodes = printed_user("--with=strict");
+    spec.node_lines =
+        ["min-replicas-to-write 1", "min-replicas-max-lag 600", "repl-backlog-ttl 0", &on_nodes]
+            .map(str::to_owned)
+            .into();
+    spec.head.extend([format!("vedette strict {NAME} 1"), printed_user("--on=daemons")]);
     let mut group = spec.start();
     group.spec.node_login = Login::user("forwarder", "PASSWORD");
     for daemon in group.running() {
