@@ -134,6 +134,14 @@ fn look(leased: &mut LeaseGroup, cx: &mut LeaseContext<'_, '_>) {
     }
 }
 
+/// A strict switchover names its candidate in the Lease only after the proxies have subscribed there. Until then, any
+/// closed replica may be that candidate.
+fn has_unnamed_candidate(leased: &LeaseGroup) -> bool {
+    let Some(observed) = leased.machine.observed() else { return false };
+    let lease = &observed.lease;
+    lease.holder.is_some() && lease.failover.as_ref().is_some_and(|failover| failover.candidate.is_none())
+}
+
 /// The reply to CLIENT LIST. A client stays until its second look, which is long enough for a probe.
 pub(super) fn on_clients(
     leased: &mut LeaseGroup,
@@ -141,6 +149,9 @@ pub(super) fn on_clients(
     reply: &Reply,
     cx: &mut LeaseContext<'_, '_>,
 ) {
+    if has_unnamed_candidate(leased) {
+        return;
+    }
     let group = &*cx.group;
     let is_replica = |node: &&Instance| node.data().is_some_and(|data| data.role == Role::Replica);
     let Some(node) = group.get(which).filter(is_replica) else { return };
